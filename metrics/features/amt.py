@@ -1,11 +1,11 @@
-"""AMT-S: makes the frame halfway between two frames.
+"""AMT-S frame interpolation: predicts the frame halfway between two frames.
 
-Two flows per pixel, one to each frame, are estimated from coarse to fine; after each step, correlations of the two
-frames around where the flows point correct them. The finest step gives three pairs of flows, and the new frame is the
-mean of the three pictures they warp together, plus a correction.
+The network estimates two flows from coarse to fine, one from the middle frame to each input frame. After each level, it
+refines the flows with correlations sampled around their targets. The finest level outputs three pairs of flows. Each
+pair warps the inputs into a candidate image, and the prediction is the mean of the candidates plus a residual.
 
-Written from facts about the released checkpoint, whose names the modules carry. A level is a power of two: maps of
-level n have a 2^n-th of the picture's sides, and flows there count pixels of that size.
+Module names match the official checkpoint. Feature maps at level n are downsampled by 2^n, and flows at that level are
+measured in downsampled pixels.
 
 Source: Li et al., AMT (arXiv:2304.09790); checkpoint `amt-s.pth` of MCG-NKU/AMT.
 """
@@ -36,20 +36,23 @@ MATCHING_CHANNELS = 84
 """Channels of the features that are correlated, at level 3."""
 
 SIDE_CHANNELS = 20
-"""Last channels of a residual block, which have two convolutions of their own."""
+"""Number of trailing channels that pass through two extra convolutions in a residual block."""
 
 NUM_CANDIDATES = 3
-"""Pictures that the new frame is the mean of."""
+"""Number of candidate images that are averaged into the predicted frame."""
 
 LOOKUP_RADIUS, PYRAMID_LEVELS = 3, 4
-"""Steps from the middle of a window of correlations to its sides, and sizes at which it is read."""
+"""Radius of the correlation lookup window, and the number of levels in the correlation pyramid."""
 
 SMALLEST_SIDE = 113
-"""Pixels, padded to 128: below, the coarsest correlations are one cell wide, and the original divides by zero."""
+"""Minimum frame side in pixels, which is padded to 128.
+
+For smaller frames, the coarsest correlation map is one cell wide, and the official code divides by zero.
+"""
 
 
 def load(weights: str, device: str) -> Loaded:
-    """Returns the loaded feature."""
+    """Load AMT-S from a checkpoint file onto a device."""
     network = AmtS()
     load_weights(network, require_weights_file(weights, "AMT-S", "amt-s.pth"), "AMT-S", entry="state_dict")
     network.eval().to(device)
@@ -57,29 +60,33 @@ def load(weights: str, device: str) -> Loaded:
 
 
 class InterpolationPass:
-    """Errors of one video; three frames are held at most.
+    """The interpolation errors of one video. At most three frames are kept in memory.
 
     Arrays:
-        error: float64 [P], mean absolute difference between frame 2p + 1 and the one made from frames 2p and 2p + 2,
-            in grey levels; P is 0 for frames that are too small.
+        error: float64 [P], mean absolute difference between frame 2p + 1 and its prediction from frames 2p and 2p + 2,
+            in gray levels; P is 0 for frames that are too small.
         size: int64 [3], height and width of the frames, and `SMALLEST_SIDE`.
     """
 
     def __init__(self, network: AmtS, device: str) -> None:
-        self._network, self._device = network, device
+        self._network = network
+        self._device = device
         self._held: list[Frames] = []
-        self._errors, self._size = DeviceRows(np.float64), (0, 0)
+        self._errors = DeviceRows(np.float64)
+        self._size = (0, 0)
 
     def update(self, frames: Frames) -> None:
         self._size = frames.shape[1], frames.shape[2]
-        for frame in frames if min(self._size) >= SMALLEST_SIDE else ():
+        if min(self._size) < SMALLEST_SIDE:
+            return
+        for frame in frames:
             self._held.append(frame.copy())
             if len(self._held) == 3:
                 before, real, after = self._held
                 difference = self.between(before, after) - frames_to_tensor(real[None], self._device)[0].permute(
                     1, 2, 0
                 )
-                self._errors.append(difference.abs().sum(dtype=torch.float64)[None])  # of whole numbers: exact
+                self._errors.append(difference.abs().sum(dtype=torch.float64)[None])  # exact for integers
                 self._held = [after]
 
     def arrays(self) -> Arrays:
@@ -87,21 +94,22 @@ class InterpolationPass:
         return {"error": error, "size": np.array([*self._size, SMALLEST_SIDE])}
 
     def between(self, before: Frames, after: Frames) -> Tensor:
-        """Returns the frame [H, W, 3] that the network makes between two frames, cut down to whole grey levels.
+        """Predict the frame [H, W, 3] between two frames, rounded down to integer gray levels.
 
-        They are floats, so that what is not finite stays so.
+        The result has a floating-point dtype, so that NaN and infinity are preserved.
         """
         height, width, _ = before.shape
-        pictures = pad_to_multiple(frames_to_tensor(np.stack([before, after]), self._device), 16).float() / 255
+        images = pad_to_multiple(frames_to_tensor(np.stack([before, after]), self._device), 16).float() / 255
         with torch.inference_mode(), full_float32():
-            made = self._network(pictures[:1], pictures[1:])[0]
-        top, left = (made.shape[-2] - height) // 2, (made.shape[-1] - width) // 2
-        frame: Tensor = (made[:, top : top + height, left : left + width] * 255).floor().permute(1, 2, 0)
+            predicted = self._network(images[:1], images[1:])[0]
+        top = (predicted.shape[-2] - height) // 2
+        left = (predicted.shape[-1] - width) // 2
+        frame: Tensor = (predicted[:, top : top + height, left : left + width] * 255).floor().permute(1, 2, 0)
         return frame
 
 
 class AmtS(nn.Module):
-    """Two frames float32 [N, 3, H, W], 0..1, to the one between them; sides are multiples of 16 from 128 on."""
+    """The AMT-S network. Inputs are float32 [N, 3, H, W] in 0..1; H and W are multiples of 16, at least 128."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -115,17 +123,18 @@ class AmtS(nn.Module):
         self.update4 = _Update(level_3, 1)
         self.update3 = _Update(level_2, 2)
         self.update2 = _Update(level_1, 4)
-        pictures = 3 * NUM_CANDIDATES
+        candidate_channels = 3 * NUM_CANDIDATES
         self.comb_block = nn.Sequential(
-            nn.Conv2d(pictures, 2 * pictures, 3, padding=1),
-            nn.PReLU(2 * pictures),
-            nn.Conv2d(2 * pictures, 3, 3, padding=1),
+            nn.Conv2d(candidate_channels, 2 * candidate_channels, 3, padding=1),
+            nn.PReLU(2 * candidate_channels),
+            nn.Conv2d(2 * candidate_channels, 3, 3, padding=1),
         )
 
     def forward(self, before: Tensor, after: Tensor) -> Tensor:
-        """Returns the frame halfway between, 0..1."""
+        """Return the frame halfway between, 0..1."""
         mean = torch.stack([before, after]).mean(dim=(0, 2, 3, 4)).view(-1, 1, 1, 1)
-        before, after = before - mean, after - mean
+        before = before - mean
+        after = after - mean
         both = torch.cat([before, after])
         correlation = Correlation(*self.feat_encoder(both).chunk(2))
         half, quarter, eighth, sixteenth = (maps.chunk(2) for maps in self.encoder(both))
@@ -139,14 +148,14 @@ class AmtS(nn.Module):
         step = self.update2(step, correlation)
         parts = self.decoder1(_build_decoder_input(step, *half), step.flows)
 
-        pictures = _blend_candidates(parts, before, after) + mean
-        joined = pictures.view(-1, NUM_CANDIDATES, 3, *before.shape[-2:]).mean(dim=1)
-        made: Tensor = (joined + self.comb_block(pictures)).clamp(0, 1)
-        return made
+        candidates = _blend_candidates(parts, before, after) + mean
+        average = candidates.view(-1, NUM_CANDIDATES, 3, *before.shape[-2:]).mean(dim=1)
+        predicted: Tensor = (average + self.comb_block(candidates)).clamp(0, 1)
+        return predicted
 
 
 class Correlation:
-    """How well each cell of one frame fits the cells around a place in the other, by their features [N, C, h, w].
+    """All-pairs correlation pyramids between the feature maps [N, C, h, w] of two frames.
 
     Attributes:
         forward: by level, [N * cells of the frame before, 1, h, w of the frame after].
@@ -159,17 +168,20 @@ class Correlation:
         self.backward = _build_pyramid(finest.transpose(1, 2), after, before)
 
     def around(self, flows: Tensor) -> Tensor:
-        """Returns the correlations around where flows from the middle [N, 4, h, w] point: forward, then backward.
+        """Sample the forward and backward correlations around the targets of the flows [N, 4, h, w].
 
-        A cell halfway between the frames sees the whole way from one to the other, twice its own flow.
+        The flows start at the middle frame, so the displacement between the input frames is twice the flow.
         """
-        places, window = make_coordinate_grid(flows), make_window_offsets(LOOKUP_RADIUS, flows.device)
-        both = ((self.forward, flows[:, 2:]), (self.backward, flows[:, :2]))
-        return torch.cat([look_up_correlations(levels, places + 2 * flow, window) for levels, flow in both], dim=1)
+        coordinates = make_coordinate_grid(flows)
+        window = make_window_offsets(LOOKUP_RADIUS, flows.device)
+        directions = ((self.forward, flows[:, 2:]), (self.backward, flows[:, :2]))
+        return torch.cat(
+            [look_up_correlations(levels, coordinates + 2 * flow, window) for levels, flow in directions], dim=1
+        )
 
 
 def _build_pyramid(finest: Tensor, queries: Tensor, keys: Tensor) -> list[Tensor]:
-    """Returns the tables of all levels. A mean of products is the product with the mean, which is quicker."""
+    """Build the correlation pyramid. Pooling the keys is equivalent to pooling the correlations, and faster."""
     tables = [finest.reshape(-1, 1, *keys.shape[-2:])]
     for _ in range(1, PYRAMID_LEVELS):
         keys = functional.avg_pool2d(keys, 2)
@@ -178,13 +190,13 @@ def _build_pyramid(finest: Tensor, queries: Tensor, keys: Tensor) -> list[Tensor
 
 
 def _correlate_all_pairs(queries: Tensor, keys: Tensor) -> Tensor:
-    """Returns the scaled products of every cell with every cell, [N, cells of the queries, cells of the keys]."""
+    """Compute the scaled dot product of every query with every key, [N, query cells, key cells]."""
     products: Tensor = (queries / queries.shape[1] ** 0.5).flatten(2).transpose(1, 2) @ keys.flatten(2)
     return products
 
 
 class LevelEstimate(NamedTuple):
-    """What is known of the new frame at one level.
+    """The estimate of the middle frame at one level.
 
     Attributes:
         flows: [N, 4, h, w], x and y to the frame before, x and y to the frame after.
@@ -196,13 +208,13 @@ class LevelEstimate(NamedTuple):
 
 
 class CandidateInputs(NamedTuple):
-    """What the candidates are made of, at the size of the picture.
+    """The full-resolution outputs of the last decoder, from which the candidate images are blended.
 
     Attributes:
         before: flows to the frame before [N, 6, H, W], x and y of each candidate.
         after: flows to the frame after, likewise.
-        masks: share of the frame before in each candidate [N, 3, H, W], 0..1.
-        residuals: colours that are added to each [N, 9, H, W].
+        masks: blending weight of the frame before in each candidate [N, 3, H, W], 0..1.
+        residuals: colors that are added to each [N, 9, H, W].
     """
 
     before: Tensor
@@ -220,28 +232,29 @@ class _MatchingEncoder(nn.Module):
         self.layer3 = nn.Sequential(_Bottleneck(64, 96), _Bottleneck(96, 96))
         self.conv2 = nn.Conv2d(96, MATCHING_CHANNELS, 1)
 
-    def forward(self, pictures: Tensor) -> Tensor:
-        maps = self.layer3(self.layer2(self.layer1(instance_norm(self.conv1(pictures)).relu())))
+    def forward(self, images: Tensor) -> Tensor:
+        maps = self.layer3(self.layer2(self.layer1(instance_norm(self.conv1(images)).relu())))
         features: Tensor = self.conv2(maps)
         return features
 
 
 class _Bottleneck(nn.Module):
-    """A residual block; one that widens its maps also halves their sides."""
+    """A residual bottleneck block. It downsamples by 2 if it changes the number of channels."""
 
     def __init__(self, inputs: int, outputs: int) -> None:
         super().__init__()
-        inner, stride = outputs // 4, 1 if inputs == outputs else 2
+        inner = outputs // 4
+        stride = 1 if inputs == outputs else 2
         self.conv1 = nn.Conv2d(inputs, inner, 1)
         self.conv2 = nn.Conv2d(inner, inner, 3, stride, 1)
         self.conv3 = nn.Conv2d(inner, outputs, 1)
         self.downsample = nn.Sequential(nn.Conv2d(inputs, outputs, 1, stride)) if stride > 1 else None
 
     def forward(self, maps: Tensor) -> Tensor:
-        straight = maps if self.downsample is None else instance_norm(self.downsample(maps))
+        shortcut = maps if self.downsample is None else instance_norm(self.downsample(maps))
         for convolution in (self.conv1, self.conv2, self.conv3):
             maps = instance_norm(convolution(maps)).relu()
-        return (straight + maps).relu()
+        return (shortcut + maps).relu()
 
 
 class _ContextEncoder(nn.Module):
@@ -252,16 +265,16 @@ class _ContextEncoder(nn.Module):
             for inputs, outputs in zip((3, *CONTEXT_CHANNELS), CONTEXT_CHANNELS, strict=False)
         )
 
-    def forward(self, pictures: Tensor) -> tuple[Tensor, Tensor, Tensor, Tensor]:
-        """Returns the features of levels 1 to 4."""
-        half = self.pyramid1(pictures)
+    def forward(self, images: Tensor) -> tuple[Tensor, Tensor, Tensor, Tensor]:
+        """Return the features of levels 1 to 4."""
+        half = self.pyramid1(images)
         quarter = self.pyramid2(half)
         eighth = self.pyramid3(quarter)
         return half, quarter, eighth, self.pyramid4(eighth)
 
 
 class _Decoder(nn.Module):
-    """Goes one level down: flows and features of twice the size.
+    """A decoder stage that doubles the resolution of the flows and features.
 
     Args:
         width: channels of features in the input, and of the layers inside.
@@ -275,8 +288,9 @@ class _Decoder(nn.Module):
 
     def forward(self, maps: Tensor, flows: Tensor | None = None) -> LevelEstimate:
         out = self.convblock(maps)
-        found, features = out[:, :4], out[:, 4:]
-        return LevelEstimate(found if flows is None else found + _upsample_flows(flows), features)
+        delta = out[:, :4]
+        features = out[:, 4:]
+        return LevelEstimate(delta if flows is None else delta + _upsample_flows(flows), features)
 
 
 class _LastDecoder(nn.Module):
@@ -288,14 +302,15 @@ class _LastDecoder(nn.Module):
         widths = [2 * NUM_CANDIDATES, 2 * NUM_CANDIDATES, NUM_CANDIDATES, 3 * NUM_CANDIDATES]
         before, after, masks, residuals = self.convblock(maps).split(widths, dim=1)
         finer = _upsample_flows(flows)
-        every = [flow.repeat(1, NUM_CANDIDATES, 1, 1) for flow in (finer[:, :2], finer[:, 2:])]
-        return CandidateInputs(before + every[0], after + every[1], masks.sigmoid(), residuals)
+        repeated = [flow.repeat(1, NUM_CANDIDATES, 1, 1) for flow in (finer[:, :2], finer[:, 2:])]
+        return CandidateInputs(before + repeated[0], after + repeated[1], masks.sigmoid(), residuals)
 
 
 class _Residual(nn.Module):
     def __init__(self, width: int) -> None:
         super().__init__()
-        self.conv1, self.conv3 = _build_conv_prelu(width, width), _build_conv_prelu(width, width)
+        self.conv1 = _build_conv_prelu(width, width)
+        self.conv3 = _build_conv_prelu(width, width)
         self.conv2, self.conv4 = (
             _build_conv_prelu(SIDE_CHANNELS, SIDE_CHANNELS),
             _build_conv_prelu(SIDE_CHANNELS, SIDE_CHANNELS),
@@ -313,14 +328,15 @@ class _Residual(nn.Module):
 
 
 class _Update(nn.Module):
-    """Corrects flows and features by the correlations where the flows point.
+    """Refines flows and features with the correlations sampled at the flows' targets.
 
-    It works at level 3, whose maps are `factor` times as small as those that it takes.
+    The block works at level 3, so it downsamples its inputs by `factor` and upsamples its outputs again.
     """
 
     def __init__(self, features: int, factor: int) -> None:
         super().__init__()
-        self._factor, self._leaky = factor, nn.LeakyReLU(0.1)
+        self._factor = factor
+        self._leaky = nn.LeakyReLU(0.1)
         self.convc1 = nn.Conv2d(2 * PYRAMID_LEVELS * (2 * LOOKUP_RADIUS + 1) ** 2, 64, 1)
         self.convf1 = nn.Conv2d(4, 40, 7, padding=3)
         self.convf2 = nn.Conv2d(40, 20, 3, padding=1)
@@ -331,10 +347,10 @@ class _Update(nn.Module):
 
     def forward(self, step: LevelEstimate, correlation: Correlation) -> LevelEstimate:
         flows = _resize(step.flows, 1 / self._factor) / self._factor
-        found = self._leaky(self.convc1(correlation.around(flows)))
-        moved = self._leaky(self.convf2(self._leaky(self.convf1(flows))))
-        joined = self._leaky(self.conv(torch.cat([found, moved], dim=1)))
-        state = self.gru(torch.cat([joined, flows, _resize(step.features, 1 / self._factor)], dim=1))
+        correlation_features = self._leaky(self.convc1(correlation.around(flows)))
+        flow_features = self._leaky(self.convf2(self._leaky(self.convf1(flows))))
+        motion_features = self._leaky(self.conv(torch.cat([correlation_features, flow_features], dim=1)))
+        state = self.gru(torch.cat([motion_features, flows, _resize(step.features, 1 / self._factor)], dim=1))
         return LevelEstimate(
             step.flows + self._factor * _resize(self.flow_head(state), self._factor),
             step.features + _resize(self.feat_head(state), self._factor),
@@ -362,40 +378,41 @@ def _resize(maps: Tensor, factor: float) -> Tensor:
 
 
 def _upsample_flows(flows: Tensor) -> Tensor:
-    """Returns flows one level down: twice the size, and twice as long in its pixels."""
+    """Upsample flows by 2, and scale the vectors to the new resolution."""
     return 2 * _resize(flows, 2)
 
 
 def _build_decoder_input(step: LevelEstimate, first: Tensor, second: Tensor) -> Tensor:
-    """Returns the input of a decoder: what is known, and the context of both frames moved to the new one."""
-    moved = [backward_warp(first, step.flows[:, :2]), backward_warp(second, step.flows[:, 2:])]
-    return torch.cat([step.features, *moved, step.flows], dim=1)
+    """Concatenate the current estimate with the context features of both frames, warped to the middle frame."""
+    warped = [backward_warp(first, step.flows[:, :2]), backward_warp(second, step.flows[:, 2:])]
+    return torch.cat([step.features, *warped, step.flows], dim=1)
 
 
 def _blend_candidates(parts: CandidateInputs, before: Tensor, after: Tensor) -> Tensor:
-    """Returns the candidates [N, 9, H, W], three colours each."""
-    pictures = []
-    for number in range(NUM_CANDIDATES):
-        flow, colours = slice(2 * number, 2 * number + 2), slice(3 * number, 3 * number + 3)
-        mask = parts.masks[:, number : number + 1]
-        moved = mask * backward_warp(before, parts.before[:, flow]) + (1 - mask) * backward_warp(
+    """Warp and blend both frames into three RGB candidates, [N, 9, H, W]."""
+    candidates = []
+    for index in range(NUM_CANDIDATES):
+        flow = slice(2 * index, 2 * index + 2)
+        channels = slice(3 * index, 3 * index + 3)
+        mask = parts.masks[:, index : index + 1]
+        blended = mask * backward_warp(before, parts.before[:, flow]) + (1 - mask) * backward_warp(
             after, parts.after[:, flow]
         )
-        pictures.append(moved + parts.residuals[:, colours])
-    return torch.cat(pictures, dim=1)
+        candidates.append(blended + parts.residuals[:, channels])
+    return torch.cat(candidates, dim=1)
 
 
 def backward_warp(maps: Tensor, flow: Tensor) -> Tensor:
-    """Returns maps [N, C, H, W] read bilinearly where the flow [N, 2, H, W] points; outside is as the border.
+    """Sample maps [N, C, H, W] bilinearly at the targets of a flow [N, 2, H, W], with border padding.
 
-    Example: every pixel shows its right neighbour.
+    Example: every pixel shows its right neighbor.
         >>> warped(torch.tensor([[[[1.0, 2.0, 3.0]]]]), torch.tensor([1.0, 0.0]).view(1, 2, 1, 1).expand(1, 2, 1, 3))
         tensor([[[[2., 3., 3.]]]])
     """
     height, width = maps.shape[-2:]
-    down = torch.arange(height, device=maps.device).view(-1, 1)
-    across = torch.arange(width, device=maps.device)
-    x = (2 * (flow[:, 0] + across) + 1) / width - 1
-    y = (2 * (flow[:, 1] + down) + 1) / height - 1
+    rows = torch.arange(height, device=maps.device).view(-1, 1)
+    columns = torch.arange(width, device=maps.device)
+    x = (2 * (flow[:, 0] + columns) + 1) / width - 1
+    y = (2 * (flow[:, 1] + rows) + 1) / height - 1
     grid = torch.stack([x, y], dim=-1)
     return functional.grid_sample(maps, grid, mode="bilinear", padding_mode="border", align_corners=False)

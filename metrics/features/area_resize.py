@@ -1,4 +1,4 @@
-"""Downscales grayscale images by area averaging, with the result of OpenCV's `INTER_AREA` in a third of its time.
+"""Downscale grayscale images by area averaging, with the result of OpenCV's `INTER_AREA` in a third of its time.
 
 OpenCV has no vectorized code for fractional scale factors. But a scale factor q / p maps every block of p pixels to q
 pixels with the same weights, so the resize is two small matrix products. With integer weights, the products are exact
@@ -21,7 +21,7 @@ MAX_BLOCK = 45
 
 
 def downscale_area(image: Gray, short_side: int) -> Gray:
-    """Returns an image [H, W] scaled down so that its shorter side has `short_side` pixels.
+    """Return an image [H, W] scaled down so that its shorter side has `short_side` pixels.
 
     Example:
         >>> downscale_area(np.tile(np.array([0, 30, 60], np.uint8), (3, 2)), short_side=2).tolist()
@@ -51,7 +51,7 @@ def _resize_with_opencv(image: Gray, scale: Fraction) -> Gray:
 
 
 def _resize_blocks(image: Gray, scale: Fraction) -> Gray:
-    """Resizes an image whose sides are multiples of the denominator of the scale factor."""
+    """Resize an image whose sides are multiples of the denominator of the scale factor."""
     import cv2
 
     block = scale.denominator
@@ -64,8 +64,9 @@ def _resize_blocks(image: Gray, scale: Fraction) -> Gray:
 
 @lru_cache(maxsize=8)
 def _overlap_matrix(scale: Fraction) -> NDArray[np.float32]:
-    """Returns the overlap of each output pixel of a block with each input pixel, [q, p], in 1 / q input pixels."""
-    outputs, inputs = scale.numerator, scale.denominator
+    """Return the overlap of each output pixel of a block with each input pixel, [q, p], in 1 / q input pixels."""
+    outputs = scale.numerator
+    inputs = scale.denominator
     subpixels = np.arange(outputs * inputs)
     overlap = np.zeros((outputs, inputs), np.float32)
     np.add.at(overlap, (subpixels // inputs, subpixels // outputs), 1)

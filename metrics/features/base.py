@@ -1,8 +1,8 @@
 """Features of the frames that several metrics share, computed once per video.
 
-Optical flow and CLIP image features cost more than everything else together, and several metrics read them. Such a
-metric lists the features it needs; metrics that list equal features share one `FeaturePass`, which sees the frames once
-and returns a dictionary of arrays. A metric that shares nothing implements `metrics.api.Metric` alone.
+Optical flow and CLIP image features dominate the cost of scoring, and several metrics need them. Each of these metrics
+lists its features. Metrics with equal features share one `FeaturePass`, which processes the frames once and returns a
+dictionary of arrays. A metric that shares no features only needs to implement `metrics.api.Metric`.
 
 Example: a metric that reads one feature.
     >>> from dataclasses import dataclass
@@ -66,43 +66,43 @@ Arrays = Mapping[str, NDArray[Any]]
 
 
 class FeaturePass(Protocol):
-    """State of one feature on one video; fresh per video."""
+    """The computation of one feature on one video. Each video gets a new pass."""
 
     def update(self, frames: Frames) -> None:
-        """Takes the next frames. How a video is cut into calls never changes a bit of the arrays."""
+        """Process the next frames. The result must be bit-identical however the video is split into calls."""
         ...
 
     def arrays(self) -> Arrays:
-        """Returns the arrays of all frames; called once, after the last `update`."""
+        """Return the arrays of all frames; called once, after the last `update`."""
         ...
 
 
 class PreparingPass(ABC):
-    """A pass of which some work needs no network: other threads do that while the networks of other frames run."""
+    """A pass with a separate preprocessing step, which other threads can run while the network is busy."""
 
     @abstractmethod
     def prepare(self, frames: Frames) -> Any:
-        """Returns what `take` needs of the next frames; called in order, in any thread, and changes no frame."""
+        """Preprocess the next frames for `take`, without modifying them. Called in order, from any thread."""
 
     @abstractmethod
     def take(self, prepared: Any) -> None:
-        """Takes what `prepare` returned, in the same order."""
+        """Process a result of `prepare`. Results arrive in the order of the frames."""
 
     def update(self, frames: Frames) -> None:
         self.take(self.prepare(frames))
 
 
 class FramePass(PreparingPass):
-    """What a network gives for every frame of one video, as one array.
+    """A pass that runs a network on every frame and stacks the outputs into one array.
 
-    Frames go through it in batches of one size, always: networks may round by how many there are.
+    The batch size is fixed, because it can affect a network's floating-point rounding.
 
     Args:
-        name: of the array.
-        run: returns the rows of a prepared batch.
-        batch: frames in each but the last one.
-        empty: shape of the array of a video without frames.
-        prepared: the part of the work that other threads can do; frames in, what `run` takes out.
+        name: The key of the output array.
+        run: Maps a preprocessed batch to one row per frame.
+        batch: The batch size. The last batch may be smaller.
+        empty: The shape of the output for a video without frames.
+        prepared: Preprocesses a batch of frames for `run`. It may be called from another thread.
     """
 
     def __init__(
@@ -113,8 +113,12 @@ class FramePass(PreparingPass):
         empty: tuple[int, ...] = (0,),
         prepared: Callable[[Frames], Any] = np.asarray,
     ) -> None:
-        self._name, self._run, self._empty, self._prepared = name, run, empty, prepared
-        self._buffer, self._rows = FrameBuffer(batch), DeviceRows()
+        self._name = name
+        self._run = run
+        self._empty = empty
+        self._prepared = prepared
+        self._buffer = FrameBuffer(batch)
+        self._rows = DeviceRows()
 
     def prepare(self, frames: Frames) -> list[Any]:
         return [self._prepared(batch) for batch in self._buffer.push(frames)]
@@ -129,15 +133,15 @@ class FramePass(PreparingPass):
 
 
 class LoadedFeature(Protocol):
-    """A loaded feature."""
+    """A feature whose network is loaded and ready to process videos."""
 
     def begin(self, prompt: str) -> FeaturePass:
-        """Returns a fresh pass for one video."""
+        """Return a fresh pass for one video."""
         ...
 
 
 class Loaded:
-    """A loaded feature, given what begins a pass."""
+    """A `LoadedFeature` built from a function that creates the pass for a prompt."""
 
     def __init__(self, start: Callable[[str], FeaturePass]) -> None:
         self._start = start
@@ -147,20 +151,20 @@ class Loaded:
 
 
 class Feature(Protocol):
-    """Settings of something computed from the frames: frozen and hashable, so that equal settings are one feature."""
+    """The settings of a feature. They must be immutable and hashable, so that equal features are computed once."""
 
     def identity(self, prompt: str) -> str:
-        """Returns everything but the frames that its arrays depend on, as one line: their name in the cache."""
+        """Return the cache key: one line that lists everything the arrays depend on, except the frames."""
         ...
 
     def load(self) -> LoadedFeature:
-        """Returns the loaded network; slow, and called once per metric at most."""
+        """Load the network. This is slow, and is called at most once per metric."""
         ...
 
 
 @dataclass(frozen=True)
 class VideoFacts:
-    """Description of a video besides its frames; `seams` as for `metrics.api.Accumulator.compute`."""
+    """The metadata of a video. See `metrics.api.Accumulator.compute` for `seams`."""
 
     prompt: str
     fps: float
@@ -169,7 +173,7 @@ class VideoFacts:
 
 
 class FeatureReader(ABC):
-    """A metric whose score is read from passes alone; `begin` makes it an ordinary `Metric`."""
+    """Base class of metrics that are computed from shared features. `begin` implements the `Metric` protocol."""
 
     info: ClassVar[MetricInfo]
 
@@ -180,37 +184,37 @@ class FeatureReader(ABC):
 
     @abstractmethod
     def features(self) -> tuple[Feature, ...]:
-        """Returns the features this metric reads."""
+        """Return the features this metric reads."""
 
     def features_at(self, fps: float) -> tuple[Feature, ...]:
-        """Returns the features to compute for a video with this frame rate. Override it to sample frames by time."""
+        """Return the features to compute for a video with this frame rate. Override it to sample frames by time."""
         return self.features()
 
     @abstractmethod
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        """Returns the score, given the arrays of every feature."""
+        """Return the score, given the arrays of every feature."""
 
     @abstractmethod
     def window(self, series: Series, start: int, stop: int) -> float | None:
-        """Returns the value on frames start <= i < stop; see `Metric.window`."""
+        """Return the value on frames start <= i < stop; see `Metric.window`."""
 
     def open(self, feature: Feature, prompt: str) -> FeaturePass:
-        """Returns a fresh pass of one of the metric's features, loading its network the first time."""
+        """Return a fresh pass of one of the metric's features, loading its network the first time."""
         if feature not in self._networks:
             self._networks[feature] = feature.load()
         return self._networks[feature].begin(prompt)
 
     def begin(self, prompt: str, fps: float) -> _StandaloneAccumulator:
-        """Returns a fresh accumulator that computes its own passes; see `Metric.begin`."""
+        """Return a fresh accumulator that computes its own passes; see `Metric.begin`."""
         return _StandaloneAccumulator(self, prompt, fps)
 
 
 @runtime_checkable
 class TrackSource(Protocol):
-    """A loaded feature as release 0.1.0 (d6e5b39) knew it: its pass is a track."""
+    """The interface of a loaded feature in release 0.1.0 (d6e5b39), where a pass was called a track."""
 
     def track(self, prompt: str) -> FeaturePass:
-        """Returns a fresh track for one video."""
+        """Return a fresh track for one video."""
         ...
 
 
@@ -219,7 +223,7 @@ class TrackReader(FeatureReader):
 
     @abstractmethod
     def sources(self) -> tuple[Feature, ...]:
-        """Returns the features this metric reads."""
+        """Return the features this metric reads."""
 
     def features(self) -> tuple[Feature, ...]:
         return self.sources()
@@ -232,10 +236,13 @@ class TrackReader(FeatureReader):
 
 
 class _StandaloneAccumulator:
-    """Accumulator of a metric that is scored alone."""
+    """An accumulator that runs a metric's feature passes without sharing them with other metrics."""
 
     def __init__(self, metric: FeatureReader, prompt: str, fps: float) -> None:
-        self._metric, self._prompt, self._fps, self._num_frames = metric, prompt, fps, 0
+        self._metric = metric
+        self._prompt = prompt
+        self._fps = fps
+        self._num_frames = 0
         self._passes = {feature: metric.open(feature, prompt) for feature in dict.fromkeys(metric.features_at(fps))}
 
     def update(self, frames: Frames) -> None:
@@ -249,7 +256,7 @@ class _StandaloneAccumulator:
 
 
 class FrameBuffer:
-    """Cuts a stream of frames of any chunking into batches of one size, so that results do not depend on the chunks."""
+    """Regroups a stream of frames into fixed-size batches, so that results do not depend on the chunk sizes."""
 
     def __init__(self, size: int) -> None:
         self._size = size
@@ -257,7 +264,7 @@ class FrameBuffer:
         self._count = 0
 
     def push(self, frames: Frames) -> list[Frames]:
-        """Returns the full batches [size, H, W, 3] that these frames complete, in order; keeps a copy of the rest."""
+        """Add frames and return the completed batches [size, H, W, 3]. Leftover frames are copied and buffered."""
         batches = []
         while len(frames):
             taken = frames[: self._size - self._count]
@@ -271,17 +278,18 @@ class FrameBuffer:
         return batches
 
     def rest(self) -> list[Frames]:
-        """Returns the last, shorter batch, if there is one."""
+        """Return the last, shorter batch, if there is one."""
         return [self._join()] if self._held else []
 
     def _join(self) -> Frames:
         batch = self._held[0] if len(self._held) == 1 else np.concatenate(self._held)
-        self._held, self._count = [], 0
+        self._held = []
+        self._count = 0
         return batch
 
 
 def iter_batches(chunks: Iterable[Frames], size: int) -> Iterator[Frames]:
-    """Yields a stream of frames of any chunking in batches of one size; the last one may be shorter."""
+    """Regroup chunks of frames into batches of `size` frames. The last batch may be smaller."""
     buffer = FrameBuffer(size)
     for frames in chunks:
         yield from buffer.push(frames)
@@ -289,5 +297,5 @@ def iter_batches(chunks: Iterable[Frames], size: int) -> Iterator[Frames]:
 
 
 def to_json_list(values: NDArray[Any]) -> list[float | None]:
-    """Returns a plain list of the numbers, None where one is not finite."""
+    """Convert an array to a list of floats, with None in place of NaN and infinity."""
     return [float(v) if np.isfinite(v) else None for v in values]

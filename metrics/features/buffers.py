@@ -1,7 +1,7 @@
 """Arrays that grow by a row per frame.
 
-One small array per frame, between the large temporaries of a network, fragments the memory: the process grows by many
-times what it keeps. Here all rows are copied into one piece.
+Allocating a small array per frame between a network's large temporaries fragments the heap, and the process grows to
+many times the size of its data. These buffers copy all rows into one contiguous allocation instead.
 """
 
 from __future__ import annotations
@@ -16,43 +16,46 @@ if TYPE_CHECKING:
 
 
 class FrameRows:
-    """A growing array; its rows are of one shape."""
+    """A growable array whose rows all have the same shape."""
 
     def __init__(self, dtype: DTypeLike) -> None:
-        self._dtype, self._shape, self._bytes = np.dtype(dtype), tuple[int, ...](), bytearray()
+        self._dtype = np.dtype(dtype)
+        self._shape = tuple[int, ...]()
+        self._bytes = bytearray()
 
     def append(self, rows: ArrayLike) -> None:
-        """Copies rows [n, ...] behind those that are there, n >= 0."""
-        given = np.asarray(rows, self._dtype)
-        if len(given):
-            self._shape = given.shape[1:]
-            self._bytes += given.tobytes()
+        """Append a copy of rows [n, ...], where n may be 0."""
+        array = np.asarray(rows, self._dtype)
+        if len(array):
+            self._shape = array.shape[1:]
+            self._bytes += array.tobytes()
 
     def array(self, empty: tuple[int, ...]) -> NDArray[Any]:
-        """Returns all rows [N, ...], an array of the shape `empty` where there are none; none can follow."""
+        """Return all rows [N, ...], or an array of shape `empty` if there are none. Do not append afterwards."""
         if not self._bytes:
             return np.zeros(empty, self._dtype)
         return np.frombuffer(self._bytes, self._dtype).reshape(-1, *self._shape)
 
 
 class DeviceRows:
-    """The same of what a network computes: a GPU is waited for once per video, not for every batch."""
+    """A growable array of network outputs. It synchronizes with the GPU once per video instead of once per batch."""
 
     def __init__(self, dtype: DTypeLike = np.float32) -> None:
-        self._rows, self._waiting = FrameRows(dtype), list["Tensor"]()
+        self._rows = FrameRows(dtype)
+        self._pending = list["Tensor"]()
 
     def append(self, rows: Tensor) -> None:
-        """Takes rows [n, ...]; those of a CPU at once, since small tensors between large ones pin its memory."""
+        """Append rows [n, ...]. CPU tensors are copied immediately, because keeping them would fragment the heap."""
         if rows.device.type == "cpu":
             self._rows.append(rows.numpy())
         else:
-            self._waiting.append(rows.clone())  # a view would keep its whole base tensor on the GPU
+            self._pending.append(rows.clone())  # a view would keep its whole base tensor on the GPU
 
     def array(self, empty: tuple[int, ...]) -> NDArray[Any]:
-        """Returns all rows; see `FrameRows.array`."""
+        """Return all rows; see `FrameRows.array`."""
         import torch
 
-        if self._waiting:
-            self._rows.append(torch.cat(self._waiting).cpu().numpy())
-            self._waiting.clear()
+        if self._pending:
+            self._rows.append(torch.cat(self._pending).cpu().numpy())
+            self._pending.clear()
         return self._rows.array(empty)

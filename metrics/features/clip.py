@@ -1,4 +1,4 @@
-"""Settings of the CLIP features that several metrics share; readable without torch."""
+"""Settings of the CLIP features that several metrics share. This module does not import torch."""
 
 from __future__ import annotations
 
@@ -18,24 +18,24 @@ if TYPE_CHECKING:
     from metrics.features.clip_network import ClipNetwork
 
 RESIZE_MODES = MappingProxyType({"crop": "shortest", "squash": "squash", "pad": "longest"})
-"""What open_clip calls our ways to fit a picture into a square."""
+"""Maps our preprocessing names to open_clip's resize modes."""
 
 OWN_PREPROCESSING = "own"
-"""How scores store the preprocessing of a transformers model. As a setting, it means the same as ""."""
+"""The preprocessing name that scores record for a transformers model. As a setting, it is the same as ""."""
 
 OPEN_CLIP_HUB_PREFIX = "hf-hub:"
-"""Begins open_clip's name of a model whose configuration lies in a repository of its own."""
+"""Prefix of open_clip model names that refer to a Hugging Face repository."""
 
 
 @dataclass
 class ClipSettings:
-    """Settings of a metric that reads a model which compares pictures with texts.
+    """Settings of a metric that uses an image-text model such as CLIP.
 
     Attributes:
-        model: a model of open_clip. OpenAI's weights need a "-quickgelu" name.
+        model: an open_clip model name. OpenAI's weights need a "-quickgelu" name.
         pretrained: one of open_clip's tags, or a weights file.
         weights: folder with `open_clip_config.json` and `open_clip_model.safetensors`; replaces model and pretrained.
-        dtype: of the towers; normalisation, products and means are float32 whatever it is.
+        dtype: the precision of the encoders. Normalization, dot products and means always use float32.
         device: a torch device.
     """
 
@@ -46,21 +46,21 @@ class ClipSettings:
     device: str = "cpu"
 
     def clip_feature(self, preprocess: str = "") -> ClipFeatures:
-        """Returns the pass of the model; `preprocess` as for `ClipFeatures`."""
-        own = {field.name: getattr(self, field.name) for field in fields(ClipSettings)}
-        return ClipFeatures(**own, preprocess=preprocess)
+        """Return the CLIP feature with these settings. See `ClipFeatures` for `preprocess`."""
+        settings = {field.name: getattr(self, field.name) for field in fields(ClipSettings)}
+        return ClipFeatures(**settings, preprocess=preprocess)
 
 
 @dataclass(unsafe_hash=True)
 class ClipFeatures(ClipSettings):
-    """The CLIP pass.
+    """The image and text embeddings of a CLIP-style model.
 
     Attributes:
-        model: also one of transformers, as "hub:OWNER/NAME" or its folder, which brings its own weights and
-            preprocessing whatever the other settings say.
-        preprocess: "crop", "squash" or "pad", as `preprocess` of the metric `clip`; empty for what the model was
-            trained with; or "vbench", a crop of frames that are scaled as floats, without antialiasing, rounding or
-            clamping.
+        model: Also accepts a transformers model, as "hub:OWNER/NAME" or a folder. Such a model uses its own weights and
+            preprocessing, regardless of the other settings.
+        preprocess: "crop", "squash" or "pad", as in the `clip` metric. Empty selects the model's training
+            preprocessing. "vbench" resizes in floating point, without antialiasing, rounding or clamping, and then
+            crops.
     """
 
     preprocess: str = ""
@@ -70,83 +70,83 @@ class ClipFeatures(ClipSettings):
             self.preprocess = ""
         if self.preprocess not in ("", *RESIZE_MODES, "vbench"):
             raise SettingError(
-                "CLIP preprocessing is 'crop', 'squash', 'pad' or 'vbench', or '' for the model's own, "
+                "CLIP preprocessing must be 'crop', 'squash', 'pad' or 'vbench', or '' for the model's own, "
                 f"not {self.preprocess!r}"
             )
         if self.dtype not in ("float32", "float16", "bfloat16"):
-            raise SettingError(f"CLIP towers run in 'float32', 'float16' or 'bfloat16', not {self.dtype!r}")
-        if self._of_transformers() and self.preprocess:
+            raise SettingError(f"The CLIP dtype must be 'float32', 'float16' or 'bfloat16', not {self.dtype!r}")
+        if self._is_transformers_model() and self.preprocess:
             raise SettingError(
-                f"{get_display_name(self.model)} prepares pictures in its own way, not by {self.preprocess!r}"
+                f"{get_display_name(self.model)} uses its own preprocessing: remove the setting {self.preprocess!r}"
             )
 
     def identity(self, prompt: str) -> str:
-        """Returns the name of the features in the cache; the device is left out, as it hardly changes them."""
-        identity = f"clip 1 {self.describe()} {self._files()} {self.fitted()} {self.dtype} {prompt!r}"
+        """Return the cache key. It omits the device, which has a negligible effect on the features."""
+        identity = f"clip 1 {self.describe()} {self._fingerprint_weights()} {self.fitted()} {self.dtype} {prompt!r}"
         return " ".join([identity, *self.text_settings().values()])
 
     def text_settings(self) -> dict[str, str]:
         """Return how prompts are changed before they are tokenized. Scores store this with their settings."""
-        folder = find_model_folder(self.model) if self._of_transformers() else None
+        folder = find_model_folder(self.model) if self._is_transformers_model() else None
         return {"text_case": "lower"} if folder is not None and needs_lowercase(folder) else {}
 
     def describe(self) -> str:
-        """Returns the model's name for people."""
-        if self._of_transformers():
+        """Return the model's display name."""
+        if self._is_transformers_model():
             return get_display_name(self.model)
         return Path(self.weights).name if self.weights else f"{self.model}/{Path(self.pretrained).name}"
 
     def fitted(self) -> str:
-        """Returns the preprocessing by name, that of the model where the settings leave it open; loads no weights.
+        """Return the name of the preprocessing in effect, by default the model's own. Does not load weights.
 
         Source: open_clip 3.3, `factory.py` (where a model's `resize_mode` is looked up), `transform.py:24` (default).
         """
-        if self.preprocess or self._of_transformers():
+        if self.preprocess or self._is_transformers_model():
             return self.preprocess or OWN_PREPROCESSING
-        known: Mapping[str, object] = {}
+        config: Mapping[str, object] = {}
         if self.weights:
-            known = _read_preprocess_config(Path(self.weights) / "open_clip_config.json")
+            config = _read_preprocess_config(Path(self.weights) / "open_clip_config.json")
         elif self.model.startswith(OPEN_CLIP_HUB_PREFIX):
             from huggingface_hub import try_to_load_from_cache
 
-            kept = try_to_load_from_cache(self.model.removeprefix(OPEN_CLIP_HUB_PREFIX), "open_clip_config.json")
-            known = _read_preprocess_config(Path(kept)) if isinstance(kept, str) else {}
+            cached_path = try_to_load_from_cache(self.model.removeprefix(OPEN_CLIP_HUB_PREFIX), "open_clip_config.json")
+            config = _read_preprocess_config(Path(cached_path)) if isinstance(cached_path, str) else {}
         elif self.pretrained != "openai" and not Path(self.pretrained).is_file():  # these two are always cropped
             import open_clip
 
-            known = open_clip.get_pretrained_cfg(self.model, self.pretrained)
-        mode = known.get("resize_mode") or "shortest"
-        return next(name for name, theirs in RESIZE_MODES.items() if theirs == mode)
+            config = open_clip.get_pretrained_cfg(self.model, self.pretrained)
+        mode = config.get("resize_mode") or "shortest"
+        return next(name for name, open_clip_mode in RESIZE_MODES.items() if open_clip_mode == mode)
 
     def load(self) -> ClipNetwork:
-        """Returns the loaded model; a `WeightsError` says which weights are not there."""
+        """Load the model. Raises `WeightsError` if its weights are missing."""
         if self._lacks_default_weights():
             raise WeightsError(
                 f"CLIP {self.model} {self.pretrained} is not on this machine. Run `python -m bench fetch "
-                f"{'clip' if self.model == ClipSettings.model else 'vbench'}`, or name a folder with "
+                f"{'clip' if self.model == ClipSettings.model else 'vbench'}`, or pass a folder with "
                 "open_clip_config.json and open_clip_model.safetensors as `weights`"
             )
 
         from metrics.features import clip_network
 
-        if self._of_transformers():
+        if self._is_transformers_model():
             return clip_network.PretrainedClip(self.model, self.dtype, self.device)
         resize_mode = RESIZE_MODES.get(self.fitted())
         return clip_network.OpenClip(self.model, self.pretrained, self.weights, self.dtype, self.device, resize_mode)
 
     def is_unavailable(self) -> bool:
-        """Returns whether the model needs torch or default weights that this machine does not have."""
+        """Return whether the model needs torch or default weights that this machine does not have."""
         return not is_torch_installed() or self._lacks_default_weights()
 
     def _lacks_default_weights(self) -> bool:
         return not self.weights and self.pretrained == "openai" and is_openai_clip_missing(self.model)
 
-    def _of_transformers(self) -> bool:
+    def _is_transformers_model(self) -> bool:
         return self.model.startswith(HUB_PREFIX) or (Path(self.model) / "config.json").is_file()
 
-    def _files(self) -> str:
-        """Returns the hashes of local weights; a published tag is its own name."""
-        if self._of_transformers():
+    def _fingerprint_weights(self) -> str:
+        """Return a fingerprint of the local weights. A published tag needs none, because it identifies its weights."""
+        if self._is_transformers_model():
             folder = find_model_folder(self.model)
             return fingerprint_files(*sorted(folder.glob("model*.safetensors"))) if folder is not None else "missing"
         if self.weights:
@@ -157,9 +157,9 @@ class ClipFeatures(ClipSettings):
 
 
 def _read_preprocess_config(config: Path) -> Mapping[str, object]:
-    """Returns how a model's own configuration prepares pictures; nothing if unreadable, which loading says."""
+    """Read `preprocess_cfg` from an open_clip config file. Empty if unreadable; loading reports that error."""
     try:
-        found = json.loads(config.read_text("utf-8"))["preprocess_cfg"]
+        settings = json.loads(config.read_text("utf-8"))["preprocess_cfg"]
     except (OSError, ValueError, KeyError, TypeError):
         return {}
-    return found if isinstance(found, dict) else {}
+    return settings if isinstance(settings, dict) else {}

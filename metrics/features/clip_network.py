@@ -1,7 +1,7 @@
-"""Networks that compare pictures with texts: any model of open_clip or transformers, with its own preprocessing.
+"""Image-text models from open_clip and transformers, each with its tokenizer and preprocessing.
 
-Towers may run in half precision; features are normalised, multiplied and averaged in float32, because half precision
-alone would move a score by as much as the published curves differ.
+The encoders may run in half precision, but features are normalized, multiplied and averaged in float32. Doing that in
+half precision would change a score by as much as the published curves differ from each other.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from metrics.runtime.library_logging import mute_logging, quiet_transformers
 from metrics.runtime.weights import load_pretrained
 
 FRAMES_PER_BATCH = 16
-"""Frames that go through the image tower together, always: batches of one size make scores independent of chunking."""
+"""Batch size of the image encoder. It is fixed so that scores do not depend on how the frames are chunked."""
 
 
 class ClipNetwork(ABC):
@@ -34,7 +34,7 @@ class ClipNetwork(ABC):
     Attributes:
         activation: name of the activation in the image tower's blocks: OpenAI's weights need QuickGELU.
         scale: factor by which the model scales cosines.
-        bias: what is added before a sigmoid gives a probability; None for models without one.
+        bias: the logit bias of sigmoid models such as SigLIP; None for other models.
         max_tokens: Number of tokens after which a prompt is truncated.
     """
 
@@ -50,31 +50,31 @@ class ClipNetwork(ABC):
         return ClipFeaturesPass(self, prompt)
 
     def text(self, prompt: str) -> tuple[Tensor, bool]:
-        """Returns the raw text features float32 [D], and whether the prompt was too long and its end cut off."""
+        """Return the unnormalized text embedding, float32 [D], and whether the prompt was truncated."""
         if prompt not in self._texts:
-            self._texts[prompt] = self._encoded(prompt)
+            self._texts[prompt] = self._encode_text(prompt)
         return self._texts[prompt]
 
     def images(self, frames: Frames) -> Tensor:
-        """Returns the raw features float32 [T, D] of frames [T, H, W, 3]; not normalised."""
+        """Return the unnormalized embeddings, float32 [T, D], of frames [T, H, W, 3]."""
         return self.encode(self.prepare(frames))
 
     @abstractmethod
     def prepare(self, frames: Frames) -> Any:
-        """Returns what `encode` takes for frames; called in any thread."""
+        """Preprocess frames for `encode`. May be called from any thread."""
 
     @abstractmethod
     def encode(self, prepared: Any) -> Tensor:
-        """Returns the features of prepared frames."""
+        """Return the features of prepared frames."""
 
     @abstractmethod
-    def _encoded(self, prompt: str) -> tuple[Tensor, bool]: ...
+    def _encode_text(self, prompt: str) -> tuple[Tensor, bool]: ...
 
 
 class OpenClip(ClipNetwork):
-    """A model of open_clip; the arguments are the settings of `metrics.features.clip.ClipFeatures`.
+    """An open_clip model. The arguments are the settings of `metrics.features.clip.ClipFeatures`.
 
-    `resize_mode` is open_clip's name of their preprocessing; None for VBench's, which it does not know.
+    `resize_mode` is an open_clip resize mode, or None for VBench's preprocessing, which open_clip does not offer.
     """
 
     def __init__(
@@ -83,7 +83,9 @@ class OpenClip(ClipNetwork):
         import open_clip
 
         super().__init__()
-        self._as_vbench, self._dtype, self._device = resize_mode is None, dtype, device
+        self._as_vbench = resize_mode is None
+        self._dtype = dtype
+        self._device = device
         name = f"local-dir:{weights}" if weights else model
         try:
             with mute_logging():
@@ -99,50 +101,55 @@ class OpenClip(ClipNetwork):
             raise WeightsError(f"CLIP {name} {pretrained} {reason}. {_suggest_fix(weights)}") from error
         self._tokenizer = open_clip.get_tokenizer(name)
         self.max_tokens = self._tokenizer([""]).shape[1]
-        own = open_clip.transform.PreprocessCfg(**self._model.visual.preprocess_cfg)
-        self._own = replace(own, resize_mode=resize_mode or own.resize_mode)
-        self._fitted = open_clip.transform.image_transform_v2(self._own, is_train=False)
+        default_config = open_clip.transform.PreprocessCfg(**self._model.visual.preprocess_cfg)
+        self._preprocess_config = replace(default_config, resize_mode=resize_mode or default_config.resize_mode)
+        self._transform = open_clip.transform.image_transform_v2(self._preprocess_config, is_train=False)
         self._side = _get_input_side(self._model.visual.image_size)
-        named = (type(module).__name__ for module in self._model.visual.modules())
-        self.activation = next((name for name in named if "GELU" in name), "other")
+        module_names = (type(module).__name__ for module in self._model.visual.modules())
+        self.activation = next((name for name in module_names if "GELU" in name), "other")
         self.scale = float(self._model.logit_scale.detach().float().exp())
         self.bias = None if self._model.logit_bias is None else float(self._model.logit_bias.detach())
 
     def prepare(self, frames: Frames) -> Frames | Tensor:
-        """Returns pictures normalised as the model wants them; for "vbench" the frames, which its device resizes."""
+        """Resize and normalize frames. VBench's preprocessing runs later on the device, in `pixels`."""
         if self._as_vbench:
             return frames
-        pictures = torch.stack([self._fitted(Image.fromarray(frame)) for frame in frames])
-        return pictures.contiguous(memory_format=torch.channels_last)  # in another, convolutions round otherwise
+        images = torch.stack([self._transform(Image.fromarray(frame)) for frame in frames])
+        return images.contiguous(memory_format=torch.channels_last)  # the layout affects rounding
 
     def pixels(self, prepared: Frames | Tensor) -> Tensor:
-        """Returns prepared frames as the image tower takes them, normalised float32 [T, 3, side, side]."""
+        """Return the normalized input of the image encoder on its device, float32 [T, 3, side, side]."""
         if not isinstance(prepared, np.ndarray):
             return to_device(prepared, self._device)
-        whole = frames_to_tensor(prepared, self._device).float()
-        scaled = resize(whole, [self._side], InterpolationMode(self._own.interpolation), antialias=False)
-        return normalize_pixels(center_crop(scaled, [self._side]), self._own.mean, self._own.std)
+        full_size = frames_to_tensor(prepared, self._device).float()
+        scaled = resize(
+            full_size, [self._side], InterpolationMode(self._preprocess_config.interpolation), antialias=False
+        )
+        return normalize_pixels(
+            center_crop(scaled, [self._side]), self._preprocess_config.mean, self._preprocess_config.std
+        )
 
     def encode(self, prepared: Frames | Tensor) -> Tensor:
         with torch.inference_mode():
             features: Tensor = self._model.encode_image(self.pixels(prepared).to(getattr(torch, self._dtype)))
         return features.float()
 
-    def _encoded(self, prompt: str) -> tuple[Tensor, bool]:
+    def _encode_text(self, prompt: str) -> tuple[Tensor, bool]:
         tokens = self._tokenizer([prompt])
         with torch.inference_mode():
             features = self._model.encode_text(tokens.to(self._device))[0].float()
-        # Whether room for one token more shows more of the prompt; padding may share the id of the end.
+        # Detect truncation by allowing one more token. Counting fails if padding has the id of the end token.
         longer, empty = self._tokenizer([prompt, ""], context_length=tokens.shape[1] + 1)
         return features, _strip_padding(tokens[0], empty[-1]) != _strip_padding(longer, empty[-1])
 
 
 class PretrainedClip(ClipNetwork):
-    """A model of transformers, such as SigLIP: "hub:OWNER/NAME", which the hub's cache holds, or a folder."""
+    """A transformers model such as SigLIP, given as a folder or as "hub:OWNER/NAME" in the Hugging Face cache."""
 
     def __init__(self, model: str, dtype: str, device: str) -> None:
         super().__init__()
-        folder, name = find_model_folder(model), get_display_name(model)
+        folder = find_model_folder(model)
+        name = get_display_name(model)
         fetch = f"run `python -m bench fetch clip --set metrics.clip.model=hub:{name}`"
         if folder is None:
             raise WeightsError(f"{name} is not on this machine: {fetch}")
@@ -157,26 +164,28 @@ class PretrainedClip(ClipNetwork):
             network = load_pretrained(AutoModel, folder, use_safetensors=True, dtype=dtype)
         except (OSError, ValueError, RuntimeError, ImportError) as error:
             raise WeightsError(f"{name} cannot be loaded: {error}. If files are missing, {fetch}") from error
-        self._network, self._device, self._dtype = network.to(device), device, getattr(torch, dtype)
+        self._network = network.to(device)
+        self._device = device
+        self._dtype = getattr(torch, dtype)
         self._lowercase = needs_lowercase(folder)
         self.max_tokens = min(self._processor.tokenizer.model_max_length, config.text_config.max_position_embeddings)
         self.activation = str(config.vision_config.hidden_act)
         self.scale = float(network.logit_scale.detach().float().exp())
-        added = dict(network.named_parameters()).get("logit_bias")
-        self.bias = None if added is None else float(added.detach())
+        logit_bias = dict(network.named_parameters()).get("logit_bias")
+        self.bias = None if logit_bias is None else float(logit_bias.detach())
 
     def prepare(self, frames: Frames) -> dict[str, Tensor]:
         pixels = torch.from_numpy(frames).permute(0, 3, 1, 2)
         return dict(self._processor(images=pixels, input_data_format="channels_first", return_tensors="pt"))
 
     def encode(self, prepared: dict[str, Tensor]) -> Tensor:
-        placed = {name: to_device(values, self._device) for name, values in prepared.items()}
-        placed["pixel_values"] = placed["pixel_values"].to(self._dtype)
+        inputs = {name: to_device(values, self._device) for name, values in prepared.items()}
+        inputs["pixel_values"] = inputs["pixel_values"].to(self._dtype)
         with torch.inference_mode():
-            features: Tensor = self._network.get_image_features(**placed).pooler_output.float()
+            features: Tensor = self._network.get_image_features(**inputs).pooler_output.float()
         return features
 
-    def _encoded(self, prompt: str) -> tuple[Tensor, bool]:
+    def _encode_text(self, prompt: str) -> tuple[Tensor, bool]:
         if self._lowercase:
             prompt = prompt.lower()
         settings: dict[str, Any] = {"padding": "max_length", "max_length": self.max_tokens, "return_tensors": "pt"}
@@ -189,35 +198,37 @@ class PretrainedClip(ClipNetwork):
 
 
 class ClipFeaturesPass(FramePass):
-    """Features of one video.
+    """The image and text embeddings of one video.
 
     Arrays:
         image: float32 [T, D], raw image features.
-        text: float32 [D], raw text features of the prompt; [K, D] of each of K texts where it changes.
-        truncated: bool [1], whether the prompt was cut off.
-        max_tokens: int [1], the length it was cut to; only if it was.
-        activation, scale, bias: [1], those of `ClipNetwork`; `bias` of a sigmoid model alone.
-        style: float32 [D], of a `StyledPrompt` alone: raw text features of the name of the style.
+        text: float32 [D], raw text features of the prompt; [K, D] for a schedule of K prompts.
+        truncated: bool [1], whether the prompt was truncated.
+        max_tokens: int [1], the token limit. Only present if the prompt was truncated.
+        activation, scale, bias: [1], see `ClipNetwork`. `bias` is only present for sigmoid models.
+        style: float32 [D], the text embedding of the style. Only present for a `StyledPrompt`.
     """
 
     def __init__(self, network: ClipNetwork, prompt: str) -> None:
         super().__init__("image", network.encode, FRAMES_PER_BATCH, prepared=network.prepare)
-        self._network, self._prompt = network, prompt
+        self._network = network
+        self._prompt = prompt
 
     def arrays(self) -> Arrays:
-        prompt, network = self._prompt, self._network
+        prompt = self._prompt
+        network = self._network
         texts = prompt.texts if isinstance(prompt, PromptSchedule) else (prompt,)
-        encoded, cut = zip(*map(network.text, texts), strict=True)
+        encoded, truncated = zip(*map(network.text, texts), strict=True)
         text = torch.stack(encoded) if isinstance(prompt, PromptSchedule) else encoded[0]
         self._empty = (0, text.shape[-1])
         arrays = {
             **super().arrays(),
             "text": text.cpu().numpy(),
-            "truncated": np.array([any(cut)]),
+            "truncated": np.array([any(truncated)]),
             "activation": np.array([network.activation]),
             "scale": np.array([network.scale], np.float32),
         }
-        if any(cut):
+        if any(truncated):
             arrays["max_tokens"] = np.array([network.max_tokens])
         if network.bias is not None:
             arrays["bias"] = np.array([network.bias], np.float32)
@@ -227,26 +238,26 @@ class ClipFeaturesPass(FramePass):
 
 
 def _strip_padding(tokens: Tensor, padding: Tensor) -> list[int]:
-    """Returns the tokens from the first to the last that is none of padding.
+    """Remove leading and trailing padding tokens.
 
-    Example: the end (9) pads, too.
+    Example: the end token (9) is also the padding token.
         >>> _without_padding(torch.tensor([8, 4, 9, 5, 9, 9]), torch.tensor(9))
         [8, 4, 9, 5]
     """
-    places = (tokens != padding).nonzero().flatten().tolist()
-    kept: list[int] = tokens[places[0] : places[-1] + 1].tolist() if places else []
-    return kept
+    indices = (tokens != padding).nonzero().flatten().tolist()
+    stripped: list[int] = tokens[indices[0] : indices[-1] + 1].tolist() if indices else []
+    return stripped
 
 
 def _get_input_side(image_size: Any) -> int:
     height, width = image_size if isinstance(image_size, tuple | list) else (image_size, image_size)
     if height != width:
-        raise WeightsError(f"CLIP models with square input are supported, not {height} x {width}")
+        raise WeightsError(f"Only CLIP models with square input are supported, not {height} x {width}")
     return int(height)
 
 
 def _is_cache_miss(error: BaseException | None) -> bool:
-    """Returns whether an error came of a file that the hub's cache does not have."""
+    """Return whether an error was caused by a file that is missing from the Hugging Face cache."""
     from huggingface_hub.errors import LocalEntryNotFoundError
 
     while error is not None and not isinstance(error, LocalEntryNotFoundError):
@@ -256,8 +267,8 @@ def _is_cache_miss(error: BaseException | None) -> bool:
 
 def _suggest_fix(weights: str) -> str:
     if weights:
-        return f"{weights} must hold open_clip_config.json and open_clip_model.safetensors"
+        return f"{weights} must contain open_clip_config.json and open_clip_model.safetensors"
     return (
-        "Run `python -m bench fetch clip`, or name a folder with open_clip_config.json and open_clip_model.safetensors "
+        "Run `python -m bench fetch clip`, or pass a folder with open_clip_config.json and open_clip_model.safetensors "
         "as `weights`"
     )

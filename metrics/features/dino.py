@@ -1,4 +1,4 @@
-"""DINO and DINOv2 features of every frame; any image encoder of transformers may stand in for them.
+"""Per-frame DINO and DINOv2 features. A CLIP image encoder in transformers format can be used instead.
 
 Source: Caron et al., DINO (arXiv:2104.14294); Oquab et al., DINOv2 (arXiv:2304.07193).
 """
@@ -24,20 +24,24 @@ MEAN, STD = (0.485, 0.456, 0.406), (0.229, 0.224, 0.225)
 """Mean and standard deviation of ImageNet's channels. Source: facebookresearch/dino, `eval_knn.py`."""
 
 HEAD_WIDTH = 64
-"""Width of an attention head in every released size of DINO and DINOv2."""
+"""Width of an attention head in every pretrained size of DINO and DINOv2."""
 
 INTERPOLATION_OFFSET = 0.1
-"""Added to the number of patches a side before the position table is scaled to it. It shifts the sampling grid, and the
-released features depend on it. Source: facebookresearch/dino, `vision_transformer.py:174-194`; dinov2 likewise."""
+"""Offset added to the number of patches per side when the position embeddings are interpolated.
+
+It shifts the sampling grid, which is necessary to reproduce the official features.
+
+Source: facebookresearch/dino, `vision_transformer.py:174-194`; dinov2 likewise.
+"""
 
 FRAMES_PER_BATCH = 8
 
 Network = Callable[[Tensor], Tensor]
-"""Pictures [N, 3, H, W] in, features [N, D] out."""
+"""Maps images [N, 3, H, W] to features [N, D]."""
 
 
 def load(weights: str, device: str, preprocess: str) -> Loaded:
-    """Returns the loaded feature."""
+    """Load a DINO model as a feature. See `preprocess_frames` for `preprocess`."""
     network = load_dino(weights, device)
 
     def features(frames: Frames) -> Tensor:
@@ -48,56 +52,56 @@ def load(weights: str, device: str, preprocess: str) -> Loaded:
 
 
 def preprocess_frames(frames: Frames, preprocess: str, device: str) -> Tensor:
-    """Returns frames [T, H, W, 3] as the networks take them, float32 [T, 3, h, w]; resized as floats, never rounded.
+    """Resize and normalize frames [T, H, W, 3] to float32 [T, 3, h, w], without intermediate rounding.
 
     "vbench" scales the short side to 224 without antialiasing and crops nothing (DINO); "long" scales it to 256 with
     antialiasing and crops 224 (DINOv2 in VBench-Long).
     """
     pixels = frames_to_tensor(frames, device).float()
     if preprocess == "vbench":
-        fitted = resize(pixels, [224], InterpolationMode.BILINEAR, antialias=False)
+        resized = resize(pixels, [224], InterpolationMode.BILINEAR, antialias=False)
     else:
-        fitted = center_crop(resize(pixels, [256], InterpolationMode.BICUBIC, antialias=True), [224])
-    return normalize_pixels(fitted, MEAN, STD)
+        resized = center_crop(resize(pixels, [256], InterpolationMode.BICUBIC, antialias=True), [224])
+    return normalize_pixels(resized, MEAN, STD)
 
 
 def load_dino(weights: str, device: str) -> Network:
-    """Returns a network in evaluation mode.
+    """Return a network in evaluation mode.
 
-    A folder whose `config.json` says "clip_vision_model" or "dinov2" holds a network of transformers (the miniature
-    image encoder stands in for DINO so); everything else is a transformer under DINO's names.
+    If `config.json` has the model type "dinov2" or "clip_vision_model", the folder is loaded with transformers. This
+    lets the toy image encoder replace DINO. Any other checkpoint must use DINO's parameter names.
     """
     file = resolve_weights_file(weights)
     if not file.is_file():
         raise WeightsError(
-            f'no DINO weights at "{weights}": run `python -m bench fetch vbench`, or name a folder with '
+            f'no DINO weights at "{weights}": run `python -m bench fetch vbench`, or pass a folder with '
             "model.safetensors as `weights`"
         )
     import transformers
 
-    described = read_model_config(file)
-    if described.get("model_type") == "dinov2":  # it scales the position table in its own way
+    config = read_model_config(file)
+    if config.get("model_type") == "dinov2":  # transformers interpolates the position embeddings differently
         dinov2 = load_pretrained(transformers.Dinov2Model, file.parent).float().to(device)
         # `pooler_output` is a view that would keep the features of all patches alive.
-        return lambda pictures: dinov2(pixel_values=pictures).pooler_output.clone()
-    if described.get("model_type") == "clip_vision_model":
+        return lambda images: dinov2(pixel_values=images).pooler_output.clone()
+    if config.get("model_type") == "clip_vision_model":
         clip = load_pretrained(transformers.CLIPVisionModelWithProjection, file.parent).float().to(device)
-        return lambda pictures: clip(pixel_values=pictures, interpolate_pos_encoding=True).image_embeds
+        return lambda images: clip(pixel_values=images, interpolate_pos_encoding=True).image_embeds
     state = {name: tensor for name, tensor in read_tensors(file).items() if name != "mask_token"}
     try:
-        network = VisionTransformer(**infer_architecture(state, int(described.get("num_heads", 0))))
+        network = VisionTransformer(**infer_architecture(state, int(config.get("num_heads", 0))))
         network.load_state_dict(state)
     except (KeyError, RuntimeError) as error:
-        raise WeightsError(f"{file} does not hold a DINO transformer: {error}") from error
-    placed: Network = network.eval().to(device)
-    return placed
+        raise WeightsError(f"{file} is not a DINO checkpoint: {error}") from error
+    loaded: Network = network.eval().to(device)
+    return loaded
 
 
 def infer_architecture(state: Mapping[str, Tensor], heads: int = 0) -> dict[str, Any]:
-    """Returns the sizes of the transformer a checkpoint belongs to; raises KeyError where it is of none.
+    """Infer the arguments of `VisionTransformer` from a state dict. Raises KeyError if it is not a ViT.
 
     Args:
-        heads: of the attention, which shapes do not show; 0 for heads of the released width.
+        heads: The number of attention heads, which tensor shapes do not reveal. 0 derives it from `HEAD_WIDTH`.
     """
     width, _, patch, _ = state["patch_embed.proj.weight"].shape
     return {
@@ -112,13 +116,13 @@ def infer_architecture(state: Mapping[str, Tensor], heads: int = 0) -> dict[str,
 
 
 class VisionTransformer(timm.VisionTransformer):  # type: ignore[misc]
-    """Pictures float32 [N, 3, H, W] to class tokens float32 [N, width], after the last normalisation.
+    """DINO's ViT. Maps images, float32 [N, 3, H, W], to layer-normalized class tokens, float32 [N, width].
 
     Args:
         patch: side of a patch, pixels.
-        table: side of the position table, patches.
-        mlp: width inside of the blocks' second half.
-        scaled: whether each half of a block is scaled by learned factors, as in DINOv2.
+        table: side of the grid of position embeddings, in patches.
+        mlp: hidden width of the MLP in each block.
+        scaled: whether the blocks use LayerScale, as in DINOv2.
     """
 
     def __init__(
@@ -136,23 +140,23 @@ class VisionTransformer(timm.VisionTransformer):  # type: ignore[misc]
             weight_init="skip",
         )
 
-    def forward(self, pictures: Tensor) -> Tensor:
-        """Returns the class tokens; pixels beyond the last whole patch are not looked at."""
-        patches = self.patch_embed.proj(pictures)
+    def forward(self, images: Tensor) -> Tensor:
+        """Return the class tokens; pixels beyond the last whole patch are ignored."""
+        patches = self.patch_embed.proj(images)
         positions = interpolate_positions(
-            self.pos_embed, *patches.shape[-2:], square=pictures.shape[-2] == pictures.shape[-1]
+            self.pos_embed, *patches.shape[-2:], square=images.shape[-2] == images.shape[-1]
         )
-        tokens = torch.cat([self.cls_token.expand(len(pictures), -1, -1), patches.flatten(2).transpose(1, 2)], dim=1)
+        tokens = torch.cat([self.cls_token.expand(len(images), -1, -1), patches.flatten(2).transpose(1, 2)], dim=1)
         token: Tensor = self.norm(self.blocks(tokens + positions)[:, 0])
         return token
 
 
 def interpolate_positions(table: Tensor, rows: int, columns: int, *, square: bool) -> Tensor:
-    """Returns the position table [1, 1 + rows * columns, width] for a picture of so many patches.
+    """Resize the position embeddings to a grid of patches, [1, 1 + rows * columns, width].
 
     Args:
         table: [1, 1 + side * side, width], the class token's position first.
-        square: whether the picture is exactly square; only then is a fitting table taken as it is.
+        square: whether the image is exactly square; interpolation is only skipped for square images.
 
     Source: facebookresearch/dino, `vision_transformer.py:174-194`.
     """

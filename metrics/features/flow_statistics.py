@@ -1,4 +1,4 @@
-"""Per-pair numbers of a video from its optical flow: one pass, from which MAWE, seams and stillness all read."""
+"""Optical flow statistics of each frame pair, computed once and shared by the MAWE, seam and stillness metrics."""
 
 from __future__ import annotations
 
@@ -30,13 +30,13 @@ FRAMES_PER_BATCH = 8
 
 @dataclass(kw_only=True)
 class FlowSettings:
-    """Settings of a metric that reads optical flow; metrics with equal ones share one pass.
+    """Settings of a metric that uses optical flow. Metrics with equal settings share one pass.
 
     Attributes:
         flow: estimator of optical flow; see `metrics.flow.estimators.load_estimator`.
-        size: side of the square the frames are squashed to for the flow, pixels; 0 keeps their size.
+        size: frames are resized to a square with this side in pixels; 0 keeps their resolution.
         flow_weights: weights file or folder of the estimator, empty for the default.
-        flow_precision: arithmetic of its network; anything but "float32" leaves parity.
+        flow_precision: the precision of the network. Only "float32" reproduces the reference results.
         device: a torch device.
     """
 
@@ -47,7 +47,7 @@ class FlowSettings:
     device: str = "cpu"
 
     def flow_feature(self) -> FlowStatistics:
-        """Returns the flow pass."""
+        """Return the flow feature with these settings."""
         return FlowStatistics(**{field.name: getattr(self, field.name) for field in fields(FlowSettings)})
 
     def resolved(self) -> Mapping[str, str]:
@@ -56,10 +56,10 @@ class FlowSettings:
 
 @dataclass(unsafe_hash=True)
 class FlowStatistics(FlowSettings):
-    """The flow pass."""
+    """The optical flow statistics as a shareable feature."""
 
     def is_unavailable(self) -> bool:
-        """Returns whether the estimator needs torch or default weights that this machine does not have.
+        """Return whether the estimator needs torch or default weights that this machine does not have.
 
         A wrong path in `flow_weights` does not count: it is a mistake, which `load` reports.
         """
@@ -80,7 +80,7 @@ class FlowStatistics(FlowSettings):
         from metrics.flow.estimators import load_estimator
 
         if self.size < 0:
-            raise SettingError(f"`size` is the side of a square in pixels, or 0 to keep the frames: not {self.size}")
+            raise SettingError(f"`size` must be a side length in pixels, or 0 to keep the resolution; got {self.size}")
         if self.flow == "dis":
             return Loaded(lambda prompt: DisStatisticsPass(self.size))
         estimator = load_estimator(self.flow, self.flow_weights, self.device, self.flow_precision)
@@ -88,36 +88,39 @@ class FlowStatistics(FlowSettings):
 
 
 class FlowStatisticsPass(PreparingPass):
-    """Per-pair numbers of one video.
+    """The flow statistics of one video.
 
-    Arrays, all [P] for P frame pairs (pair i is frames i and i + 1) but the last:
-        warp_error: float32, mean squared error per channel on known cells, 0..255 scale.
+    Arrays (shape [P] for P frame pairs, where pair i is frames i and i + 1):
+        warp_error: float32, mean squared error per channel on covered pixels, 0..255 scale.
         motion: float32, mean length of the flow, pixels of the resized frame.
         motion_squared: float64, mean squared length.
-        known: int64, known cells.
+        known: int64, the number of pixels that the warped frame covers.
         flow_change: float32, mean length of the difference to the flow of the pair before; nan for pair 0.
-        cells: int64 [1], cells of a frame.
+        cells: int64 [1], the number of pixels per frame.
     """
 
     def __init__(self, estimator: FlowEstimator, size: int) -> None:
-        self._device, self._stream, self._size = estimator.device, estimator.stream(), size
-        self._buffer, self._rows = FrameBuffer(FRAMES_PER_BATCH), DeviceRows(np.float64)
+        self._device = estimator.device
+        self._stream = estimator.stream()
+        self._size = size
+        self._buffer = FrameBuffer(FRAMES_PER_BATCH)
+        self._rows = DeviceRows(np.float64)
         self._last_flow: Tensor | None = None
         self._cells = 0
 
     def prepare(self, frames: Frames) -> list[Tensor]:
-        return [self._resized(batch) for batch in self._buffer.push(frames)]
+        return [self._resize(batch) for batch in self._buffer.push(frames)]
 
     def take(self, prepared: Iterable[Tensor]) -> None:
         for batch in prepared:
             self._measure(self._stream.push(batch))
 
     def arrays(self) -> Arrays:
-        self.take(map(self._resized, self._buffer.rest()))
+        self.take(map(self._resize, self._buffer.rest()))
         self._measure(self._stream.flush())
         return _name_columns(self._rows.array((0, 5)), self._cells)
 
-    def _resized(self, frames: Frames) -> Tensor:
+    def _resize(self, frames: Frames) -> Tensor:
         return resize_frames(frames, self._size, self._device)
 
     def _measure(self, batches: Iterable[FlowPairs]) -> None:
@@ -126,13 +129,19 @@ class FlowStatisticsPass(PreparingPass):
         from metrics.flow.warping import pair_numbers
 
         for pairs in batches:
-            found = pair_numbers(pairs.left, pairs.right, pairs.flow)
-            numbers = (found.warp_error, found.motion, found.motion_squared, found.known, self._change(pairs.flow))
+            statistics = pair_numbers(pairs.left, pairs.right, pairs.flow)
+            columns = (
+                statistics.warp_error,
+                statistics.motion,
+                statistics.motion_squared,
+                statistics.known,
+                self._measure_change(pairs.flow),
+            )
             self._cells = pairs.left.shape[-2] * pairs.left.shape[-1]
-            self._rows.append(torch.stack([column.double() for column in numbers], dim=1))
+            self._rows.append(torch.stack([column.double() for column in columns], dim=1))
 
-    def _change(self, flow: Tensor) -> Tensor:
-        """Returns the mean length of each flow's difference to the one before it, nan where there is none."""
+    def _measure_change(self, flow: Tensor) -> Tensor:
+        """Return the mean endpoint distance between each flow and the previous one; NaN for the first flow."""
         import torch
 
         first = torch.full_like(flow[:1], torch.nan) if self._last_flow is None else self._last_flow
@@ -161,7 +170,7 @@ class DisStatisticsPass(PreparingPass):
             self._last_frame = frame.copy()
 
     def take(self, prepared: None) -> None:
-        """Does nothing: without a neural network, `prepare` does all the work."""
+        """Do nothing: without a neural network, `prepare` does all the work."""
 
     def arrays(self) -> Arrays:
         return _name_columns(self._rows.array((0, 5)), self._cells)
@@ -177,7 +186,7 @@ class DisStatisticsPass(PreparingPass):
 
 
 def _name_columns(rows: NDArray[np.float64], cells: int) -> Arrays:
-    """Converts one row per frame pair to the arrays that `FlowStatisticsPass` documents."""
+    """Convert one row per frame pair to the arrays that `FlowStatisticsPass` documents."""
     warp_error, motion, motion_squared, known, flow_change = rows.T
     return {
         "warp_error": warp_error.astype(np.float32),

@@ -1,7 +1,8 @@
-"""Statistics of every frame: colour, exposure, sharpness, a thumbnail, and how far it is from others.
+"""Per-frame pixel statistics: color, exposure, sharpness, a thumbnail, and distances to other frames.
 
-Seams, stillness, exposure, flickering and repetition read these. All together cost about as much as decoding, and the
-difference alone a fifteenth of that, so every column is a feature of its own.
+The seam, stillness, exposure, flickering and repetition metrics use these statistics. Computing all of them costs about
+as much as decoding, but the frame difference costs only a fifteenth of that. Each column is therefore a separate
+feature.
 """
 
 from __future__ import annotations
@@ -24,42 +25,49 @@ THUMBNAIL_SIDE = 16
 """Side of a thumbnail in pixels: small enough that codec noise averages out, large enough to tell poses apart."""
 
 MAX_EXACT_AREA = 2**16
-"""Bytes whose sum is exact in float32, in whatever order they are added."""
+"""Maximum number of uint8 values whose float32 sum is exact in any order."""
 
 MAX_ANCHORS = 3
-"""First frames that every frame is compared with. Source: LoL (arXiv:2601.16914) anchors on 1 to 3 sink frames."""
+"""Number of initial frames (anchors) that every frame is compared with.
+
+Source: LoL (arXiv:2601.16914) anchors on 1 to 3 sink frames.
+"""
 
 LUMA_WEIGHTS = (0.2126, 0.7152, 0.0722)
 """Weights of R, G, B. Source: ITU-R BT.709."""
 
 EDGE_SIDE = 256
-"""Shorter side in pixels to which larger frames are shrunk before their edges are measured: it keeps out the grain, and
-makes the widths of videos of different sizes comparable."""
+"""Shorter side in pixels to which larger frames are downscaled before edges are measured.
+
+Downscaling suppresses grain and makes edge widths comparable across resolutions.
+"""
 
 NOISE_MASK = np.array([[1, -2, 1], [-2, 4, -2], [1, -2, 1]], np.float32)
-"""Difference of two Laplacians: it leaves neither edges nor slopes, only noise."""
+"""Difference of two Laplacians, which suppresses edges and gradients and keeps the noise."""
 
 NOISE_BLOCK, NOISE_QUANTILE = 8, 0.25
-"""Side in pixels of the blocks in which noise is measured, and the share of them that counts as calm."""
+"""Side in pixels of the blocks in which noise is measured, and the quantile over blocks that is reported."""
 
 CLIPPED_HIGH, CLIPPED_LOW = 252, 3
-"""Largest channel from which on, and up to which, a pixel counts as clipped: codecs blur 255 and 0 by this much."""
+"""A pixel is clipped if its largest channel reaches one of these limits. The margin allows for codec error."""
 
 MAX_GROUP_FRAMES, MAX_GROUP_PIXELS = 4, 2**22
-"""Frames whose grey levels are summed together, and how many pixels these have at most: the C library gives larger
-pieces of memory back to the kernel each time, and clearing new ones takes longer than the sums."""
+"""Limits on the frames and total pixels in a group whose contrast is measured in one call.
+
+The allocator returns larger buffers to the kernel, and zeroing new pages takes longer than the measurement.
+"""
 
 STRIP_ROWS = 64
-"""Rows of frames that are converted to luma at once: what belongs to them stays in a core's cache."""
+"""Number of rows converted to luma at a time, chosen to fit in the CPU cache."""
 
 STRIP_PIXELS = 100_000
 """Pixels whose saturation and clipping are measured at once."""
 
 EXPOSURE_COLUMNS = ("luma", "saturation", "clipped_high", "clipped_low", "contrast")
-"""What `measure_exposure` measures: mean luma, mean saturation, shares of clipped pixels, standard deviation of luma."""
+"""Outputs of `measure_exposure`: mean luma, mean saturation, clipped fractions, standard deviation of luma."""
 
 DETAIL_COLUMNS = ("edge_width", "noise")
-"""What `measure_detail` measures."""
+"""Outputs of `measure_detail`."""
 
 FRAME_COLUMNS: Mapping[str, tuple[type[np.number[Any]], tuple[int, ...]]] = MappingProxyType(
     {
@@ -71,7 +79,7 @@ FRAME_COLUMNS: Mapping[str, tuple[type[np.number[Any]], tuple[int, ...]]] = Mapp
         "detail": (np.float64, (len(DETAIL_COLUMNS),)),
     }
 )
-"""Arrays of the pass, with the type of their numbers and the shape of a row."""
+"""The dtype and row shape of each output array."""
 
 
 @dataclass(frozen=True)
@@ -79,7 +87,7 @@ class FrameStatistics:
     """Settings of the frame-statistics pass, which has no weights.
 
     Attributes:
-        column: the one of `FRAME_COLUMNS` that is computed; empty for all.
+        column: the key of `FRAME_COLUMNS` to compute; empty for all.
         anchors: how many first frames every frame is compared with, 1 to `MAX_ANCHORS`.
     """
 
@@ -87,8 +95,8 @@ class FrameStatistics:
     anchors: int = MAX_ANCHORS
 
     def identity(self, prompt: str) -> str:
-        fewer = f" {self.anchors}" * (self.anchors < MAX_ANCHORS)
-        return f"frame statistics 2 {self.column}".rstrip() + fewer
+        suffix = f" {self.anchors}" if self.anchors < MAX_ANCHORS else ""
+        return f"frame statistics 2 {self.column}".rstrip() + suffix
 
     def load(self) -> FrameStatistics:
         return self
@@ -98,26 +106,27 @@ class FrameStatistics:
 
 
 def frame_columns(tables: Mapping[Any, Arrays], *names: str) -> Arrays:
-    """Returns columns of which each was computed as a feature of its own."""
+    """Collect the named columns, each of which was computed as a separate feature."""
     return {name: tables[FrameStatistics(name)][name] for name in names}
 
 
 class FrameStatisticsPass(PreparingPass):
     """Statistics of the frames of one video.
 
-    Arrays, those that were asked for:
+    Arrays (only the requested ones are present):
         colour: float32 [T, 3], mean RGB, 0..255.
         thumbnail: uint8 [T, 16, 16, 3], area-averaged.
         difference: float32 [T - 1], mean absolute difference to the next frame over pixels and channels, 0..255.
         exposure: float64 [T, 5], the columns of `EXPOSURE_COLUMNS`, 0..1 each.
-        anchor_distance: float64 [T, anchors], root mean square difference to each of the first frames, grey levels; NaN
-            for one that a short video does not have.
+        anchor_distance: float64 [T, anchors], root mean square difference to each of the first frames, gray levels; NaN
+            if the video is too short to have that anchor.
         detail: float64 [T, 2], the columns of `DETAIL_COLUMNS`.
     """
 
     def __init__(self, columns: Sequence[str] = tuple(FRAME_COLUMNS), anchors: int = MAX_ANCHORS) -> None:
         self._rows = {name: FrameRows(FRAME_COLUMNS[name][0]) for name in columns}
-        self._num_anchors, self._anchors = anchors, list[NDArray[np.uint8]]()
+        self._num_anchors = anchors
+        self._anchors = list[NDArray[np.uint8]]()
         self._last: list[NDArray[np.uint8]] = []
 
     def prepare(self, frames: Frames) -> None:
@@ -125,26 +134,26 @@ class FrameStatisticsPass(PreparingPass):
         measures: Mapping[str, Callable[[Frames], Sequence[Any]]] = {
             "colour": lambda frames: list(map(measure_mean_color, frames)),
             "thumbnail": lambda frames: list(map(make_thumbnail, frames)),
-            "difference": self._differences,
+            "difference": self._measure_differences,
             "exposure": measure_exposure,
-            "anchor_distance": lambda frames: list(map(self._anchor_distances, frames)),
+            "anchor_distance": lambda frames: list(map(self._measure_anchor_distances, frames)),
             "detail": measure_detail,
         }
         for name, rows in self._rows.items():
             rows.append(measures[name](frames))
 
     def take(self, prepared: None) -> None:
-        """Has nothing left to do."""
+        """Do nothing: `prepare` does all the work."""
 
-    def _differences(self, frames: Frames) -> list[Any]:
-        """Returns the mean absolute difference of each frame to the one before, which the first of a video has not."""
+    def _measure_differences(self, frames: Frames) -> list[Any]:
+        """Return each frame's mean absolute difference from the previous one. A video's first frame has none."""
         import cv2
 
-        shown = [*self._last, *frames]
-        self._last = [frame.copy() for frame in shown[-1:]]
-        return [cv2.norm(frame, before, cv2.NORM_L1) / frame.size for before, frame in pairwise(shown)]
+        sequence = [*self._last, *frames]
+        self._last = [frame.copy() for frame in sequence[-1:]]
+        return [cv2.norm(frame, before, cv2.NORM_L1) / frame.size for before, frame in pairwise(sequence)]
 
-    def _anchor_distances(self, frame: NDArray[np.uint8]) -> list[float]:
+    def _measure_anchor_distances(self, frame: NDArray[np.uint8]) -> list[float]:
         if len(self._anchors) < self._num_anchors:
             self._anchors.append(frame.copy())
         distances = [rms_difference(frame, anchor) for anchor in self._anchors]
@@ -154,52 +163,52 @@ class FrameStatisticsPass(PreparingPass):
         arrays = {name: rows.array((0, *FRAME_COLUMNS[name][1])) for name, rows in self._rows.items()}
         if "anchor_distance" in arrays:
             first = arrays["anchor_distance"][: self._num_anchors]
-            for frame in range(len(first)):  # an anchor that came later is as far from them as they from it
+            for frame in range(len(first)):  # fill in the distances to later anchors by symmetry
                 first[:frame, frame] = first[frame, :frame]
         return arrays
 
 
 def measure_mean_color(frame: Any) -> list[float]:
-    """Returns mean R, G and B: the numbers of `cv2.mean`, which takes three times as long."""
+    """Return the mean R, G and B. The result equals `cv2.mean`, which is three times slower."""
     import cv2
 
-    share = 1 / frame[..., 0].size
-    return [share * total for total in cv2.sumElems(frame)[:3]]
+    scale = 1 / frame[..., 0].size
+    return [scale * total for total in cv2.sumElems(frame)[:3]]
 
 
 def make_thumbnail(frame: NDArray[np.uint8]) -> NDArray[np.uint8]:
-    """Returns a frame of `THUMBNAIL_SIDE` pixels a side, area-averaged.
+    """Downscale a frame to a square of `THUMBNAIL_SIDE` pixels by area averaging.
 
-    Where whole pixels fall into each of them, these are summed here: OpenCV's bytes in a third of its time.
+    For integer scale factors, summing the blocks directly gives the same bytes as OpenCV in a third of the time.
     """
     import cv2
 
     height, width = (side // THUMBNAIL_SIDE for side in frame.shape[:2])
-    whole = frame.shape[:2] == (height * THUMBNAIL_SIDE, width * THUMBNAIL_SIDE)
-    if not whole or min(height, width) < 3 or height * width > MAX_EXACT_AREA:
+    divisible = frame.shape[:2] == (height * THUMBNAIL_SIDE, width * THUMBNAIL_SIDE)
+    if not divisible or min(height, width) < 3 or height * width > MAX_EXACT_AREA:
         return np.asarray(cv2.resize(frame, (THUMBNAIL_SIDE, THUMBNAIL_SIDE), interpolation=cv2.INTER_AREA), np.uint8)
-    parts = frame.reshape(THUMBNAIL_SIDE, height, -1)
-    rows = np.stack([cv2.reduce(part, 0, cv2.REDUCE_SUM, dtype=cv2.CV_32F) for part in parts])
+    bands = frame.reshape(THUMBNAIL_SIDE, height, -1)
+    rows = np.stack([cv2.reduce(band, 0, cv2.REDUCE_SUM, dtype=cv2.CV_32F) for band in bands])
     sums: NDArray[np.float32] = np.ones(width, np.float32) @ rows.reshape(THUMBNAIL_SIDE, THUMBNAIL_SIDE, width, 3)
     means: NDArray[np.float32] = np.rint(sums * np.float32(1 / (height * width)))
     return means.astype(np.uint8)
 
 
 def iter_frame_groups(frames: Frames) -> Iterator[Frames]:
-    """Yields a few frames at a time, whose grey levels are then the channels of one picture.
+    """Yield small groups of frames, whose luma planes are then stacked as the channels of one image.
 
-    OpenCV sums the channels of a picture side by side, each as if it were alone: the same bits in half the time.
+    OpenCV reduces the channels of an image in parallel, which gives bit-identical results in half the time.
     """
     size = max(1, min(MAX_GROUP_FRAMES, MAX_GROUP_PIXELS // frames[:1, :, :, 0].size))
-    for at in range(0, len(frames), size):
-        yield frames[at : at + size]
+    for start in range(0, len(frames), size):
+        yield frames[start : start + size]
 
 
 def measure_exposure(frames: Frames) -> list[tuple[float, ...]]:
-    """Returns the exposure of every frame: one number, 0..1, for every name in `EXPOSURE_COLUMNS`.
+    """Return the exposure of every frame: one number, 0..1, for every name in `EXPOSURE_COLUMNS`.
 
-    Saturation is (max - min) / max of the three channels, 0 for black. All sums but the saturation's and the
-    contrast's are of integers, so they are exact.
+    Saturation is (max - min) / max of the three channels, 0 for black. Mean luma and the clipped fractions come from
+    integer sums, so they are exact.
 
     Args:
         frames: uint8 [T, H, W, 3].
@@ -216,7 +225,7 @@ def measure_exposure(frames: Frames) -> list[tuple[float, ...]]:
 
 
 def _measure_light(frame: NDArray[np.uint8]) -> tuple[float, ...]:
-    """Returns the mean luma, the mean saturation and both fractions of clipped pixels of a frame.
+    """Return the mean luma, the mean saturation and both fractions of clipped pixels of a frame.
 
     The frame is processed in strips that fit in the CPU cache.
     """
@@ -232,7 +241,7 @@ def _measure_light(frame: NDArray[np.uint8]) -> tuple[float, ...]:
 
 
 def _sum_light(strip: NDArray[np.uint8], saturation: NDArray[np.float32]) -> list[float]:
-    """Fills `saturation`, and returns the sums of red, green and blue and the counts of pixels clipped high and low."""
+    """Fill `saturation`, and returns the sums of red, green and blue and the counts of pixels clipped high and low."""
     import cv2
 
     planes = list(np.empty((3, *strip.shape[:2]), np.uint8))
@@ -246,7 +255,7 @@ def _sum_light(strip: NDArray[np.uint8], saturation: NDArray[np.float32]) -> lis
 
 
 def _measure_contrast(group: Frames) -> list[float]:
-    """Returns the standard deviation of the luma of a few frames, 0..1."""
+    """Return the standard deviation of the luma of a few frames, 0..1."""
     import cv2
 
     weights = np.array([LUMA_WEIGHTS], np.float32)
@@ -258,12 +267,12 @@ def _measure_contrast(group: Frames) -> list[float]:
 
 
 def measure_detail(frames: Frames) -> list[tuple[float, float]]:
-    """Returns the edge width (pixels) and the noise (gray levels) of every frame, measured on `to_small_gray`."""
+    """Return the edge width (pixels) and the noise (gray levels) of every frame, measured on `to_small_gray`."""
     return [(measure_edge_width(levels), estimate_noise(levels)) for levels in map(to_small_gray, frames)]
 
 
 def to_small_gray(frame: NDArray[np.uint8]) -> NDArray[np.float32]:
-    """Returns the gray levels of a frame, scaled down so that the shorter side has at most `EDGE_SIDE` pixels."""
+    """Return the gray levels of a frame, scaled down so that the shorter side has at most `EDGE_SIDE` pixels."""
     import cv2
 
     gray = cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY)
@@ -273,11 +282,10 @@ def to_small_gray(frame: NDArray[np.uint8]) -> NDArray[np.float32]:
 
 
 def measure_edge_width(levels: NDArray[np.float32]) -> float:
-    """Returns how wide the edges of a picture [H, W], 0..255, are, in pixels.
+    """Estimate the width in pixels of the edges in a grayscale image [H, W] with values in 0..255.
 
-    It is the root mean square of the gradient over that of the Laplacian: neither contrast nor brightness changes it,
-    and a Gaussian blur widens it by about as much as its sigma grows. One grey level is added to both, so that a flat
-    frame has width 1 instead of none.
+    The width is the RMS gradient divided by the RMS Laplacian. It is invariant to contrast and brightness, and grows
+    roughly with the sigma of a Gaussian blur. One gray level is added to both terms, so that a flat frame has width 1.
 
     Example: an edge over one pixel, and one over eight.
         >>> rows = np.array([[0] * 16 + [200] * 16, [0] * 12 + list(range(0, 200, 25)) + [200] * 12], np.float32)
@@ -292,11 +300,11 @@ def measure_edge_width(levels: NDArray[np.float32]) -> float:
 
 
 def estimate_noise(levels: NDArray[np.float32]) -> float:
-    """Returns the standard deviation of the noise in a picture [H, W], in grey levels.
+    """Return the standard deviation of the noise in an image [H, W], in gray levels.
 
-    It is read where the picture is calm, so that detail is not taken for noise: in the calmest quarter of all blocks.
+    The estimate is the lower quartile over blocks, so that textured regions are not mistaken for noise.
 
-    Example: noise of ten grey levels in each channel, which is less in their weighted sum.
+    Example: noise of ten gray levels in each channel, which is less in their weighted sum.
         >>> grain = np.random.default_rng(0).normal(120, 10, (64, 64, 3)).astype(np.uint8)
         >>> round(noise(to_small_gray(grain))), noise(np.full((64, 64), 120, np.float32))
         (6, 0.0)
@@ -307,15 +315,15 @@ def estimate_noise(levels: NDArray[np.float32]) -> float:
 
     if min(levels.shape) < NOISE_BLOCK:
         return 0.0
-    left = np.abs(cv2.filter2D(levels, cv2.CV_32F, NOISE_MASK, borderType=cv2.BORDER_REFLECT))
-    height, width = (side // NOISE_BLOCK for side in left.shape)
-    whole = left[: height * NOISE_BLOCK, : width * NOISE_BLOCK]
-    blocks = cv2.resize(whole, (width, height), interpolation=cv2.INTER_AREA)
+    residual = np.abs(cv2.filter2D(levels, cv2.CV_32F, NOISE_MASK, borderType=cv2.BORDER_REFLECT))
+    height, width = (side // NOISE_BLOCK for side in residual.shape)
+    cropped = residual[: height * NOISE_BLOCK, : width * NOISE_BLOCK]
+    blocks = cv2.resize(cropped, (width, height), interpolation=cv2.INTER_AREA)
     return float(np.quantile(blocks, NOISE_QUANTILE) * np.sqrt(np.pi / 2) / np.linalg.norm(NOISE_MASK))
 
 
 def rms_difference(first: NDArray[np.uint8], second: NDArray[np.uint8]) -> float:
-    """Returns the root mean square difference of two frames over pixels and channels, in grey levels."""
+    """Return the root mean square difference of two frames over pixels and channels, in gray levels."""
     import cv2
 
     return float(cv2.norm(first, second, cv2.NORM_L2)) / float(np.sqrt(first.size))

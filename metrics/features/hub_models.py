@@ -1,4 +1,4 @@
-"""Image-text models of the hub in transformers' format: where they are, and whether they can be loaded."""
+"""Locate and validate Hugging Face image-text models in transformers format."""
 
 from __future__ import annotations
 
@@ -7,17 +7,17 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 HUB_PREFIX = "hub:"
-"""Begins the name of a repository in transformers' format."""
+"""Prefix of model names that refer to a Hugging Face repository in transformers format."""
 
 MODEL_TYPES = ("altclip", "chinese_clip", "clip", "metaclip_2", "siglip", "siglip2")
-"""Models of transformers that compare pictures with texts, as their `config.json` calls them."""
+"""The supported values of `model_type` in `config.json`."""
 
 LOWERCASING_TOKENIZERS = ("BertTokenizer", "CLIPTokenizer", "SiglipTokenizer")
 """Tokenizer classes that apply `do_lower_case` themselves. Others, such as Gemma's, ignore it."""
 
 
 def get_display_name(model: str) -> str:
-    """Returns what people call a model of transformers: its repository on the hub, or else its folder.
+    """Return a model's repository id, or its folder name if it is not from the Hugging Face Hub.
 
     Example:
         >>> name_of("hub:google/siglip"), name_of("/cache/models--google--siglip/snapshots/7fd15f0689c7")
@@ -30,14 +30,14 @@ def get_display_name(model: str) -> str:
 
 
 def find_model_folder(model: str) -> Path | None:
-    """Returns the folder of a model of transformers; None where the hub's cache lacks "hub:OWNER/NAME[@REVISION]"."""
+    """Return a model's local folder, or None if "hub:OWNER/NAME[@REVISION]" has not been downloaded."""
     if not model.startswith(HUB_PREFIX):
         return Path(model)
     from huggingface_hub import try_to_load_from_cache
 
     repository, _, revision = model.removeprefix(HUB_PREFIX).partition("@")
-    kept = try_to_load_from_cache(repository, "config.json", revision=revision or None)
-    return Path(kept).parent if isinstance(kept, str) else None
+    cached_path = try_to_load_from_cache(repository, "config.json", revision=revision or None)
+    return Path(cached_path).parent if isinstance(cached_path, str) else None
 
 
 def needs_lowercase(folder: Path) -> bool:
@@ -61,7 +61,7 @@ def _read_config(path: Path) -> Mapping[str, object]:
 
 
 def explain_unsupported(config: Mapping[str, object]) -> str:
-    """Returns why a model cannot score texts, given its `config.json`; empty if it can.
+    """Return why the model with this `config.json` is unsupported, or "" if it is supported.
 
     Example:
         >>> refusal({"model_type": "siglip"}), refusal({"model_type": "vit"})[:33]
@@ -70,18 +70,22 @@ def explain_unsupported(config: Mapping[str, object]) -> str:
     kind = config.get("model_type")
     if kind in MODEL_TYPES:
         return ""
-    what = f"is a model of the type {kind!r}, which" if kind else "is not in transformers' format, and"
-    return f"{what} does not score texts here: name a model of one of the types {', '.join(MODEL_TYPES)}"
+    problem = f"has the unsupported model type {kind!r}" if kind else "is not in transformers' format"
+    return f"{problem}: choose an image-text model of one of the types {', '.join(MODEL_TYPES)}"
 
 
 def select_model_files(names: Sequence[str]) -> tuple[str, ...]:
-    """Returns the files that a model of transformers needs of those in its repository; none without safetensors.
+    """Select the repository files that are needed to load a model. Empty if it has no safetensors weights.
 
     Example:
         >>> needed_files(["README.md", "config.json", "model.safetensors", "onnx/config.json", "pytorch_model.bin"])
         ('config.json', 'model.safetensors')
     """
-    own = [name for name in names if "/" not in name]
-    weights = ["model.safetensors"] if "model.safetensors" in own else [n for n in own if n.startswith("model-0")]
-    described = [name for name in own if name.endswith((".json", ".txt", ".model"))]
-    return (*described, *weights) if any(name.endswith(".safetensors") for name in weights) else ()
+    root_files = [name for name in names if "/" not in name]
+    weights = (
+        ["model.safetensors"]
+        if "model.safetensors" in root_files
+        else [n for n in root_files if n.startswith("model-0")]
+    )
+    config_files = [name for name in root_files if name.endswith((".json", ".txt", ".model"))]
+    return (*config_files, *weights) if any(name.endswith(".safetensors") for name in weights) else ()

@@ -1,7 +1,7 @@
-"""MUSIQ: a transformer that judges the quality of a picture from patches of it at three sizes.
+"""MUSIQ, a multi-scale transformer that predicts image quality from patches at three resolutions.
 
-Written from the paper and from facts about the released checkpoint (names, padding, positions). Only the class token is
-judged and padding is masked, so padding tokens are never made here: the numbers are the same.
+The implementation follows the paper, with the parameter names, padding and positions of the official checkpoint. It
+creates no padding tokens. They would be masked and only the class token is scored, so the result is the same.
 
 Source: Ke et al., MUSIQ (arXiv:2108.05997); checkpoint `musiq_spaq_ckpt` of chaofengc/IQA-PyTorch.
 """
@@ -22,10 +22,10 @@ PATCH_SIDE = 32
 """Side of a patch, pixels."""
 
 LONG_SIDES = (224, 384)
-"""Long sides of the two scaled copies; the third set of patches is of the picture itself."""
+"""Longer sides of the two resized copies. The third scale is the original resolution."""
 
 POSITION_GRID_SIDE = 10
-"""Side of the table of positions, which patches of any picture are hashed to."""
+"""Side of the grid of position embeddings. Patch positions at any resolution are hashed to this grid."""
 
 STEM_CHANNELS = 64
 """Channels of the stem; the patch features have four times as many, on an 8 x 8 map."""
@@ -33,11 +33,14 @@ STEM_CHANNELS = 64
 FRAMES_PER_BATCH = 4
 
 LONGEST_SIDE = 512
-"""Larger frames are scaled down to it. Source: VBench 45e79ec, `vbench/imaging_quality.py:11-55`."""
+"""Maximum frame side in pixels. Larger frames are downscaled.
+
+Source: VBench 45e79ec, `vbench/imaging_quality.py:11-55`.
+"""
 
 
 def load(weights: str, device: str) -> Loaded:
-    """Returns the loaded feature."""
+    """Load MUSIQ from a checkpoint file onto a device."""
     file = require_weights_file(weights, "MUSIQ", "musiq_spaq_ckpt-358bb6af.pth")
     network = Musiq(**read_model_config(file))
     load_weights(network, file, "MUSIQ")
@@ -47,7 +50,7 @@ def load(weights: str, device: str) -> Loaded:
 
 
 def preprocess_frames(frames: Frames, device: str) -> Tensor:
-    """Returns frames [T, H, W, 3] as the network takes them, float32 [T, 3, h, w], 0..1."""
+    """Convert frames [T, H, W, 3] to the network's input, float32 [T, 3, h, w] in 0..1."""
     pixels = frames_to_tensor(frames, device).float()
     height, width = pixels.shape[-2:]
     longest = max(height, width)
@@ -58,9 +61,9 @@ def preprocess_frames(frames: Frames, device: str) -> Tensor:
 
 
 class Musiq(nn.Module):
-    """Pictures float32 [N, 3, H, W], 0..1, to scores float32 [N]; about 0..100 with the released weights.
+    """Maps images, float32 [N, 3, H, W] in 0..1, to quality scores [N], roughly 0..100 with pretrained weights.
 
-    The defaults are the released sizes; `mlp` is the width inside of the blocks' second half.
+    The defaults match the official checkpoint. `mlp` is the hidden width of the MLP in each block.
     """
 
     def __init__(self, width: int = 384, mlp: int = 1152, heads: int = 6, depth: int = 14) -> None:
@@ -72,8 +75,8 @@ class Musiq(nn.Module):
         self.transformer_encoder = _Encoder(width, mlp, heads, depth)
         self.head = nn.Linear(width, 1)
 
-    def forward(self, pictures: Tensor) -> Tensor:
-        tokens, positions, scales = patch_tokens(2 * pictures - 1)
+    def forward(self, images: Tensor) -> Tensor:
+        tokens, positions, scales = patch_tokens(2 * images - 1)
         count, length = tokens.shape[:2]
         stem = self.gn_root(self.conv_root(tokens.flatten(0, 1))).relu()
         stem = functional.max_pool2d(functional.pad(stem, (0, 1, 0, 1)), 3, 2)
@@ -107,14 +110,16 @@ class _Bottleneck(nn.Module):
             _StandardizedConv(STEM_CHANNELS, STEM_CHANNELS, 3),
             nn.GroupNorm(32, STEM_CHANNELS, eps=1e-4),
         )
-        self.conv3, self.gn3 = _StandardizedConv(STEM_CHANNELS, wide, 1), nn.GroupNorm(32, wide, eps=1e-4)
-        self.conv_proj, self.gn_proj = _StandardizedConv(STEM_CHANNELS, wide, 1), nn.GroupNorm(32, wide, eps=1e-4)
+        self.conv3 = _StandardizedConv(STEM_CHANNELS, wide, 1)
+        self.gn3 = nn.GroupNorm(32, wide, eps=1e-4)
+        self.conv_proj = _StandardizedConv(STEM_CHANNELS, wide, 1)
+        self.gn_proj = nn.GroupNorm(32, wide, eps=1e-4)
 
     def forward(self, maps: Tensor) -> Tensor:
-        straight = self.gn_proj(self.conv_proj(maps))
+        shortcut = self.gn_proj(self.conv_proj(maps))
         maps = self.gn1(self.conv1(maps)).relu()
         maps = self.gn2(self.conv2(maps)).relu()
-        out: Tensor = (self.gn3(self.conv3(maps)) + straight).relu()
+        out: Tensor = (self.gn3(self.conv3(maps)) + shortcut).relu()
         return out
 
 
@@ -130,8 +135,9 @@ class _Encoder(nn.Module):
         self.transformer = nn.ModuleDict({f"encoderblock_{i}": _Block(width, mlp, heads) for i in range(depth)})
 
     def forward(self, tokens: Tensor, positions: Tensor, scales: Tensor) -> Tensor:
-        places, sizes = self.posembed_input["position_emb"][0], self.scaleembed_input["scale_emb"]
-        tokens = tokens + places[positions] + sizes[scales]
+        position_embeddings = self.posembed_input["position_emb"][0]
+        scale_embeddings = self.scaleembed_input["scale_emb"]
+        tokens = tokens + position_embeddings[positions] + scale_embeddings[scales]
         tokens = torch.cat([self.cls.expand(len(tokens), -1, -1), tokens], dim=1)
         for block in self.transformer.values():
             tokens = block(tokens)
@@ -157,47 +163,53 @@ class _Attention(nn.Module):
     def __init__(self, width: int, heads: int) -> None:
         super().__init__()
         self._heads = heads
-        self.query, self.key = nn.Linear(width, width), nn.Linear(width, width)
-        self.value, self.out = nn.Linear(width, width), nn.Linear(width, width)
+        self.query = nn.Linear(width, width)
+        self.key = nn.Linear(width, width)
+        self.value = nn.Linear(width, width)
+        self.out = nn.Linear(width, width)
 
     def forward(self, tokens: Tensor) -> Tensor:
         count, length, width = tokens.shape
-        asked, keys, values = (
+        queries, keys, values = (
             linear(tokens).view(count, length, self._heads, -1).transpose(1, 2)
             for linear in (self.query, self.key, self.value)
         )
-        attended = functional.scaled_dot_product_attention(asked, keys, values)
-        joined: Tensor = self.out(attended.transpose(1, 2).reshape(count, length, width))
-        return joined
+        attended = functional.scaled_dot_product_attention(queries, keys, values)
+        output: Tensor = self.out(attended.transpose(1, 2).reshape(count, length, width))
+        return output
 
 
-def patch_tokens(pictures: Tensor) -> tuple[Tensor, Tensor, Tensor]:
-    """Returns the patches of pictures, -1..1, at all three sizes [N, L, 3, 32, 32], their positions [L] and scales [L].
+def patch_tokens(images: Tensor) -> tuple[Tensor, Tensor, Tensor]:
+    """Split images in -1..1 into patches [N, L, 3, 32, 32] at three scales, with positions [L] and scales [L].
 
-    The copies of 224 and 384 pixels come first, then the picture itself. A size that 32 does not divide is padded with
-    zeros on all sides, more behind than before. Positions are cells of a 10 x 10 table, rows first.
+    The copies of 224 and 384 pixels come first, then the image itself. Sides are zero-padded to a multiple of 32, with
+    any odd pixel at the end. Positions are row-major indices into a 10 x 10 grid.
     """
-    device = pictures.device
-    patches, positions, scales = [], [], []
+    device = images.device
+    patches = []
+    positions = []
+    scales = []
     for scale, side in enumerate((*LONG_SIDES, None)):
-        scaled = pictures if side is None else _resize_long_side(pictures, side)
-        cut = _split_into_patches(scaled)
-        rows, columns = cut.shape[1:3]
-        patches.append(cut.flatten(1, 2))
-        down, across = (torch.arange(cells, device=device) * POSITION_GRID_SIDE // cells for cells in (rows, columns))
-        positions.append((down[:, None] * POSITION_GRID_SIDE + across).flatten())
+        scaled = images if side is None else _resize_long_side(images, side)
+        grid = _split_into_patches(scaled)
+        rows, columns = grid.shape[1:3]
+        patches.append(grid.flatten(1, 2))
+        grid_rows, grid_columns = (
+            torch.arange(cells, device=device) * POSITION_GRID_SIDE // cells for cells in (rows, columns)
+        )
+        positions.append((grid_rows[:, None] * POSITION_GRID_SIDE + grid_columns).flatten())
         scales.append(torch.full((rows * columns,), scale, device=device))
     return torch.cat(patches, dim=1), torch.cat(positions), torch.cat(scales)
 
 
-def _resize_long_side(pictures: Tensor, side: int) -> Tensor:
-    height, width = pictures.shape[-2:]
+def _resize_long_side(images: Tensor, side: int) -> Tensor:
+    height, width = images.shape[-2:]
     factor = side / max(height, width)
     size = (round(height * factor), round(width * factor))
-    return functional.interpolate(pictures, size=size, mode="bicubic", align_corners=False)
+    return functional.interpolate(images, size=size, mode="bicubic", align_corners=False)
 
 
-def _split_into_patches(pictures: Tensor) -> Tensor:
-    """Returns [N, rows, columns, 3, 32, 32]."""
-    whole: Tensor = pad_same(pictures, (PATCH_SIDE, PATCH_SIDE), (PATCH_SIDE, PATCH_SIDE))
-    return whole.unfold(2, PATCH_SIDE, PATCH_SIDE).unfold(3, PATCH_SIDE, PATCH_SIDE).permute(0, 2, 3, 1, 4, 5)
+def _split_into_patches(images: Tensor) -> Tensor:
+    """Split images into patches, [N, rows, columns, 3, 32, 32]."""
+    padded: Tensor = pad_same(images, (PATCH_SIDE, PATCH_SIDE), (PATCH_SIDE, PATCH_SIDE))
+    return padded.unfold(2, PATCH_SIDE, PATCH_SIDE).unfold(3, PATCH_SIDE, PATCH_SIDE).permute(0, 2, 3, 1, 4, 5)

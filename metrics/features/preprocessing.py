@@ -1,4 +1,4 @@
-"""Frames on their way into a network: sent to its device, padded and normalised."""
+"""Preprocessing that several networks share: device transfer, padding and normalization."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ if TYPE_CHECKING:
 
 
 def frames_to_tensor(frames: Frames, device: str | torch.device) -> Tensor:
-    """Returns frames as uint8 [T, 3, H, W] on a device."""
+    """Return frames as uint8 [T, 3, H, W] on a device."""
     import torch
 
     return to_device(torch.from_numpy(frames), device).permute(0, 3, 1, 2)
 
 
 def to_device(values: Tensor, device: str | torch.device) -> Tensor:
-    """Returns a tensor of the CPU on a device. A GPU fetches it from pinned memory without stopping its work."""
+    """Copy a CPU tensor to a device. Copies to a GPU use pinned memory, so that they are asynchronous."""
     import torch
 
     if torch.device(device).type == "cuda":
@@ -30,21 +30,22 @@ def to_device(values: Tensor, device: str | torch.device) -> Tensor:
 
 
 def pad_to_multiple(pixels: Tensor, multiple: int) -> Tensor:
-    """Returns pictures whose sides a number divides, the border repeated as evenly as can be on both sides.
+    """Pad height and width to a multiple of `multiple` by replicating the border evenly on both sides.
 
     Source: VBench 45e79ec, `vbench/third_party`: RAFT's padder and `amt/utils/utils.py:55-66`.
     """
     from torch.nn import functional
 
-    down, across = -pixels.shape[-2] % multiple, -pixels.shape[-1] % multiple
-    if not down and not across:
+    pad_height = -pixels.shape[-2] % multiple
+    pad_width = -pixels.shape[-1] % multiple
+    if not pad_height and not pad_width:
         return pixels
-    sides = (across // 2, across - across // 2, down // 2, down - down // 2)
+    sides = (pad_width // 2, pad_width - pad_width // 2, pad_height // 2, pad_height - pad_height // 2)
     return functional.pad(pixels.float(), sides, mode="replicate").to(pixels.dtype)
 
 
 def normalize_pixels(pixels: Tensor, mean: Sequence[float], std: Sequence[float]) -> Tensor:
-    """Returns pictures of 0..255 divided by 255, minus the mean, over the standard deviation, by channel."""
+    """Scale pixels from 0..255 to 0..1, then standardize each channel with `mean` and `std`."""
     return (pixels / 255 - _to_channel_tensor(tuple(mean), pixels.device)) / _to_channel_tensor(
         tuple(std), pixels.device
     )
@@ -52,7 +53,7 @@ def normalize_pixels(pixels: Tensor, mean: Sequence[float], std: Sequence[float]
 
 @lru_cache(maxsize=32)
 def _to_channel_tensor(values: tuple[float, ...], device: torch.device) -> Tensor:
-    """Returns a number per channel as a tensor [C, 1, 1], which is sent to a device once."""
+    """Convert per-channel values to a tensor [C, 1, 1]. Cached to avoid repeated transfers to the device."""
     import torch
 
     return torch.tensor(values, device=device).view(-1, 1, 1)

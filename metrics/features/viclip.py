@@ -1,7 +1,7 @@
-"""ViCLIP: one feature of eight frames, one of a text, which agree where the text says what the video shows.
+"""ViCLIP, a video-text model that embeds eight frames and a prompt in a shared space.
 
-Written from facts about the released checkpoint, whose names the modules carry. The blocks of both towers and the whole
-text tower are CLIP's, and come from open_clip.
+Module names match the official checkpoint. The transformer blocks and the text encoder are the same as CLIP's, so they
+are imported from open_clip.
 
 Source: Wang et al., InternVid (arXiv:2307.06942); checkpoint `ViClip-InternVid-10M-FLT.pth` of OpenGVLab.
 """
@@ -28,23 +28,23 @@ from metrics.runtime.precision import full_float32
 from metrics.runtime.weights import load_weights, read_model_config, require_weights_file
 
 NUM_FRAMES, CROP_SIDE, PATCH_SIDE = 8, 224, 14
-"""Pictures that the network takes, their side and that of a patch in pixels."""
+"""Number of input frames, and the sides of a frame and of a patch in pixels."""
 
 MAX_TOKENS = 32
-"""Longest text, with a token for its start and one for its end."""
+"""Maximum prompt length, including the start and end tokens."""
 
 CROP_BYTES = CROP_SIDE * CROP_SIDE * 3
 
 MAX_BUFFERED_FRAMES = 400
-"""Pictures that wait on the device and are fetched together; those before them are kept in a file."""
+"""Number of crops that are buffered on the device before they are moved to a temporary file."""
 
 
 def load(weights: str, device: str) -> ViClip:
-    """Returns the loaded feature."""
+    """Load ViCLIP from a checkpoint file onto a device."""
     file = require_weights_file(weights, "ViCLIP", "ViClip-InternVid-10M-FLT.pth", "overall_consistency")
-    stated = read_model_config(file)
+    config = read_model_config(file)
     network = ViClip(
-        ViClipConfig(**{size.name: stated[size.name] for size in fields(ViClipConfig) if size.name in stated})
+        ViClipConfig(**{size.name: config[size.name] for size in fields(ViClipConfig) if size.name in config})
     )
     load_weights(network, file, "ViCLIP", entry="model")
     return network.eval().to(device)
@@ -52,7 +52,7 @@ def load(weights: str, device: str) -> ViClip:
 
 @dataclass(frozen=True)
 class ViClipConfig:
-    """Sizes of the video tower and, with "text_", of the text tower; both return as many `features`."""
+    """The architecture of the video encoder and (`text_*`) the text encoder. `features` is the embedding size."""
 
     width: int = 1024
     layers: int = 24
@@ -64,7 +64,7 @@ class ViClipConfig:
 
 
 class ViClip(nn.Module):
-    """Both towers: `vision_encoder` takes pictures, `text_encoder` tokens [N, 32]."""
+    """The ViCLIP model: `vision_encoder` embeds frames, and `text_encoder` embeds tokens [N, 32]."""
 
     def __init__(self, sizes: ViClipConfig) -> None:
         super().__init__()
@@ -78,7 +78,7 @@ class ViClip(nn.Module):
             output_dim=sizes.features,
             act_layer=QuickGELU,
         )
-        self.temp = nn.Parameter(torch.zeros(()))  # of the training; the checkpoint holds it
+        self.temp = nn.Parameter(torch.zeros(()))  # training temperature; unused, but in the checkpoint
 
     @cached_property
     def _tokenizer(self) -> SimpleTokenizer:
@@ -88,28 +88,28 @@ class ViClip(nn.Module):
         return ViClipPass(self, prompt)
 
     def crops(self, frames: Frames) -> Tensor:
-        """Returns the middles of frames [T, H, W, 3] as the network sees them, uint8 [T, 224, 224, 3] on its device."""
+        """Resize and center-crop frames [T, H, W, 3] to uint8 [T, 224, 224, 3] on the model's device."""
         crops = []
-        for number in range(len(frames)):  # one by one: as floats, frames are large
-            pixels = frames_to_tensor(frames[number : number + 1], self.temp.device).float()
+        for index in range(len(frames)):  # one by one: as floats, frames are large
+            pixels = frames_to_tensor(frames[index : index + 1], self.temp.device).float()
             scaled = resize(pixels, [CROP_SIDE], InterpolationMode.BICUBIC, antialias=False)
             crops.append(center_crop(scaled, [CROP_SIDE]).clamp(0, 255).round().to(torch.uint8))
         return torch.cat(crops).permute(0, 2, 3, 1)
 
     def pictures(self, crops: Frames) -> Tensor:
-        """Returns pictures [T, 224, 224, 3] normalised, float32 [T, 3, 224, 224]."""
+        """Normalize crops [T, 224, 224, 3] to float32 [T, 3, 224, 224]."""
         return normalize_pixels(
             frames_to_tensor(crops, self.temp.device).float(), OPENAI_DATASET_MEAN, OPENAI_DATASET_STD
         )
 
     def video(self, crops: Frames) -> Tensor:
-        """Returns the feature [D] of eight pictures [8, 224, 224, 3]; not normalised."""
+        """Return the unnormalized embedding [D] of eight crops [8, 224, 224, 3]."""
         with torch.inference_mode(), full_float32():
             feature: Tensor = self.vision_encoder(self.pictures(crops)[None])[0]
         return feature
 
     def text(self, prompt: str) -> tuple[Tensor, bool]:
-        """Returns the feature [D] of a text, not normalised, and whether the text was too long and its end cut off."""
+        """Return the unnormalized embedding [D] of a prompt, and whether the prompt was truncated."""
         tokens = self._tokenizer([prompt])
         with torch.inference_mode(), full_float32():
             feature: Tensor = self.text_encoder(tokens.to(self.temp.device))[0]
@@ -117,7 +117,7 @@ class ViClip(nn.Module):
 
 
 class VideoTower(nn.Module):
-    """Normalised pictures float32 [N, 8, 3, 224, 224] to features float32 [N, D]."""
+    """The video encoder. Maps normalized frames, float32 [N, 8, 3, 224, 224], to embeddings [N, D]."""
 
     def __init__(self, sizes: ViClipConfig) -> None:
         super().__init__()
@@ -131,45 +131,47 @@ class VideoTower(nn.Module):
         self.ln_post = nn.LayerNorm(width)
         self.proj = nn.Parameter(torch.zeros(width, sizes.features))
 
-    def forward(self, pictures: Tensor) -> Tensor:
-        """Returns the features; not normalised."""
-        patches = self.conv1(pictures.transpose(1, 2)).flatten(3).permute(0, 3, 2, 1)  # [N, places, frames, width]
-        places, times = self.positional_embedding, self.temporal_positional_embedding
-        tokens = (patches + places[1:, None] + times).flatten(1, 2)
-        summary = (self.class_embedding + places[0]).expand(len(tokens), 1, -1)
-        read = self.transformer(self.ln_pre(torch.cat([summary, tokens], dim=1)))[:, 0]
-        features: Tensor = self.ln_post(read) @ self.proj
+    def forward(self, images: Tensor) -> Tensor:
+        """Return the features; not normalized."""
+        patches = self.conv1(images.transpose(1, 2)).flatten(3).permute(0, 3, 2, 1)  # [N, patches, frames, width]
+        spatial = self.positional_embedding
+        temporal = self.temporal_positional_embedding
+        tokens = (patches + spatial[1:, None] + temporal).flatten(1, 2)
+        class_token = (self.class_embedding + spatial[0]).expand(len(tokens), 1, -1)
+        encoded = self.transformer(self.ln_pre(torch.cat([class_token, tokens], dim=1)))[:, 0]
+        features: Tensor = self.ln_post(encoded) @ self.proj
         return features
 
 
 class ViClipPass:
-    """Features of one video.
+    """The video and prompt embeddings of one video.
 
-    Which eight frames count is known only when the last one has come. Until then any may, so the pictures of all wait:
-    a few seconds of video on the device, longer ones in a temporary file of 150 kB a frame.
+    The eight sampled frames depend on the video's length, which is only known at the end. The crops of all frames are
+    therefore kept: on the device for short videos, and in a temporary file (150 kB per frame) for long ones.
 
     Arrays:
         video: float32 [D], raw.
         text: float32 [D], raw.
-        truncated: bool [1], whether the prompt was cut off.
+        truncated: bool [1], whether the prompt was truncated.
     """
 
     def __init__(self, network: ViClip, prompt: str) -> None:
-        self._network, self._prompt = network, prompt
+        self._network = network
+        self._prompt = prompt
         self._held: list[Tensor] = []
         self._waiting = SpooledTemporaryFile[bytes](max_size=MAX_BUFFERED_FRAMES * CROP_BYTES)
-        finalize(self, self._waiting.close)  # also where a video breaks off
+        finalize(self, self._waiting.close)  # also close the file if decoding fails
         self._count = 0
 
     def update(self, frames: Frames) -> None:
         self._held.append(self._network.crops(frames))
         self._count += len(frames)
         if sum(map(len, self._held)) >= MAX_BUFFERED_FRAMES:
-            self._fetch()
+            self._flush()
 
     def arrays(self) -> Arrays:
-        self._fetch()
-        chosen = np.stack([self._crop(index) for index in sample_frame_indices(self._count)])
+        self._flush()
+        chosen = np.stack([self._read_crop(index) for index in sample_frame_indices(self._count)])
         self._waiting.close()
         text, truncated = self._network.text(self._prompt)
         return {
@@ -178,18 +180,18 @@ class ViClipPass:
             "truncated": np.array([truncated]),
         }
 
-    def _fetch(self) -> None:
+    def _flush(self) -> None:
         if self._held:
             self._waiting.write(torch.cat(self._held).cpu().numpy().tobytes())
             self._held.clear()
 
-    def _crop(self, index: int) -> Frames:
+    def _read_crop(self, index: int) -> Frames:
         self._waiting.seek(index * CROP_BYTES)
         return np.frombuffer(self._waiting.read(CROP_BYTES), np.uint8).reshape(CROP_SIDE, CROP_SIDE, 3)
 
 
 def sample_frame_indices(num_frames: int) -> list[int]:
-    """Returns the middle frame of each eighth of a video; of a shorter one every frame, the last one repeated.
+    """Return the middle frame of each of eight equal segments. Shorter videos are padded with their last frame.
 
     Source: VBench 45e79ec, `vbench/utils.py` (`get_frame_indices`, sampling "middle").
     """

@@ -1,18 +1,18 @@
-"""Optical flow: estimators behind one protocol, released weights, warping."""
+"""Optical flow: estimators behind one protocol, pretrained weights, warping."""
 
 from __future__ import annotations
 
 VBENCH_ESTIMATORS = ("raft_large", "mini")
-"""Estimators that the dynamic degree and its static filter take; the latter stands in for the network VBench names."""
+"""Estimators that the dynamic degree and the static filter accept. "mini" is a toy substitute for RAFT."""
 
-NON_FINITE_FLOW_REASON = "the flow network gave numbers that are not finite, so its weights or its precision do not fit"
-"""Reason of a score that is undefined for it."""
+NON_FINITE_FLOW_REASON = "the optical flow is not finite; check the flow network's weights and precision"
+"""The reason given for a score that is undefined because the flow contains NaN or infinity."""
 
 
 def get_library_versions(flow: str) -> dict[str, str]:
-    """Returns the version of the library that decides an estimator's flow, by the library's name.
+    """Return the versions of the libraries that affect an estimator's results, by library name.
 
-    Empty for networks, whose weights decide. DIS moves by half a percent from one OpenCV to the next.
+    Empty for neural networks, whose weights determine the results. DIS changes by about 0.5% between OpenCV versions.
     """
     if flow != "dis":
         return {}

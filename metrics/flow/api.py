@@ -1,6 +1,6 @@
-"""The protocol of optical flow: an estimator sees a stream of frames and gives the flow from each to the next.
+"""The optical flow interface: an estimator consumes a stream of frames and yields the flow of consecutive pairs.
 
-Because it sees a stream and not pairs, a network can encode every frame once.
+Streaming lets a network encode each frame once, although the frame belongs to two pairs.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ class FlowPairs:
 
 
 class FlowStream(Protocol):
-    """Flow of one video; fresh per video."""
+    """The flow computation for one video. Each video gets a new stream."""
 
     def push(self, frames: Tensor) -> Iterator[FlowPairs]:
-        """Yields the pairs these next frames complete (uint8 [T, 3, H, W] on the estimator's device), in order."""
+        """Add frames (uint8 [T, 3, H, W] on the estimator's device) and yield the completed pairs in order."""
         ...
 
     def flush(self) -> Iterator[FlowPairs]:
-        """Yields the pairs still held back at the end of the video."""
+        """Yield the pairs still held back at the end of the video."""
         ...
 
 
@@ -48,5 +48,5 @@ class FlowEstimator(Protocol):
     device: str
 
     def stream(self) -> FlowStream:
-        """Returns a fresh stream for one video."""
+        """Return a fresh stream for one video."""
         ...

@@ -29,21 +29,21 @@ class DenseInverseSearch:
         self._dis = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM)
 
     def estimate(self, left: Image, right: Image) -> Flow:
-        """Returns the flow from the left frame to the right frame."""
+        """Return the flow from the left frame to the right frame."""
         import cv2
 
         height, width = left.shape[:2]
         if max(height, width) < DIS_SMALLEST_SIDE:
             raise SettingError(
                 f"DIS needs frames with a side of at least {DIS_SMALLEST_SIDE} pixels, not {height} x {width}: set "
-                "`size` to such a number"
+                "a larger `size`"
             )
         first, second = (cv2.cvtColor(np.ascontiguousarray(frame), cv2.COLOR_RGB2GRAY) for frame in (left, right))
         return np.ascontiguousarray(self._dis.calc(first, second, None).transpose(2, 0, 1))
 
 
 def measure_warp_error(left: Image, right: Image, flow: Flow) -> tuple[float, int]:
-    """Returns the warp error of a frame pair and the number of pixels that the warped left frame covers.
+    """Return the warp error of a frame pair and the number of pixels that the warped left frame covers.
 
     This is the NumPy counterpart of `metrics.flow.warping.pair_numbers`, which defines both numbers.
 
@@ -73,6 +73,6 @@ def measure_warp_error(left: Image, right: Image, flow: Flow) -> tuple[float, in
 
 
 def measure_motion(flow: Flow) -> tuple[float, float]:
-    """Returns the mean length and the mean squared length of the flow vectors."""
+    """Return the mean length and the mean squared length of the flow vectors."""
     squared_length = np.square(flow[0]) + np.square(flow[1])
     return float(np.sqrt(squared_length).mean(dtype=np.float64)), float(squared_length.mean(dtype=np.float64))

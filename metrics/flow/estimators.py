@@ -1,4 +1,4 @@
-"""The estimators of optical flow by name: RAFT in three sizes, OpenCV's DIS, and any network of ptlflow."""
+"""Load optical flow estimators by name: RAFT in three sizes, OpenCV's DIS, and any ptlflow model."""
 
 from __future__ import annotations
 
@@ -40,44 +40,50 @@ ESTIMATORS = ("raft_large", "raft_small", "mini", "dis", "ptlflow:NAME")
 """The values of a metric's `flow` setting."""
 
 RAFT_UPDATES = 12
-"""Updates of a released RAFT's flow. Source: torchvision's default, which the released MAWE script leaves as it is."""
+"""Number of refinement iterations of a pretrained RAFT.
+
+Source: torchvision's default, which the pretrained MAWE script leaves as it is.
+"""
 
 VBENCH_UPDATES = 20
-"""The same for VBench. Source: VBench 45e79ec, `vbench/dynamic_degree.py`."""
+"""Number of refinement iterations in VBench.
+
+Source: VBench 45e79ec, `vbench/dynamic_degree.py`.
+"""
 
 PTLFLOW_INSTALL_HINT = (
-    "needs an extra, and ptlflow itself without the second OpenCV that it asks for: "
+    "needs the ptlflow extra, and ptlflow itself without its conflicting OpenCV dependency: "
     "pip install 'longvideo-bench[ptlflow]' && pip install --no-deps ptlflow"
 )
 
 PairFlow = Callable[["Tensor", "Tensor"], "Tensor"]
-"""Two frames uint8 [3, H, W] in, the flow float32 [2, H, W] from the first to the second out."""
+"""Maps two frames, uint8 [3, H, W], to the flow from the first to the second, float32 [2, H, W]."""
 
 
 def load_estimator(flow: str, weights: str = "", device: str = "cpu", precision: str = "float32") -> FlowEstimator:
-    """Returns a loaded estimator; nothing is fetched.
+    """Load a flow estimator from local weights. Nothing is downloaded.
 
     Args:
         flow: one of `ESTIMATORS`.
-        weights: weights file of a released network or of ptlflow, or folder of a "mini" one.
+        weights: a RAFT or ptlflow checkpoint file, or the model folder for "mini".
         device: a torch device; "dis" always runs on the CPU.
-        precision: see `metrics.flow.raft_streaming.PRECISIONS`; only networks of torchvision know more than "float32".
+        precision: see `metrics.flow.raft_streaming.PRECISIONS`; only RAFT supports values other than "float32".
     """
     if flow == "dis":
         return PairwiseFlow(_create_dis, "cpu")
     if flow.startswith("ptlflow:"):
-        found = _load_ptlflow(flow.removeprefix("ptlflow:"), weights, device)
-        return PairwiseFlow(lambda: found, device)
+        pair_flow = _load_ptlflow(flow.removeprefix("ptlflow:"), weights, device)
+        return PairwiseFlow(lambda: pair_flow, device)
     if flow not in ESTIMATORS:
-        raise SettingError(f"no flow estimator is called {flow!r}: choose one of {', '.join(ESTIMATORS)}")
+        raise SettingError(f"unknown flow estimator {flow!r}: choose one of {', '.join(ESTIMATORS)}")
     return _load_raft_estimator(flow, weights, device, precision, RAFT_UPDATES)
 
 
 def load_vbench_raft(flow: str, weights: str, device: str, precision: str) -> RaftFlow:
-    """Returns RAFT with the weights VBench uses, trained on Chairs and Things alone, or "mini" in its place."""
+    """Load RAFT with VBench's weights (trained on FlyingChairs and FlyingThings3D), or the toy model "mini"."""
     if flow not in VBENCH_ESTIMATORS:
         raise SettingError(
-            f"the dynamic degree is measured by {' or '.join(map(repr, VBENCH_ESTIMATORS))}, not {flow!r}"
+            f"the dynamic degree needs the flow estimator {' or '.join(map(repr, VBENCH_ESTIMATORS))}, not {flow!r}"
         )
     return _load_raft_estimator(
         "raft_things" if flow == "raft_large" else flow, weights, device, precision, VBENCH_UPDATES
@@ -85,7 +91,7 @@ def load_vbench_raft(flow: str, weights: str, device: str, precision: str) -> Ra
 
 
 def _load_raft_estimator(network: str, weights: str, device: str, precision: str, updates: int) -> RaftFlow:
-    """Returns a network of torchvision; a miniature one has its own number of updates."""
+    """Load a torchvision RAFT. A toy model takes its number of iterations from its config, not from `updates`."""
     if network != "mini":
         model = load_pretrained_raft(network, weights)
     elif weights:
@@ -99,15 +105,15 @@ def _load_raft_estimator(network: str, weights: str, device: str, precision: str
 
 
 def precision_identity(precision: str) -> str:
-    """Returns the name of a precision in the cache; half precision keeps the correlation in float32."""
+    """Return the cache key of a precision. In half precision, the correlation is still computed in float32."""
     return precision if precision in ("float32", "tf32") else f"{precision} around float32"
 
 
 def weights_identity(flow: str, weights: str) -> str:
-    """Returns the name of an estimator's weights in the cache, without loading them.
+    """Return the cache key of an estimator's weights without loading them.
 
-    The SHA-256 of each file that is named, or the published start of it for the default release; for DIS, which has
-    none, the version of its library.
+    The key is the SHA-256 of the given files, or the published hash prefix of the default weights. DIS has no weights,
+    so its key is the OpenCV version.
     """
     if library := get_library_versions(flow):
         return " ".join(f"{name} {version}" for name, version in library.items())
@@ -119,10 +125,11 @@ def weights_identity(flow: str, weights: str) -> str:
 
 
 class PairwiseFlow:
-    """An estimator that sees one pair at a time; `begin` returns what it does with the pairs of one video."""
+    """An estimator that processes one frame pair at a time. `begin` creates the flow function for a video."""
 
     def __init__(self, begin: Callable[[], PairFlow], device: str) -> None:
-        self._begin, self.device = begin, device
+        self._begin = begin
+        self.device = device
 
     def stream(self) -> FlowStream:
         return _PairwiseStream(self._begin())
@@ -144,7 +151,7 @@ class _PairwiseStream:
 
 
 def _create_dis() -> PairFlow:
-    """Returns dense inverse search as a function of tensors."""
+    """Return dense inverse search as a function of tensors."""
     import torch
 
     search = DenseInverseSearch()
@@ -156,7 +163,7 @@ def _create_dis() -> PairFlow:
 
 
 def _load_ptlflow(name: str, checkpoint: str, device: str) -> PairFlow:
-    """Returns a network of the ptlflow collection, through its extra, with a checkpoint that lies on this machine."""
+    """Load a ptlflow model from a local checkpoint. Requires the `ptlflow` extra."""
     import torch
 
     try:
@@ -167,7 +174,7 @@ def _load_ptlflow(name: str, checkpoint: str, device: str) -> PairFlow:
     if not Path(checkpoint).is_file():
         raise WeightsError(
             f"flow 'ptlflow:{name}' has no checkpoint at \"{checkpoint}\": download one from the releases of "
-            "hmorimitsu/ptlflow and name the file as `flow_weights` (--flow-weights FILE); nothing is fetched"
+            "hmorimitsu/ptlflow and pass the file as `flow_weights` (--flow-weights FILE)"
         )
     try:
         with _mute_ptlflow():
@@ -177,23 +184,25 @@ def _load_ptlflow(name: str, checkpoint: str, device: str) -> PairFlow:
         raise WeightsError(f"ptlflow cannot load {name!r} with the checkpoint {checkpoint}: {error}") from error
     try:
         model.load_state_dict(state)
-    except RuntimeError as error:  # lists every tensor
-        raise WeightsError(f"{checkpoint} is not a checkpoint of ptlflow's {name!r}: other tensors") from error
+    except RuntimeError as error:  # the original message lists every tensor
+        raise WeightsError(
+            f"{checkpoint} is not a checkpoint of ptlflow's {name!r}: its tensors do not match"
+        ) from error
     model.eval().to(device)
 
     def flow(left: Tensor, right: Tensor) -> Tensor:
-        # ptlflow takes pictures in OpenCV's channel order, values in 0..1, two of them as one sample.
+        # ptlflow expects BGR images in 0..1, with both frames stacked into one sample.
         images = torch.stack([left, right]).flip(1).float().div(255)[None].to(device)
         with torch.inference_mode():
-            found: Tensor = model({"images": images})["flows"][0, 0]
-        return found.float()
+            prediction: Tensor = model({"images": images})["flows"][0, 0]
+        return prediction.float()
 
     return flow
 
 
 @contextlib.contextmanager
 def _mute_ptlflow() -> Iterator[None]:
-    """Keeps off the terminal what ptlflow's networks log, print and warn of while they are imported or built."""
+    """Suppress the logs, prints and warnings that ptlflow emits while importing and building models."""
     from loguru import logger
 
     logger.disable("ptlflow")

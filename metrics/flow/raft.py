@@ -1,4 +1,4 @@
-"""RAFT as torchvision builds it: the released networks, and those of any size that a folder describes."""
+"""Build, load and save torchvision RAFT models, either pretrained or with a custom architecture."""
 
 from __future__ import annotations
 
@@ -36,12 +36,13 @@ RAFT_MINI: Mapping[str, Any] = MappingProxyType(
         "updates": 3,
     }
 )
-"""A RAFT of half a million parameters for frames from 64 x 64 pixels on, and what a configuration holds.
+"""Configuration of a toy RAFT with 0.5M parameters, for frames of at least 64 x 64 pixels.
 
-Three updates, because more do not lower its held-out error, measured by `python -m bench validate`."""
+It runs three iterations, because more do not lower the held-out error in `python -m bench validate`.
+"""
 
 MODEL_FILES = ("config.json", "model.safetensors")
-"""What the folder of a network holds; either changes its flow."""
+"""The files in a model folder. Both affect the flow."""
 
 
 @dataclass(frozen=True)
@@ -76,11 +77,11 @@ RELEASES = MappingProxyType(
         "raft_things": RaftRelease("raft_large_C_T_V1-22a6c225.pth", 20.1, "dynamic_degree"),
     }
 )
-"""The checkpoints that `get_torchvision_weights` returns, described here so that they can be located without importing torch."""
+"""The checkpoints of `get_torchvision_weights`, listed here so that they can be located without importing torch."""
 
 
 def build_raft(config: Mapping[str, Any]) -> RAFT:
-    """Returns a RAFT with fresh weights, in training mode; `config` has the entries of `RAFT_MINI`, all and no others.
+    """Build a randomly initialized RAFT in training mode. `config` must have exactly the keys of `RAFT_MINI`.
 
     Source: Teed and Deng, RAFT (arXiv:2003.12039), figure 2 and appendix A.
     """
@@ -88,7 +89,7 @@ def build_raft(config: Mapping[str, Any]) -> RAFT:
     from torchvision.models.optical_flow import raft
 
     if set(config) != set(RAFT_MINI) or config["updates"] < 1:
-        raise SettingError(f"a RAFT configuration has the entries {', '.join(RAFT_MINI)}, and updates of 1 or more")
+        raise SettingError(f"a RAFT configuration needs the entries {', '.join(RAFT_MINI)}, and updates of 1 or more")
     norms = {"instance": nn.InstanceNorm2d, "batch": nn.BatchNorm2d, "none": None}
     masked = config["mask_hidden"] is not None
     try:
@@ -119,17 +120,17 @@ def build_raft(config: Mapping[str, Any]) -> RAFT:
 
 
 def load_raft(folder: str | Path) -> tuple[RAFT, int]:
-    """Returns the RAFT that `save_raft` wrote, in evaluation mode, and how often it updates a flow.
+    """Load a model that `save_raft` wrote. Return it in evaluation mode, with its number of iterations.
 
-    Keys of its `config.json` that start with "_" are notes.
+    Keys of its `config.json` that start with "_" are comments and are ignored.
     """
     config_file, weights = (Path(folder) / name for name in MODEL_FILES)
     for file in (config_file, weights):
         if not file.is_file():
-            raise WeightsError(f"no {file.name} in {folder}: a RAFT folder holds {' and '.join(MODEL_FILES)}")
+            raise WeightsError(f"no {file.name} in {folder}: a RAFT folder needs {' and '.join(MODEL_FILES)}")
     entries = json.loads(config_file.read_text(encoding="utf-8"))
     if not isinstance(entries, dict):
-        raise WeightsError(f"{config_file} holds no JSON object")
+        raise WeightsError(f"{config_file} must contain a JSON object")
     config = {key: value for key, value in entries.items() if not key.startswith("_")}
     try:
         model = build_raft(config)
@@ -140,7 +141,7 @@ def load_raft(folder: str | Path) -> tuple[RAFT, int]:
 
 
 def save_raft(model: RAFT, config: Mapping[str, Any], folder: str | Path) -> None:
-    """Writes a RAFT such that `load_raft` reads it back; its weights in half precision."""
+    """Save a RAFT for `load_raft`, with its weights in half precision."""
     import torch
     from safetensors.torch import save_file
 
@@ -155,7 +156,7 @@ def save_raft(model: RAFT, config: Mapping[str, Any], folder: str | Path) -> Non
 
 
 def get_torchvision_weights(network: str) -> WeightsEnum:
-    """Returns the release of a network of torchvision: "raft_large", "raft_small", or "raft_things", which is VBench's.
+    """Return torchvision's weights entry for "raft_large", "raft_small" or "raft_things" (VBench's weights).
 
     Source: torchvision, `models/optical_flow/raft.py`; C_T_V1 is "ported from" the authors' `raft-things.pth`.
     """
@@ -169,9 +170,9 @@ def get_torchvision_weights(network: str) -> WeightsEnum:
 
 
 def load_pretrained_raft(network: str, weights: str = "") -> RAFT:
-    """Returns a released RAFT in evaluation mode; arguments as for `get_torchvision_weights` and `require_torchvision_file`."""
+    """Load a pretrained RAFT in evaluation mode. `network` is a key of `RELEASES`; `weights` overrides its file."""
     release = RELEASES[network]
-    fetch = f"run `python -m bench fetch {release.metric}` where there is a network, or " if release.metric else ""
+    fetch = f"run `python -m bench fetch {release.metric}` with internet access, or " if release.metric else ""
     advice = (
         f"{fetch}get {release.file_name} ({release.megabytes} MB, SHA-256 starting {release.sha256_prefix}) from "
         f"{release.url} and put it into {find_torch_checkpoints()}, or name the file as `flow_weights`"

@@ -1,9 +1,9 @@
-"""RAFT over a stream of frames: torchvision's modules, its numbers, about two thirds of its work.
+"""Streaming RAFT inference, which reproduces torchvision's results with about two thirds of the computation.
 
-RAFT is over 98 % of the cost of MAWE. Called pair by pair it encodes every frame twice, upsamples twelve flows of which
-eleven are thrown away, and convolves the context, which never changes, in each of its twelve updates. None of that
-changes the result, so none of it is done here. Batches lie at fixed places of the video and are always full, so a
-pair's flow depends neither on how the video was cut into pushes nor on where it ends.
+RAFT accounts for over 98% of the cost of MAWE. Called pair by pair, it encodes every frame twice, upsamples twelve
+flows only to discard eleven, and convolves the constant context in each iteration. This module skips that redundant
+work. Batches start at fixed frame indices and are always full, so a pair's flow depends neither on how the frames are
+chunked nor on the video's length.
 
 Source: Teed and Deng, RAFT (arXiv:2003.12039), section 3 and appendix B; torchvision `models/optical_flow/raft.py`.
 """
@@ -26,10 +26,10 @@ if TYPE_CHECKING:
     from torchvision.models.optical_flow import RAFT
 
 PRECISIONS = MappingProxyType({"float32": None, "tf32": None, "bfloat16": torch.bfloat16, "float16": torch.float16})
-"""Arithmetic of the networks: "float32" is the parity setting, the others are faster and move the flow."""
+"""The autocast dtype of each precision. "float32" matches the reference; the others are faster but differ."""
 
 PAIRS_PER_BATCH = 8
-"""Pairs that go through a network together, where that pays."""
+"""Maximum number of frame pairs per batch."""
 
 MAX_SAMPLER_BATCH = 65_535
 """Largest batch that cuDNN accepts in `grid_sample`. The correlation lookup has one batch entry per pair and cell.
@@ -41,18 +41,20 @@ CELL_SIDE = 8
 """Side of the square of pixels that one cell of RAFT's feature maps covers."""
 
 MAX_CPU_BATCHED_PIXELS = 128 * 128
-"""Largest frame, in pixels, whose pairs are batched on a CPU: there, calling an operator costs more than its work."""
+"""Largest frame, in pixels, that is batched on a CPU. Up to this size, operator overhead dominates."""
 
 
 class RaftFlow:
-    """A RAFT network as a flow estimator: its parts, called in an order that does no work twice."""
+    """A flow estimator that calls the submodules of a RAFT directly to avoid redundant work."""
 
     def __init__(self, model: RAFT, device: str = "cpu", precision: str = "float32", updates: int = 12) -> None:
-        """Takes any RAFT of torchvision; `updates` is how often the flow of a pair is updated."""
+        """Wrap a torchvision RAFT. `updates` is the number of refinement iterations."""
         if precision not in PRECISIONS:
-            raise SettingError(f"no flow precision is called {precision!r}: choose one of {', '.join(PRECISIONS)}")
-        self.device, self._precision = device, precision
-        self._model, self._updates = model.to(device).eval(), updates
+            raise SettingError(f"unknown flow precision {precision!r}: choose one of {', '.join(PRECISIONS)}")
+        self.device = device
+        self._precision = precision
+        self._model = model.to(device).eval()
+        self._updates = updates
         self.smallest_side = 8 * 2**model.corr_block.num_levels  # in pixels: the coarsest level keeps 2 x 2 cells
         block = model.update_block
         context = block.recurrent_block.convgru1.convz.in_channels - block.hidden_state_size
@@ -66,22 +68,23 @@ class RaftFlow:
         return _RaftStream(self, self._precision)
 
     def encode(self, frames: Tensor) -> Tensor:
-        """Returns the features [N, C, H/8, W/8] that are correlated, of frames [N, 3, H, W] in -1..1."""
+        """Return the features [N, C, H/8, W/8] that are correlated, of frames [N, 3, H, W] in -1..1."""
         features: Tensor = self._model.feature_encoder(frames)
         return features
 
     def flow(self, frames: Tensor, features: Tensor, next_features: Tensor) -> Tensor:
-        """Returns the flow float32 [N, 2, H, W] from frames [N, 3, H, W] in -1..1 to those that follow them."""
+        """Return the flow float32 [N, 2, H, W] from frames [N, 3, H, W] in -1..1 to those that follow them."""
         model = self._model
         self._correlate(features, next_features)
         hidden, context = self._context(frames)
-        steady = [gru.context_terms(context) for gru in self._grus]
+        context_terms = [gru.context_terms(context) for gru in self._grus]
         start = make_coordinate_grid(features)
-        coordinates, window = start, make_window_offsets(model.corr_block.radius, frames.device)
+        coordinates = start
+        window = make_window_offsets(model.corr_block.radius, frames.device)
         for _ in range(self._updates):
-            looked_up = look_up_correlations(model.corr_block.corr_pyramid, coordinates, window)
-            motion = model.update_block.motion_encoder(coordinates - start, looked_up)
-            for gru, terms in zip(self._grus, steady, strict=True):
+            correlations = look_up_correlations(model.corr_block.corr_pyramid, coordinates, window)
+            motion = model.update_block.motion_encoder(coordinates - start, correlations)
+            for gru, terms in zip(self._grus, context_terms, strict=True):
                 hidden = gru.step(hidden, motion, terms)
             coordinates = coordinates + model.update_block.flow_head(hidden)
         model.corr_block.corr_pyramid = []  # a third of a gigabyte at 720 x 720
@@ -90,7 +93,7 @@ class RaftFlow:
             return upsample(coordinates - start, mask)
 
     def _correlate(self, features: Tensor, next_features: Tensor) -> None:
-        """Fills the correlation block's pyramid; one factor is scaled instead of the whole volume."""
+        """Build the correlation pyramid. Scaling the features is cheaper than scaling the correlation volume."""
         n, channels, height, width = features.shape
         scaled = (features.float() * channels**-0.5).flatten(2).transpose(1, 2)
         with torch.autocast(features.device.type, enabled=False):  # half precision is for the network alone
@@ -107,29 +110,34 @@ class RaftFlow:
 
 
 class _ContextFreeGru:
-    """A convolutional GRU whose input is (context, motion), with the context's share of each convolution set apart.
+    """A convolutional GRU on (context, motion) inputs that computes the context's contribution only once.
 
-    A convolution of concatenated inputs is the sum of convolutions of its parts, and the context is the same in every
-    update: its terms are computed once. The two gates that read the same input become one convolution.
+    A convolution of concatenated inputs is the sum of the convolutions of each input, and the context is the same in
+    every iteration. The update and reset gates have the same input, so they are fused into one convolution.
     """
 
     def __init__(self, gru: Any, hidden: int, context: int) -> None:
-        of_context, of_motion = slice(hidden, hidden + context), slice(hidden + context, None)
+        context_channels = slice(hidden, hidden + context)
+        motion_channels = slice(hidden + context, None)
         self._padding = gru.convz.padding
         convolutions = (gru.convz, gru.convr, gru.convq)
-        self._context_weight = torch.cat([c.weight.detach()[:, of_context] for c in convolutions])
+        self._context_weight = torch.cat([c.weight.detach()[:, context_channels] for c in convolutions])
         self._bias = torch.cat([c.bias.detach() for c in convolutions])
-        zrq = [torch.cat([c.weight.detach()[:, :hidden], c.weight.detach()[:, of_motion]], dim=1) for c in convolutions]
-        self._gates_weight, self._candidate_weight = torch.cat(zrq[:2]), zrq[2].contiguous()
+        zrq = [
+            torch.cat([c.weight.detach()[:, :hidden], c.weight.detach()[:, motion_channels]], dim=1)
+            for c in convolutions
+        ]
+        self._gates_weight = torch.cat(zrq[:2])
+        self._candidate_weight = zrq[2].contiguous()
         self._hidden = hidden
 
     def context_terms(self, context: Tensor) -> tuple[Tensor, Tensor]:
-        """Returns what the context and the biases add to both gates and to the candidate."""
+        """Return the contribution of the context and the biases to the gates and to the candidate state."""
         terms = functional.conv2d(context, self._context_weight, self._bias, padding=self._padding)
         return terms[:, : 2 * self._hidden], terms[:, 2 * self._hidden :]
 
     def step(self, hidden: Tensor, motion: Tensor, terms: tuple[Tensor, Tensor]) -> Tensor:
-        """Returns the next hidden state."""
+        """Return the next hidden state."""
         gates_input = torch.cat([hidden, motion], dim=1)
         gates = functional.conv2d(gates_input, self._gates_weight, padding=self._padding).add_(terms[0]).sigmoid_()
         update, reset = gates.chunk(2, dim=1)
@@ -139,9 +147,9 @@ class _ContextFreeGru:
 
 
 def look_up_correlations(pyramid: Sequence[Tensor], places: Tensor, window: Tensor) -> Tensor:
-    """Returns the correlations in a window around a place for every cell, [N, levels * k * k, h, w]; 0 outside.
+    """Sample a window of correlations around each cell's target, [N, levels * k * k, h, w], with zero padding.
 
-    torchvision's own function sends its window to the device anew in every update.
+    torchvision's own function copies the window offsets to the device in every iteration.
 
     Args:
         pyramid: correlations [N * h * w, 1, H, W] of every cell, each level half the size of the one before.
@@ -150,32 +158,32 @@ def look_up_correlations(pyramid: Sequence[Tensor], places: Tensor, window: Tens
     Source: RAFT, section 3.2 (correlation lookup).
     """
     n, _, height, width = places.shape
-    middle = places.permute(0, 2, 3, 1).reshape(-1, 1, 1, 2)
-    found = []
+    centers = places.permute(0, 2, 3, 1).reshape(-1, 1, 1, 2)
+    samples = []
     for level in pyramid:
-        x, y = (middle + window).unbind(dim=-1)
+        x, y = (centers + window).unbind(dim=-1)
         rows, columns = level.shape[-2:]
         grid = torch.stack([2 * x / (columns - 1) - 1, 2 * y / (rows - 1) - 1], dim=-1)
-        found.append(_sample(level, grid).view(n, height, width, -1))
-        middle = middle / 2
-    return torch.cat(found, dim=-1).permute(0, 3, 1, 2).contiguous()
+        samples.append(_sample(level, grid).view(n, height, width, -1))
+        centers = centers / 2
+    return torch.cat(samples, dim=-1).permute(0, 3, 1, 2).contiguous()
 
 
 def _sample(maps: Tensor, grid: Tensor) -> Tensor:
-    """Applies `grid_sample`, in several calls if a single pair has more cells than cuDNN accepts (from 2048 x 2048)."""
+    """Apply `grid_sample`, in several calls if a single pair has more cells than cuDNN accepts (from 2048 x 2048)."""
     batches = [slice(start, start + MAX_SAMPLER_BATCH) for start in range(0, len(maps), MAX_SAMPLER_BATCH)]
     parts = [functional.grid_sample(maps[batch], grid[batch], align_corners=True) for batch in batches]
     return parts[0] if len(parts) == 1 else torch.cat(parts)
 
 
 def make_window_offsets(radius: int, device: torch.device) -> Tensor:
-    """Returns the x and y of the cells around a place, float32 [2 r + 1, 2 r + 1, 2], x changing by row."""
+    """Return the (x, y) offsets of a lookup window, float32 [2 r + 1, 2 r + 1, 2]. x varies along the first axis."""
     steps = torch.arange(-radius, radius + 1, dtype=torch.float32, device=device)
     return torch.stack(torch.meshgrid(steps, steps, indexing="ij"), dim=-1)
 
 
 def make_coordinate_grid(maps: Tensor) -> Tensor:
-    """Returns the x and y of every cell of maps [N, C, h, w], float32 [N, 2, h, w]."""
+    """Return the x and y of every cell of maps [N, C, h, w], float32 [N, 2, h, w]."""
     n, _, height, width = maps.shape
     x = torch.arange(width, dtype=torch.float32, device=maps.device).expand(height, width)
     y = torch.arange(height, dtype=torch.float32, device=maps.device)[:, None].expand(height, width)
@@ -183,10 +191,10 @@ def make_coordinate_grid(maps: Tensor) -> Tensor:
 
 
 def upsample(flow: Tensor, mask: Tensor | None) -> Tensor:
-    """Returns a flow [N, 2, h, w] at eight times its size, in pixels of that size.
+    """Upsample a flow [N, 2, h, w] by 8, and scale the vectors to the new resolution.
 
     Args:
-        mask: [N, 9 * 64, h, w], logits of each fine pixel's weights over its cell's 3 x 3 neighbourhood; without it
+        mask: [N, 9 * 64, h, w], logits of each fine pixel's weights over its cell's 3 x 3 neighborhood; without it
             the flow is interpolated.
 
     Source: RAFT, appendix B (convex upsampling).
@@ -195,8 +203,8 @@ def upsample(flow: Tensor, mask: Tensor | None) -> Tensor:
     if mask is None:
         return 8 * functional.interpolate(flow, scale_factor=8, mode="bilinear", align_corners=True)
     weights = mask.float().view(n, 9, 8, 8, height, width).softmax(dim=1)
-    neighbours = functional.unfold(8 * flow, kernel_size=3, padding=1).view(n, 2, 9, height, width)
-    fine = torch.einsum("nkabhw,nckhw->nchawb", weights, neighbours)
+    neighbors = functional.unfold(8 * flow, kernel_size=3, padding=1).view(n, 2, 9, height, width)
+    fine = torch.einsum("nkabhw,nckhw->nchawb", weights, neighbors)
     return fine.reshape(n, 2, 8 * height, 8 * width)
 
 
@@ -204,8 +212,9 @@ class _RaftStream:
     """Flow of one video: every frame is encoded once, pairs go through the network in fixed batches."""
 
     def __init__(self, network: RaftFlow, precision: str) -> None:
-        self._network, self._precision = network, precision
-        self._batch = 0  # pairs, known when the first frame is
+        self._network = network
+        self._precision = precision
+        self._batch = 0  # pairs per batch; set when the first frame arrives
         self._frames: list[Tensor] = []
         self._features: Tensor | None = None  # of the last frame that was encoded
 
@@ -219,50 +228,54 @@ class _RaftStream:
                 yield from self._run()
 
     def flush(self) -> Iterator[FlowPairs]:
-        """Fills the last batch with its last frame: networks may round differently in batches of another size."""
-        missing = len(self._frames) - 1
-        self._frames += self._frames[-1:] * (self._batch - missing)
-        for pairs in self._run() if missing > 0 else ():
-            yield FlowPairs(pairs.left[:missing], pairs.right[:missing], pairs.flow[:missing])
-            missing -= len(pairs.flow)
-            if missing <= 0:
+        """Pad the last batch by repeating its last frame, because the batch size can affect rounding."""
+        remaining = len(self._frames) - 1
+        self._frames += self._frames[-1:] * (self._batch - remaining)
+        if remaining <= 0:
+            return
+        for pairs in self._run():
+            yield FlowPairs(pairs.left[:remaining], pairs.right[:remaining], pairs.flow[:remaining])
+            remaining -= len(pairs.flow)
+            if remaining <= 0:
                 return
 
     def _run(self) -> Iterator[FlowPairs]:
-        held = torch.stack(self._frames)
+        frame_batch = torch.stack(self._frames)
         self._frames = self._frames[-1:]
         half = PRECISIONS[self._precision]
         with (
             torch.inference_mode(),
             full_float32(allow_tf32=self._precision == "tf32"),
-            torch.autocast(held.device.type, dtype=half, enabled=half is not None),
+            torch.autocast(frame_batch.device.type, dtype=half, enabled=half is not None),
         ):
-            found = list(self._pairs(held))  # inside, so that whoever reads the pairs keeps an arithmetic of its own
-        yield from found
+            results = list(
+                self._estimate_pairs(frame_batch)
+            )  # evaluate here, so that the caller runs outside these contexts
+        yield from results
 
-    def _pairs(self, held: Tensor) -> Iterator[FlowPairs]:
-        """Yields all pairs of these frames, halving the batch for as long as the device runs out of memory."""
+    def _estimate_pairs(self, frame_batch: Tensor) -> Iterator[FlowPairs]:
+        """Yield all pairs of these frames, halving the batch for as long as the device runs out of memory."""
         try:
-            flow, self._features = self._flow(held)
+            flow, self._features = self._estimate_flow(frame_batch)
         except torch.OutOfMemoryError:
-            if len(held) == 2:
+            if len(frame_batch) == 2:
                 raise
             torch.cuda.empty_cache()
-            self._batch = max(1, (len(held) - 1) // 2)
+            self._batch = max(1, (len(frame_batch) - 1) // 2)
         else:
-            yield FlowPairs(held[:-1], held[1:], flow)
+            yield FlowPairs(frame_batch[:-1], frame_batch[1:], flow)
             return
-        size = self._batch  # which may shrink further on the way
-        for first in range(0, len(held) - 1, size):
-            yield from self._pairs(held[first : first + size + 1])
+        size = self._batch  # the recursive calls may reduce `self._batch` further
+        for first in range(0, len(frame_batch) - 1, size):
+            yield from self._estimate_pairs(frame_batch[first : first + size + 1])
 
-    def _flow(self, held: Tensor) -> tuple[Tensor, Tensor]:
-        """Returns the flow of every pair of the held frames, and the features of the last frame."""
-        pictures = held.float().div_(127.5).sub_(1)
-        fresh = pictures if self._features is None else pictures[1:]
-        encoded = self._network.encode(fresh)
+    def _estimate_flow(self, frame_batch: Tensor) -> tuple[Tensor, Tensor]:
+        """Return the flow of every pair of the held frames, and the features of the last frame."""
+        images = frame_batch.float().div_(127.5).sub_(1)
+        new_images = images if self._features is None else images[1:]
+        encoded = self._network.encode(new_images)
         features = encoded if self._features is None else torch.cat([self._features, encoded])
-        flow = self._network.flow(pictures[:-1], features[:-1], features[1:])
+        flow = self._network.flow(images[:-1], features[:-1], features[1:])
         return flow, features[-1:]
 
 
@@ -271,12 +284,12 @@ def _check_size(frames: Tensor, network: RaftFlow) -> None:
     if height % 8 or width % 8 or min(height, width) < network.smallest_side:
         raise SettingError(
             f"this RAFT needs frame sides divisible by 8 and of at least {network.smallest_side} pixels, "
-            f"not {height} x {width}: set `size` to such a number"
+            f"not {height} x {width}: set `size` accordingly"
         )
 
 
 def _pairs_per_batch(frames: Tensor) -> int:
-    """Returns the number of frame pairs that go through the network together."""
+    """Return the number of frame pairs that go through the network together."""
     pixels = frames.shape[-2] * frames.shape[-1]
     if not frames.is_cuda and pixels > MAX_CPU_BATCHED_PIXELS:
         return 1

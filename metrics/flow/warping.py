@@ -1,9 +1,9 @@
-"""Forward warping and the warp error, as the released MAWE script does them, on any device.
+"""Forward warping and the warp error, matching the official MAWE script on any device.
 
-Every step that changes a number is here: the rounding of target cells, which source pixel wins a cell that several
-reach, which cells stay unknown, and how the error is normalised. `metrics.flow.resizing` brings frames to size.
+This module defines every detail that affects the result: how targets are rounded, which source pixel wins a collision,
+which pixels stay uncovered ("unknown"), and how the error is normalized. See `metrics.flow.resizing` for resizing.
 
-Example: a picture that moves one pixel right leaves its first column unknown and is otherwise predicted exactly.
+Example: an image that moves one pixel right leaves its first column unknown and is otherwise predicted exactly.
     >>> import torch
     >>> left = torch.arange(12, dtype=torch.uint8).view(1, 1, 3, 4).repeat(1, 3, 1, 1)
     >>> flow = torch.zeros(1, 2, 3, 4)
@@ -26,11 +26,11 @@ __all__ = ["PairNumbers", "forward_warp", "pair_numbers"]
 
 
 def forward_warp(image: Tensor, flow: Tensor) -> tuple[Tensor, Tensor]:
-    """Returns the image moved along its flow, uint8 [N, C, H, W], and which cells are known, bool [N, H, W].
+    """Warp an image along its flow. Return it as uint8 [N, C, H, W], with a mask of covered pixels [N, H, W].
 
-    Every source pixel goes to the nearest cell, half to even; where several meet, the last in row-major order wins, as
-    in NumPy's assignment; pixels that leave the frame, or whose flow is not finite, go nowhere. Unknown cells are 0.
-    The winner is found by a maximum over source indices, which is the same on every device and in every run.
+    Each source pixel moves to the nearest target, rounding half to even. In a collision, the last pixel in row-major
+    order wins, as in NumPy assignment. Pixels that leave the frame or have non-finite flow are dropped, and uncovered
+    pixels are 0. The winner is the maximum source index, which is deterministic on every device.
 
     Args:
         image: uint8 [N, C, H, W].
@@ -50,29 +50,31 @@ def forward_warp(image: Tensor, flow: Tensor) -> tuple[Tensor, Tensor]:
 
 
 def _compute_warp_indices(flow: Tensor) -> tuple[Tensor, Tensor]:
-    """Returns the flat index of every source pixel [1, H*W] and of its target cell [N, H*W]; H*W means none."""
+    """Return the flat index of every source pixel [1, H*W] and of its target cell [N, H*W]; H*W means none."""
     n, _, height, width = flow.shape
     x = torch.arange(width, device=flow.device, dtype=flow.dtype)
     y = torch.arange(height, device=flow.device, dtype=flow.dtype)[:, None]
-    to_x, to_y = torch.round(flow[:, 0] + x), torch.round(flow[:, 1] + y)
-    # Compared as floats: casting a huge or undefined value to an integer differs between processors.
+    to_x = torch.round(flow[:, 0] + x)
+    to_y = torch.round(flow[:, 1] + y)
+    # Compared as floats: casting a huge or undefined value to an integer differs between CPUs.
     inside = (to_x >= 0) & (to_x <= width - 1) & (to_y >= 0) & (to_y <= height - 1)
     no_cell = torch.full_like(to_x, height * width, dtype=torch.int64)
-    row, column = torch.where(inside, to_y, 0).long(), torch.where(inside, to_x, 0).long()
+    row = torch.where(inside, to_y, 0).long()
+    column = torch.where(inside, to_x, 0).long()
     source = torch.arange(height * width, device=flow.device)[None]
     return source, torch.where(inside, row * width + column, no_cell).view(n, -1)
 
 
 @dataclass(frozen=True)
 class PairNumbers:
-    """Per-pair numbers of N frame pairs, each a tensor [N] on the device of the flow.
+    """Statistics of N frame pairs. Each is a tensor [N] on the device of the flow.
 
     Attributes:
         warp_error: float64, mean squared difference per channel between the right frame and the warped left frame over
-            known cells, on the 0..255 scale; 0 where no cell is known, as the script has it.
+            covered pixels, on the 0..255 scale. It is 0 if no pixel is covered, as in the official script.
         motion: float64, mean length of the flow vectors, pixels; not finite where a vector is not.
         motion_squared: float64, mean squared length, pixels squared.
-        known: int64, number of known cells.
+        known: int64, number of covered pixels.
     """
 
     warp_error: Tensor
@@ -82,21 +84,22 @@ class PairNumbers:
 
 
 def pair_numbers(left: Tensor, right: Tensor, flow: Tensor) -> PairNumbers:
-    """Returns warp error, motion and known cells of frame pairs; arguments as in `metrics.flow.api.FlowPairs`.
+    """Compute the warp error, motion and coverage of frame pairs. See `metrics.flow.api.FlowPairs` for the inputs.
 
     Source: StreamingT2V, `mawe.py:80-92`. Squared differences of integers are summed as integers, so the error does
         not depend on the order of summation.
     """
-    channels, cells = left.shape[1], left.shape[2] * left.shape[3]
+    channels = left.shape[1]
+    num_pixels = left.shape[2] * left.shape[3]
     warped, known = forward_warp(left, flow)
     difference = (right.to(torch.int32) - warped.to(torch.int32)).square_().sum(dim=1)
     squared = torch.where(known, difference, 0).flatten(1).sum(dim=1)  # int32 summed into int64
     count = known.flatten(1).sum(dim=1)
-    normaliser = torch.where(count > 0, count, cells) * channels
-    length = flow.square().sum(dim=1)
+    denominator = torch.where(count > 0, count, num_pixels) * channels
+    squared_length = flow.square().sum(dim=1)
     return PairNumbers(
-        warp_error=squared.double() / normaliser,
-        motion=length.sqrt().flatten(1).mean(dim=1, dtype=torch.float64),
-        motion_squared=length.flatten(1).mean(dim=1, dtype=torch.float64),
+        warp_error=squared.double() / denominator,
+        motion=squared_length.sqrt().flatten(1).mean(dim=1, dtype=torch.float64),
+        motion_squared=squared_length.flatten(1).mean(dim=1, dtype=torch.float64),
         known=count,
     )

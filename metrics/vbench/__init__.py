@@ -1,1 +1,1 @@
-"""VBench's dimensions of video quality, its long form, and its final scale."""
+"""The VBench and VBench-Long metrics, with VBench's normalization and total scores."""

@@ -1,7 +1,7 @@
-"""Subject and background consistency: how alike the frames of a video are to each other, by learned features.
+"""Subject and background consistency: the similarity of a video's frames in a learned feature space.
 
-VBench's two consistencies are one formula on two features: DINO sees what the subject is, CLIP what the scene is. Both
-reward standstill, so read them beside the dynamic degree.
+Both metrics apply the same formula, to DINO features for the subject and to CLIP features for the background. Both
+reward static videos, so interpret them together with the dynamic degree.
 
 Example: three frames whose features turn by 60 degrees each time.
     >>> turned = np.array([[1.0, 0.0], [0.5, 3**0.5 / 2], [-0.5, 3**0.5 / 2]])
@@ -31,27 +31,27 @@ from metrics.per_frame import Columns, WindowedMetric
 __all__ = ["DIGITS", "LAGS", "BackgroundConsistency", "SubjectConsistency", "consistency", "lag_curve", "similarities"]
 
 LAGS = (1, 2, 4, 8, 16, 32, 64, 128)
-"""Distances in frames at which the lag curve is read."""
+"""Frame distances at which the lag curve is evaluated."""
 
 DIGITS = 5
-"""Digits after the point in the series for the list of breaks: more would only make records larger."""
+"""Decimal places kept in the series that break detection uses. More would only make the records larger."""
 
 
 class _Consistency(WindowedMetric, FeatureReader):
-    """Base of both consistencies, which differ in the feature they read."""
+    """Base class of the two consistency metrics, which differ only in their features."""
 
     @abstractmethod
     def _feature(self) -> DinoFeatures | ClipFeatures:
-        """Returns the feature whose frames are compared."""
+        """Return the feature whose frames are compared."""
 
     def features(self) -> tuple[Feature, ...]:
         return (self._feature(),)
 
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
-        """Returns the consistency of the pairs inside of the window.
+        """Return the consistency of the frame pairs in the window.
 
-        Frames are compared with the first one of the video, not of the window: for a growing prefix that is VBench's
-        value of the shortened video, for other windows it says how much of the beginning is left.
+        The reference is always the first frame of the video, not of the window. For a prefix, the result equals
+        VBench's score of the truncated video. For a later window, it measures how much of the opening is preserved.
         """
         previous, first = (series[name][:, start : max(stop - 1, start)] for name in ("previous", "first"))
         return row_means(np.maximum(previous, 0) + np.maximum(first, 0)) / 2
@@ -59,12 +59,12 @@ class _Consistency(WindowedMetric, FeatureReader):
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         features = tables[self._feature()]["image"]
         if len(features) < 2:
-            return Score(None, {}, {"previous": [], "first": []}, "consistency compares frames and needs two of them")
-        found = similarities(features)
-        series = {name: to_json_list(values) for name, values in found.items()}
+            return Score(None, {}, {"previous": [], "first": []}, "consistency needs at least two frames")
+        cosines = similarities(features)
+        series = {name: to_json_list(values) for name, values in cosines.items()}
         value = self.window(series, 0, video.num_frames)
         parts: dict[str, Part] = {f"lag_{lag}": cosine for lag, cosine in lag_curve(features).items()}
-        parts |= _collapse_parts(found["first"])
+        parts |= _collapse_parts(cosines["first"])
         if value is None:
             return Score(None, parts, series, ZERO_NORM_REASON)
         return Score(value, parts, series)
@@ -76,18 +76,21 @@ class _Consistency(WindowedMetric, FeatureReader):
     unit="cosine",
     better="higher",
     version="1",
-    definition="How alike the frames are to the first one and to the one before, by DINO: what the subject is.",
+    definition="Mean DINO feature similarity of each frame to the first frame and to the previous frame.",
     reads="",
 )
 @dataclass
 class SubjectConsistency(_Consistency):
-    """VBench's subject consistency: mean of the cosines of DINO features to the frame before and to the first frame.
+    """VBench's subject consistency: the mean DINO cosine similarity to the previous frame and to the first frame.
 
-    `parts`: `lag_N`, the mean cosine of frames N apart, and `collapse`, the largest rise of the cosine to the first
-    frame above its lowest value so far, with its frame (sink collapse seen by DINO).
+    Parts:
+        lag_N: The mean similarity of frames that are N apart.
+        collapse, collapse_frame: The largest rebound of the similarity to the first frame from its running minimum, and
+            the frame where it occurs. This indicates attention sink collapse.
 
-    Series (index i is frame i + 1): `previous` and `first`, cosines -1..1, which the value clamps at 0; and, for the
-    list of breaks alone, `directional_change` (see `metrics.appearance.directional_change`).
+    Series (index i is frame i + 1):
+        previous, first: Cosine similarities in -1..1. The score clamps them at 0.
+        one_way: Only used to detect breaks; see `metrics.appearance.directional_change`.
 
     Attributes:
         weights: folder with `model.safetensors` of DINO ViT-B/16, or a `.pth` file.
@@ -103,12 +106,13 @@ class SubjectConsistency(_Consistency):
         return DinoFeatures(self.weights, self.device)
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        score, features = super().read(tables, video), tables[self._feature()]["image"]
+        score = super().read(tables, video)
+        features = tables[self._feature()]["image"]
         if len(features) < 2:
             return score
-        lengths = np.linalg.norm(features, axis=1, keepdims=True)
-        gone = directional_change(features / np.maximum(lengths, np.finfo(np.float32).tiny))
-        return replace(score, series={**score.series, "one_way": to_json_list(gone[1:].round(DIGITS))})
+        norms = np.linalg.norm(features, axis=1, keepdims=True)
+        change = directional_change(features / np.maximum(norms, np.finfo(np.float32).tiny))
+        return replace(score, series={**score.series, "one_way": to_json_list(change[1:].round(DIGITS))})
 
 
 @metric(
@@ -117,15 +121,15 @@ class SubjectConsistency(_Consistency):
     unit="cosine",
     better="higher",
     version="1",
-    definition="How alike the frames are to the first one and to the one before, by CLIP: what the scene is.",
+    definition="Mean CLIP feature similarity of each frame to the first frame and to the previous frame.",
     reads="",
 )
 @dataclass
 class BackgroundConsistency(ClipSettings, _Consistency):
     """VBench's background consistency: as `SubjectConsistency`, on CLIP ViT-B/32 image features.
 
-    Frames are scaled without antialiasing and neither rounded nor clamped, as VBench has it: these are not the features
-    of the CLIP score.
+    As in VBench, frames are resized without antialiasing, rounding or clamping. The features therefore differ from
+    those of the CLIP score.
 
     Series and `parts`: as `SubjectConsistency`.
 
@@ -137,16 +141,16 @@ class BackgroundConsistency(ClipSettings, _Consistency):
 
 
 def similarities(features: NDArray[np.floating]) -> dict[str, NDArray[np.float64]]:
-    """Returns the cosines of every frame but the first to the frame before ("previous") and to the first ("first").
+    """Return each later frame's cosine similarity to the previous frame ("previous") and the first frame ("first").
 
-    NaN where a feature [T, D] has no length.
+    `features` has shape [T, D]. A feature with zero norm gives NaN.
     """
     directions = l2_normalize(features.astype(np.float64))
     return {"previous": (directions[1:] * directions[:-1]).sum(axis=1), "first": directions[1:] @ directions[0]}
 
 
 def consistency(previous: NDArray[np.float64], first: NDArray[np.float64]) -> float | None:
-    """Returns the mean over frames of (max(0, previous) + max(0, first)) / 2, None without frames or with a NaN.
+    """Return the mean over frames of (max(0, previous) + max(0, first)) / 2, None without frames or with a NaN.
 
     Example:
         >>> consistency(np.array([1.0, 0.5]), np.array([1.0, -0.5]))
@@ -158,7 +162,7 @@ def consistency(previous: NDArray[np.float64], first: NDArray[np.float64]) -> fl
 
 
 def lag_curve(features: NDArray[np.floating], lags: Sequence[int] = LAGS) -> dict[int, float | None]:
-    """Returns the mean cosine of frames `lag` apart, by lag; None where the video is too short or a cosine undefined.
+    """Return the mean cosine of frames `lag` apart, by lag; None where the video is too short or a cosine undefined.
 
     Example:
         >>> curve = lag_curve(np.array([[1.0, 0.0], [0.0, 1.0], [1.0, 0.0]]))
@@ -174,7 +178,7 @@ def lag_curve(features: NDArray[np.floating], lags: Sequence[int] = LAGS) -> dic
 
 
 def _collapse_parts(first: NDArray[np.float64]) -> dict[str, Part]:
-    """Returns by how much the cosine to the first frame rises above its lowest value so far, and at which frame."""
+    """Return the largest rebound of the similarity to the first frame from its running minimum, and its frame."""
     rises = first - np.minimum.accumulate(first)
     if not np.isfinite(rises).all():
         return {"collapse": None, "collapse_frame": None}

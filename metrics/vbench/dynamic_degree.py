@@ -1,4 +1,4 @@
-"""Dynamic degree: how fast a video moves; read it beside the consistencies, which a frozen video maximises.
+"""VBench's dynamic degree, which measures motion. It complements the consistency metrics, which favor static videos.
 
 Example: three pairs at 256 pixels, where 6 pixels are the threshold.
     >>> decision([6.5, 2.0, 7.0], num_frames=4, limit=threshold(256, 320))
@@ -45,22 +45,27 @@ __all__ = [
 ]
 
 SAMPLED_FPS = 8
-"""Rate to which frames are thinned out. Source: VBench 45e79ec, `vbench/dynamic_degree.py`."""
+"""Frame rate to which videos are subsampled.
+
+Source: VBench 45e79ec, `vbench/dynamic_degree.py`.
+"""
 
 STATIC_TOP_FRACTION, STATIC_PIXELS = 0.02, 3.0
-"""Of the static filter: share of the flow that counts, and length of flow from which on a pair moves, at 256 pixels.
-Source: VBench 45e79ec, `vbench/cli/static_filter.py:40-84`."""
+"""Static filter: the fraction of flow vectors that is averaged, and the motion threshold for 256-pixel frames.
+
+Source: VBench 45e79ec, `vbench/cli/static_filter.py:40-84`.
+"""
 
 
 @dataclass
 class VBenchFlow:
-    """Settings of a metric that reads the flow of the network that VBench fixes.
+    """Settings of a metric that uses the optical flow network that VBench prescribes.
 
     Attributes:
-        flows: values of `flow`. VBench fixes the network, so the estimator of the other metrics may not be allowed.
+        flows: the allowed values of `flow`, a subset of the estimators that other metrics accept.
         flow: "raft_large" with the weights VBench uses (Chairs and Things), or "mini".
         flow_weights: weights file, or folder of "mini".
-        flow_precision: arithmetic of the network; anything but "float32" leaves parity.
+        flow_precision: the precision of the network. Only "float32" reproduces the reference results.
         device: a torch device.
     """
 
@@ -80,32 +85,40 @@ class VBenchFlow:
 
 
 class FastestFlow:
-    """Mean length of the longest vectors between the frames of one video, in pixels.
+    """Measures the mean magnitude of the largest flow vectors, in pixels, for each frame pair of one video.
 
     Attributes:
-        count: frames so far.
-        size: their height and width.
-        least: shorter side below which the network has no flow, and there are no lengths.
+        count: The number of frames received so far.
+        size: The frame height and width.
+        least: The minimum frame side that the network supports. Smaller frames yield no measurements.
     """
 
     def __init__(self, network: RaftFlow, share: float) -> None:
-        """Begins a video; `share` of all vectors count, rounded down to a whole number of them."""
-        self.count, self.size, self.least = 0, (0, 0), network.smallest_side
-        self._device, self._share, self._stream, self._lengths = network.device, share, network.stream(), DeviceRows()
+        """Start a video. `share` is the fraction of vectors that is averaged; their number is rounded down."""
+        self.count = 0
+        self.size = (0, 0)
+        self.least = network.smallest_side
+        self._device = network.device
+        self._share = share
+        self._stream = network.stream()
+        self._lengths = DeviceRows()
 
     @property
     def too_small(self) -> bool:
-        """Whether the frames are too small for the network, padded as they are."""
+        """True if the frames are too small for the network, even after padding."""
         return bool(-(-min(self.size) // 8) * 8 < self.least)
 
     def push(self, frames: Frames) -> None:
-        """Takes the next frames, uint8 [T, H, W, 3]."""
-        self.count, self.size = self.count + len(frames), (int(frames.shape[1]), int(frames.shape[2]))
-        for frame in () if self.too_small else frames:
+        """Take the next frames, uint8 [T, H, W, 3]."""
+        self.count = self.count + len(frames)
+        self.size = (int(frames.shape[1]), int(frames.shape[2]))
+        if self.too_small:
+            return
+        for frame in frames:
             self._take(self._stream.push(pad_to_multiple(frames_to_tensor(frame[None].copy(), self._device), 8)))
 
     def lengths(self) -> NDArray[Any]:
-        """Returns a length per pair, float32; NaN where a vector is. Called once."""
+        """Return one float32 magnitude per pair, NaN if its flow contains NaN. Call once, after the last `push`."""
         if self.count > 1 and not self.too_small:
             self._take(self._stream.flush())
         return self._lengths.array((0,))
@@ -116,7 +129,7 @@ class FastestFlow:
 
 
 def mean_top_magnitudes(flows: Tensor, share: float) -> Tensor:
-    """Returns the mean length of the longest vectors of each flow [N, 2, H, W], [N]; NaN where one is NaN.
+    """Return the mean magnitude [N] of the largest `share` of the vectors in each flow [N, 2, H, W].
 
     Example: of two vectors, (3, 4) is the longer half.
         >>> import torch
@@ -135,14 +148,14 @@ def mean_top_magnitudes(flows: Tensor, share: float) -> Tensor:
     unit="× VBench's threshold",
     better="higher",
     version="3",
-    definition="How fast the fastest twentieth of the picture moves; 1 is where VBench calls a pair moving.",
+    definition="Mean of the largest 5% of optical flow magnitudes, relative to VBench's motion threshold.",
     reads="fps",
 )
 @dataclass
 class DynamicDegree(VBenchFlow):
-    """Mean over pairs of the length of the fastest 5 % of the flow, as a multiple of VBench's threshold.
+    """The mean magnitude of the largest 5% of flow vectors, averaged over pairs and divided by VBench's threshold.
 
-    VBench's own yes or no stands in `parts` as `dynamic`, with the share of pairs above the threshold.
+    `parts` contains VBench's binary result, `dynamic`, and the fraction of pairs above the threshold, `moving_share`.
 
     Series, one value per sampled pair: `top5` (pixels), `frame` (its first frame); and `threshold` (pixels), once.
 
@@ -153,7 +166,7 @@ class DynamicDegree(VBenchFlow):
         return _SampledFlow(self, self.network, None if isinstance(fps, AssumedFps) else sampling_step(fps))
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
-        """Returns the value of the sampled pairs inside of frames start <= i < stop, None without any."""
+        """Return the value of the sampled pairs inside of frames start <= i < stop, None without any."""
         step = series["step"][0] or 1.0
         inside = [
             top
@@ -166,56 +179,61 @@ class DynamicDegree(VBenchFlow):
 
 
 class _SampledFlow:
-    """Flow of every n-th frame to the next one taken; a step of None, where the frame rate is unknown, takes none."""
+    """Accumulates the flow between every `step`-th frame. `step` is None if the frame rate is unknown."""
 
     def __init__(self, metric: DynamicDegree, network: RaftFlow, step: int | None) -> None:
-        self._metric, self._step, self._count = metric, step, 0
+        self._metric = metric
+        self._step = step
+        self._count = 0
         self._fastest = FastestFlow(network, 0.05)
 
     def update(self, frames: Frames) -> None:
         if self._step is None:
             return
-        taken = frames[-self._count % self._step :: self._step]
+        sampled = frames[-self._count % self._step :: self._step]
         self._count += len(frames)
-        if len(taken):
-            self._fastest.push(taken)
+        if len(sampled):
+            self._fastest.push(sampled)
 
     def compute(self, seams: Sequence[int] = ()) -> Score:
         lengths = self._fastest.lengths()
-        tops: list[float] = lengths.tolist()
+        magnitudes: list[float] = lengths.tolist()
         limit = threshold(*self._fastest.size) if self._count else None
         series: dict[str, list[float | None]] = {
             "top5": to_json_list(lengths),
-            "frame": [float(i * (self._step or 1)) for i in range(len(tops))],
+            "frame": [float(i * (self._step or 1)) for i in range(len(magnitudes))],
             "step": [float(self._step or 1)],
             "threshold": [limit],
         }
         parts: dict[str, Part] = {
             "step": self._step,
-            "pairs": len(tops),
+            "pairs": len(magnitudes),
             "threshold": limit,
             "flow": self._metric.flow,
         }
-        if limit is None or not tops:
-            return Score(None, parts, series, self._why_undefined())
+        if limit is None or not magnitudes:
+            return Score(None, parts, series, self._explain_undefined())
         if None in series["top5"]:
             return Score(None, parts, series, NON_FINITE_FLOW_REASON)
-        above = sum(top > limit for top in tops)
-        parts |= {"dynamic": is_dynamic(tops, self._fastest.count, limit), "moving_share": above / len(tops)}
+        num_moving = sum(magnitude > limit for magnitude in magnitudes)
+        parts |= {
+            "dynamic": is_dynamic(magnitudes, self._fastest.count, limit),
+            "moving_share": num_moving / len(magnitudes),
+        }
         return Score(self._metric.window(series, 0, self._count), parts, series)
 
-    def _why_undefined(self) -> str:
+    def _explain_undefined(self) -> str:
         flow = self._fastest
         if self._step is None:
-            return f"the video states no frame rate, and the frames to look at are {SAMPLED_FPS} a second"
+            return f"the video states no frame rate, which is needed to sample it at {SAMPLED_FPS} fps"
         if flow.count > 1:
             height, width = flow.size
             return f"frames of {height} x {width} are too small: the flow network needs {flow.least} pixels"
-        return f"only {flow.count} frame is left at {SAMPLED_FPS} frames a second, and motion needs two"
+        return f"only {flow.count} frame is left after sampling at {SAMPLED_FPS} fps, and motion needs two"
 
 
 def sampling_step(fps: float) -> int:
-    """Returns n such that every n-th frame is used, max(1, round(fps / 8)).
+    """Return n such that every n-th frame is used, max(1, round(fps / 8)).
 
     Example: Python rounds 1.5 to 2.
         >>> sampling_step(10.0), sampling_step(12.0)
@@ -227,7 +245,7 @@ def sampling_step(fps: float) -> int:
 
 
 def threshold(height: int, width: int, pixels: float = 6.0) -> float:
-    """Returns the length of flow above which a pair counts as moving, pixels * min(height, width) / 256.
+    """Return the length of flow above which a pair counts as moving, pixels * min(height, width) / 256.
 
     Example:
         >>> threshold(512, 640)
@@ -237,12 +255,12 @@ def threshold(height: int, width: int, pixels: float = 6.0) -> float:
 
 
 def is_dynamic(tops: Sequence[float], num_frames: int, limit: float) -> bool:
-    """Returns whether VBench calls a video dynamic: a quarter as many pairs as frames exceed the threshold.
+    """Apply VBench's rule: a video is dynamic if at least round(num_frames / 4) pairs exceed the threshold.
 
-    With two frames no pair needs to, so the answer is yes; with one frame there is no pair, and it is no.
+    As a result, a video of two frames is always dynamic. A single frame has no pairs and is never dynamic.
 
     Args:
-        tops: per pair, the mean of its longest flows; NaN never exceeds.
+        tops: the mean of the largest flow magnitudes of each pair. NaN counts as not moving.
         num_frames: frames after sampling.
     """
     return len(tops) > 0 and sum(top > limit for top in tops) >= round(4 * num_frames / 16)
@@ -250,17 +268,17 @@ def is_dynamic(tops: Sequence[float], num_frames: int, limit: float) -> bool:
 
 @dataclass(unsafe_hash=True)
 class StaticPairs(VBenchFlow):
-    """VBench's static filter: whether a video stands still, by the flow of all pairs and of its first and last frame.
+    """The flow for VBench's static filter: between consecutive frames, and between the first and last frames.
 
-    Temporal flickering is meant for videos that stand still: with its setting `static_filter`, the metric `flickering`
-    gives a value to no other.
+    VBench measures temporal flickering only on static videos. The `flickering` metric does the same when its
+    `static_filter` setting is used.
     """
 
     def identity(self, prompt: str) -> str:
         from metrics.flow.estimators import precision_identity, weights_identity
 
-        named = self.flow == "mini" or self.flow_weights
-        weights = weights_identity(self.flow, self.flow_weights) if named else "chairs and things"
+        has_custom_weights = self.flow == "mini" or self.flow_weights
+        weights = weights_identity(self.flow, self.flow_weights) if has_custom_weights else "chairs and things"
         return f"static pairs 1 {self.flow} {weights} {precision_identity(self.flow_precision)}"
 
     def load(self) -> Loaded:
@@ -269,22 +287,24 @@ class StaticPairs(VBenchFlow):
 
 
 class StaticPairsPass:
-    """Fastest flow of one video.
+    """The static filter's flow measurements for one video.
 
     Arrays:
-        pairs: float64 [T - 1], mean length of the longest 2 % of the flow of consecutive pairs, pixels; none where the
+        pairs: float64 [T - 1], mean length of the longest 2 % of the flow of consecutive pairs, pixels; empty if the
             frames are too small for the network.
-        wrap: float64 [2], the same from the first frame to the last one, and back; none likewise.
+        wrap: float64 [2], the same from the first frame to the last one, and back; empty in the same case.
         size: int64 [2], height and width of the frames.
     """
 
     def __init__(self, network: RaftFlow) -> None:
-        self._pairs, self._wrap = FastestFlow(network, STATIC_TOP_FRACTION), FastestFlow(network, STATIC_TOP_FRACTION)
+        self._pairs = FastestFlow(network, STATIC_TOP_FRACTION)
+        self._wrap = FastestFlow(network, STATIC_TOP_FRACTION)
         self._ends: list[Frames] = []
 
     def update(self, frames: Frames) -> None:
         self._pairs.push(frames)
-        self._ends = [*self._ends[:1], frames[-1:].copy()] if self._ends else [frames[:1].copy(), frames[-1:].copy()]
+        first = self._ends[0] if self._ends else frames[:1].copy()
+        self._ends = [first, frames[-1:].copy()]
 
     def arrays(self) -> Arrays:
         if self._pairs.count > 1:
@@ -294,15 +314,16 @@ class StaticPairsPass:
 
 
 def passes_static_filter(arrays: Arrays) -> bool | None:
-    """Returns whether a video passes the filter, None where its frames are too small or it has no pair."""
+    """Return whether a video is static, or None if its frames are too small or it has fewer than two."""
     tops, wrap, (height, width) = (arrays[name].tolist() for name in ("pairs", "wrap", "size"))
     return is_static(tops, wrap, len(tops) + 1, threshold(height, width, STATIC_PIXELS)) if wrap else None
 
 
 def is_static(tops: Sequence[float], wrap: Sequence[float], num_frames: int, limit: float) -> bool:
-    """Returns whether a video passes VBench's static filter.
+    """Return whether a video passes VBench's static filter.
 
-    An eighth as many pairs as frames may move, and the flow between first and last frame must be small both ways.
+    At most round(num_frames / 8) pairs may move, and the flow between the first and last frames must be small in both
+    directions.
 
     Args:
         tops: of all consecutive pairs, the mean of the longest 2 % of the flow.

@@ -1,6 +1,6 @@
-"""Temporal flickering as VBench defines it: how little consecutive frames differ, 1 for a video that stands still.
+"""VBench's temporal flickering: the pixel similarity of consecutive frames. A static video scores 1.
 
-Example: two pairs, one of which differs by 51 grey levels.
+Example: two pairs, one of which differs by 51 gray levels.
     >>> round(Flickering().window({"difference": [0.0, 51.0]}, 0, 3), 3)
     0.9
 """
@@ -28,26 +28,26 @@ __all__ = ["Flickering"]
     unit="1 - difference / 255",
     better="higher",
     version="2",
-    definition="How little each frame differs from the one before; a frozen video scores 1.",
+    definition="One minus the mean pixel difference between consecutive frames. A frozen video scores 1.",
     reads="",
 )
 @dataclass
 class Flickering(SeriesMean, FeatureReader):
     """(255 - mean absolute difference of consecutive frames) / 255: VBench's temporal flickering.
 
-    It rewards standstill, since motion differs from frame to frame as flicker does; VBench therefore scores only static
-    videos. Read it beside the dynamic degree.
+    The metric cannot distinguish motion from flicker, so VBench applies it only to static videos. Interpret it together
+    with the dynamic degree.
 
-    Series (index i is the pair of frames i and i + 1): `difference`, grey levels; empty where the filter keeps the
-    video out, so that curves and drift leave out what the table does.
+    Series (index i is the pair of frames i and i + 1): `difference`, gray levels; empty if the static filter rejects
+    the video, so that curves and drift exclude the same videos as the results table.
 
     Attributes:
-        static_filter: "raft_large" or "mini" gives a value only to videos that pass VBench's static filter, by the flow
-            of that network; `parts` then holds `static`. Empty is off. VBench takes the first five of these videos per
-            prompt, here all count.
-        filter_weights: weights file of the filter's network, empty for those VBench uses in torch's hub cache; folder
-            of "mini".
-        device: a torch device, for the filter alone.
+        static_filter: The flow network of VBench's static filter, "raft_large" or "mini"; empty disables the filter.
+            Only videos that pass the filter are scored, and `parts` contains `static`. VBench scores the first five
+            static videos per prompt, whereas this metric scores all of them.
+        filter_weights: The filter's weights file, or the model folder for "mini". Empty selects VBench's weights from
+            the torch hub cache.
+        device: The torch device of the filter.
 
     Source: VBench 45e79ec, `vbench/temporal_flickering.py:30-49`, `vbench/cli/static_filter.py:40-84`.
     """
@@ -55,8 +55,9 @@ class Flickering(SeriesMean, FeatureReader):
     static_filter: str = ""
     filter_weights: str = ""
     device: str = "cpu"
-    column, compares = "difference", 2
-    too_short = "flickering compares pairs and needs two frames"
+    column = "difference"
+    compares = 2
+    too_short = "flickering needs at least two frames"
 
     def features(self) -> tuple[Feature, ...]:
         return (FrameStatistics("difference"), *([self._filter()] if self.static_filter else []))
@@ -75,6 +76,6 @@ class Flickering(SeriesMean, FeatureReader):
         parts: dict[str, Part] = {"static": static, "unfiltered": score.value}
         if static:
             return replace(score, parts=parts)
-        moves = "the static filter: it moves"
+        has_motion = "the video contains motion, so the static filter excludes it"
         too_small = "the frames are too small for the flow network of the static filter"
-        return Score(None, parts, {"difference": []}, too_small if static is None else moves)
+        return Score(None, parts, {"difference": []}, too_small if static is None else has_motion)

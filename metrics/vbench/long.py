@@ -1,10 +1,11 @@
-"""VBench-Long's consistencies: two-second clips, each by itself and all against each other, fused after a remapping.
+"""VBench-Long's consistency metrics, which combine consistency within two-second clips and across clips.
 
-As published with `--dev_flag`, without scene splitting, with two repairs: clips are cut without encoding them anew, and
-clips are grouped by the video they come from, as was intended. The remapping squeezes half of all possible clip-to-clip
-scores into 0.93..1, so the fused value hardly sees drift: read `clip_to_clip` in `parts`.
+This follows the official code with `--dev_flag` and without scene splitting. It fixes two problems: clips are cut
+without re-encoding, and they are grouped by their source video, as intended. The remapping compresses the upper half of
+the clip-to-clip range into 0.93..1, so the fused score is insensitive to drift. Use `clip_to_clip` in `parts` to see
+drift.
 
-Example: where a video of 48 frames at 10 a second is cut.
+Example: the clips of a 48-frame video at 10 fps.
     >>> clip_spans(48, 10.0)
     [(0, 20), (20, 40), (28, 48)]
 """
@@ -44,7 +45,10 @@ CLIP_SECONDS = 2
 """Length of a clip. Source: VBench-Long, `long_custom_input` mode."""
 
 WEIGHT_IN_CLIP = WEIGHT_CLIP_TO_CLIP = 0.5
-"""Weights of both halves. Source: `configs/slow_fast_params.yaml`, read with `--dev_flag`."""
+"""Weights of the in-clip and clip-to-clip scores.
+
+Source: `configs/slow_fast_params.yaml`, read with `--dev_flag`.
+"""
 
 
 class _LongConsistency(FeatureReader):
@@ -55,21 +59,21 @@ class _LongConsistency(FeatureReader):
 
     @abstractmethod
     def _within(self) -> DinoFeatures | ClipFeatures:
-        """Returns the feature compared inside of clips."""
+        """Return the feature compared inside of clips."""
 
     def _between(self) -> DinoFeatures | ClipFeatures:
-        """Returns the feature compared between clips."""
+        """Return the feature compared between clips."""
         return self._within()
 
     def features(self) -> tuple[Feature, ...]:
         return tuple(dict.fromkeys((self._within(), self._between())))
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
-        """Returns the value of the clips that lie in frames start <= i < stop, None if there are none.
+        """Return the value of the clips that lie in frames start <= i < stop, None if there are none.
 
-        Clips are compared with the first one of the video, so a window says how much of the beginning is left. That
-        one alone has a value only where it is the whole video: in-clip values are on another scale than fused ones, and
-        a video that stays as it is would seem to drift.
+        Clips are compared with the first clip of the video, so a window measures how much of the opening is preserved.
+        A window that contains only the first clip has no value unless it is the whole video. Its in-clip score would be
+        on a different scale from the fused scores of other windows, and a stable video would appear to drift.
         """
         inside = [
             i
@@ -87,13 +91,14 @@ class _LongConsistency(FeatureReader):
         return None if within is None else fuse_scores(within, between, self.table, self.published_zero)
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        within, between = tables[self._within()]["image"], tables[self._between()]["image"]
+        within = tables[self._within()]["image"]
+        between = tables[self._between()]["image"]
         names = ("clip_start", "clip_stop", "in_clip", "clip_previous", "clip_first")
         empty: dict[str, list[float | None]] = {name: [] for name in names}
         if len(within) < 2:
-            return Score(None, {}, empty, "consistency compares frames and needs two of them")
+            return Score(None, {}, empty, "consistency needs at least two frames")
         if isinstance(video.fps, AssumedFps):
-            return Score(None, {}, empty, "the video states no frame rate, and clips are two seconds long")
+            return Score(None, {}, empty, "the video states no frame rate, which is needed to cut two-second clips")
         spans = clip_spans(len(within), video.fps)
         first_frames = similarities(between[[start for start, _ in spans]])
         series: dict[str, list[float | None]] = {
@@ -121,14 +126,14 @@ class _LongConsistency(FeatureReader):
     unit="cosine, fused",
     better="higher",
     version="2",
-    definition="Subject consistency inside of two-second clips, and of their first frames against each other.",
+    definition="Subject consistency within two-second clips, combined with that across their first frames.",
     reads="fps",
 )
 @dataclass
 class SubjectConsistencyLong(_LongConsistency):
     """VBench-Long's subject consistency: DINO inside of clips, DINOv2 between their first frames, fused half and half.
 
-    A video of a single clip is its in-clip value alone, as published.
+    As in the official code, a video with only one clip gets its in-clip score.
 
     Series, one entry per clip: `clip_start`, `clip_stop` (frames), `in_clip`; one per clip but the first:
     `clip_previous`, `clip_first` (cosines of first frames).
@@ -136,10 +141,10 @@ class SubjectConsistencyLong(_LongConsistency):
     Attributes:
         weights: as `metrics.vbench.consistency.SubjectConsistency`.
         long_weights: folder with `model.safetensors` of DINOv2 ViT-B/14, or a `.pth` file; unused with "dino".
-        between: "dinov2" or "dino" between clips. Without `--dev_flag` the published code takes DINO and gives its half
-            the weight 0; here both halves weigh 0.5 with either network, and `in_clip` in `parts` is the value without
-            the flag.
-        published_zero: keep the defect that a clip-to-clip score of exactly 0, total collapse, counts as missing.
+        between: The model that compares clips, "dinov2" or "dino". Both scores have weight 0.5 with either model.
+            Without `--dev_flag`, the official code gives the clip-to-clip score weight 0, which equals `in_clip` in
+            `parts`.
+        published_zero: Reproduce an official bug that treats a clip-to-clip score of 0 (total collapse) as missing.
         device: a torch device.
 
     Source: VBench 45e79ec, `vbench2_beta_long/subject_consistency.py`, `utils.py:146-188,361-405`.
@@ -154,7 +159,7 @@ class SubjectConsistencyLong(_LongConsistency):
 
     def __post_init__(self) -> None:
         if self.between not in ("dinov2", "dino"):
-            raise SettingError(f"`between` is 'dinov2' or 'dino', not {self.between!r}")
+            raise SettingError(f"`between` must be 'dinov2' or 'dino', not {self.between!r}")
 
     def _within(self) -> DinoFeatures:
         return DinoFeatures(self.weights, self.device)
@@ -169,7 +174,7 @@ class SubjectConsistencyLong(_LongConsistency):
     unit="cosine, fused",
     better="higher",
     version="2",
-    definition="Background consistency inside of two-second clips, and of their first frames against each other.",
+    definition="Background consistency within two-second clips, combined with that across their first frames.",
     reads="fps",
 )
 @dataclass
@@ -181,7 +186,7 @@ class BackgroundConsistencyLong(ClipSettings, _LongConsistency):
     Series: as `SubjectConsistencyLong`.
 
     Attributes:
-        published_zero: keep the defect that a clip-to-clip score of exactly 0, total collapse, counts as missing.
+        published_zero: Reproduce an official bug that treats a clip-to-clip score of 0 (total collapse) as missing.
 
     Source: VBench 45e79ec, `vbench2_beta_long/background_consistency.py`.
     """
@@ -194,10 +199,10 @@ class BackgroundConsistencyLong(ClipSettings, _LongConsistency):
 
 
 def clip_spans(num_frames: int, fps: float) -> list[tuple[int, int]]:
-    """Returns first frame and the frame after the last of every two-second clip.
+    """Return the (start, stop) frame range of every two-second clip.
 
-    The frame rate is cut to a whole number. A rest is filled up with frames before it, so the last clip overlaps; a
-    video shorter than one clip, or of less than one frame a second, stays whole.
+    The frame rate is rounded down to an integer. If frames are left over, the last clip ends at the last frame and
+    overlaps the previous clip. A video that is shorter than one clip, or slower than 1 fps, is a single clip.
 
     Source: VBench 45e79ec, `vbench2_beta_long/utils.py:146-188`.
     """
@@ -209,10 +214,10 @@ def clip_spans(num_frames: int, fps: float) -> list[tuple[int, int]]:
 
 
 def count_dynamic_clips(series: Series, num_frames: int, fps: float) -> tuple[int, int]:
-    """Returns how many two-second clips VBench calls dynamic, and how many clips there are; (0, 0) without flow.
+    """Return the number of dynamic two-second clips and the total number of clips; (0, 0) without valid flow.
 
-    VBench samples every clip from its own first frame. A clip that begins between two sampled frames, as the last one
-    may, is read from the pairs inside of it.
+    VBench samples every clip from its own first frame. We reuse the video's samples instead, so a clip that starts
+    between two sampled frames is judged by the pairs that it contains.
 
     Args:
         series: of `metrics.vbench.dynamic_degree.DynamicDegree`.
@@ -226,14 +231,17 @@ def count_dynamic_clips(series: Series, num_frames: int, fps: float) -> tuple[in
     tops = [top for top in series["top5"] if top is not None]
     if limit is None or not step or not tops or len(tops) < len(series["top5"]):
         return 0, 0
-    every, spans = int(step), clip_spans(num_frames, fps)
-    inside = (tops[-(-start // every) : (stop - 1) // every] for start, stop in spans)
-    counts = (-(-(stop - start) // every) for start, stop in spans)
-    return sum(is_dynamic(own, count, limit) for own, count in zip(inside, counts, strict=True)), len(spans)
+    stride = int(step)
+    spans = clip_spans(num_frames, fps)
+    clip_magnitudes = (tops[-(-start // stride) : (stop - 1) // stride] for start, stop in spans)
+    counts = (-(-(stop - start) // stride) for start, stop in spans)
+    return sum(
+        is_dynamic(magnitudes, count, limit) for magnitudes, count in zip(clip_magnitudes, counts, strict=True)
+    ), len(spans)
 
 
 def remap_score(score: float, table: tuple[float, ...]) -> float:
-    """Returns a clip-to-clip score on the scale of in-clip ones: linear between 101 points, clamped at the ends.
+    """Map a clip-to-clip score to the in-clip scale by linear interpolation in a table, clamped at both ends.
 
     Example:
         >>> round(remapped(0.5, SUBJECT), 3)
@@ -243,7 +251,7 @@ def remap_score(score: float, table: tuple[float, ...]) -> float:
 
 
 def fuse_scores(within: float, between: float | None, table: tuple[float, ...], published_zero: bool = False) -> float:
-    """Returns 0.5 * within + 0.5 * remapped(between); `within` alone for a single clip, whose `between` is None.
+    """Return 0.5 * within + 0.5 * remapped(between); `within` alone for a single clip, whose `between` is None.
 
     Example:
         >>> round(fused(0.9, 0.5, SUBJECT), 3), fused(0.9, None, SUBJECT)

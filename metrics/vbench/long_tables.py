@@ -1,6 +1,6 @@
-"""The two tables by which VBench-Long remaps clip-to-clip scores: values for scores 0.00, 0.01 … 1.00.
+"""VBench-Long's lookup tables for remapping clip-to-clip scores, at inputs 0.00, 0.01, ..., 1.00.
 
-Facts of a published benchmark (Apache-2.0), fitted by its authors to their own videos; nine digits are kept.
+The authors of VBench (Apache-2.0) fitted these values to their own videos. They are rounded to nine digits.
 
 Example:
     >>> len(SUBJECT), len(BACKGROUND), round(SUBJECT[50], 3)

@@ -1,6 +1,6 @@
 """VBench's aesthetic and imaging quality: scores of single frames by two learned predictors.
 
-Both prefer over-exposed frames to normal ones (Self-Forcing++, arXiv:2510.02283): read exposure drift beside them.
+Both prefer overexposed frames to normal ones (Self-Forcing++, arXiv:2510.02283), so check exposure drift as well.
 
 Example:
     >>> ImagingQuality().window({"score": [60.0, 70.0, 20.0]}, 0, 2)
@@ -34,7 +34,7 @@ __all__ = ["AestheticQuality", "ImagingQuality"]
     unit="0..100",
     better="higher",
     version="1",
-    definition="Mean over frames of MUSIQ's judgement of a photograph: blur, noise, exposure.",
+    definition="Mean per-frame MUSIQ image quality, which reflects blur, noise and exposure.",
     reads="",
 )
 @dataclass
@@ -44,16 +44,16 @@ class ImagingQuality(SeriesMean, FeatureReader):
     Series: `score`, one value per frame, 0..100.
 
     Attributes:
-        weights: the checkpoint file; a `config.json` beside it may name other sizes than the released ones.
+        weights: the checkpoint file; a `config.json` next to it can override the architecture.
         device: a torch device.
 
-    Source: VBench 45e79ec, `vbench/imaging_quality.py:11-55`; VBench divides by 100 in its total alone.
+    Source: VBench 45e79ec, `vbench/imaging_quality.py:11-55`; VBench divides by 100 only in its total score.
     """
 
     weights: str = ""
     device: str = "cpu"
     column = "score"
-    undefined = "the judge's score of some frames is not finite"
+    undefined = "the MUSIQ score of some frames is not finite"
 
     def features(self) -> tuple[Feature, ...]:
         return (MusiqScores(self.weights, self.device),)
@@ -68,7 +68,7 @@ class ImagingQuality(SeriesMean, FeatureReader):
     unit="0..1",
     better="higher",
     version="1",
-    definition="Mean over frames of the LAION predictor's judgement of how a picture pleases.",
+    definition="Mean per-frame score of the LAION aesthetic predictor, divided by 10.",
     reads="",
 )
 @dataclass
@@ -102,13 +102,13 @@ class AestheticQuality(ClipSettings, SeriesMean, FeatureReader):
         if not Path(self.head).is_file():
             raise WeightsError(
                 f'no aesthetic head at "{self.head}": get sa_0_4_vit_l_14_linear.pth (4 kB) from '
-                "LAION-AI/aesthetic-predictor and name it: --set metrics.aesthetic_quality.head=FILE"
+                "LAION-AI/aesthetic-predictor and pass it with --set metrics.aesthetic_quality.head=FILE"
             )
         tensors = read_tensors(Path(self.head))
         return tensors["weight"].numpy().reshape(-1), float(tensors["bias"])
 
     def open(self, feature: Feature, prompt: str) -> FeaturePass:
-        """Returns a fresh CLIP pass; a missing head is an error before any frame is read."""
+        """Return a new CLIP pass. Load the head first, so that a missing file fails before any frame is decoded."""
         _ = self._linear
         return super().open(feature, prompt)
 

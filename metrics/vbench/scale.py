@@ -1,4 +1,4 @@
-"""VBench's final scale: scores stretched to 0..1 between constants.
+"""VBench's final scale: min-max normalization of each dimension with fixed bounds.
 
 Example:
     >>> round(final_scale("subject_consistency", 0.95), 4), final_scale("imaging_quality", 66.5)
@@ -22,15 +22,15 @@ RANGES: Mapping[str, tuple[float, float]] = MappingProxyType(
         column: DIMENSIONS["temporal_flickering" if column == "flickering" else column]
         for column in (*GROUPS["vbench"], "appearance_style", "overall_consistency")
     }
-    | {"imaging_quality": (0.0, 100.0)}  # VBench divides by 100 before, and scales by 0..1
+    | {"imaging_quality": (0.0, 100.0)}  # VBench first divides by 100 and then uses the range 0..1
 )
-"""Lowest and highest value of every dimension that is offered here, in the unit of its column."""
+"""Normalization bounds of each supported dimension, in the unit of its column."""
 
 
 def final_scale(column: str, mean: float) -> float:
-    """Returns a column's mean over videos on VBench's final scale, (mean - low) / (high - low); not clamped, as there.
+    """Normalize a column's mean over videos as (mean - low) / (high - low). As in VBench, it is not clamped.
 
-    The dynamic degree must be VBench's, the share of videos whose part `dynamic` is true.
+    For the dynamic degree, pass VBench's definition: the fraction of videos whose `dynamic` part is true.
     """
     low, high = RANGES[column]
     return (mean - low) / (high - low)

@@ -1,6 +1,6 @@
-"""Motion smoothness: how well a network that knows smooth motion guesses every other frame.
+"""VBench's motion smoothness: the accuracy with which a frame interpolation model predicts every other frame.
 
-Example: two guesses, 51 and 0 grey levels off; frames 0 to 2 hold the first one alone.
+Example: two predictions with errors of 51 and 0 gray levels. Frames 0 to 2 contain only the first.
     >>> metric = MotionSmoothness()
     >>> metric.window({"error": [51.0, 0.0]}, 0, 5), metric.window({"error": [51.0, 0.0]}, 0, 3)
     (0.9, 0.8)
@@ -28,15 +28,15 @@ __all__ = ["MotionSmoothness"]
     unit="1 - difference / 255",
     better="higher",
     version="1",
-    definition="How little every odd frame differs from the one AMT-S makes of its neighbours.",
+    definition="One minus the mean error of AMT-S in predicting each odd frame from its two neighbors.",
 )
 @dataclass
 class MotionSmoothness(SeriesMean, FeatureReader):
-    """(255 - mean absolute difference of the odd frames and those made from their neighbours) / 255.
+    """(255 - mean absolute difference between the odd frames and their interpolations) / 255.
 
-    It rewards standstill and blur. Read it beside the dynamic degree.
+    The metric rewards static and blurry videos. Interpret it together with the dynamic degree.
 
-    Series: `error`, grey levels; index p is frame 2p + 1, made from frames 2p and 2p + 2.
+    Series: `error`, gray levels; index p is frame 2p + 1, predicted from frames 2p and 2p + 2.
 
     Attributes:
         weights: the checkpoint file `amt-s.pth`, not for commercial use.
@@ -56,20 +56,20 @@ class MotionSmoothness(SeriesMean, FeatureReader):
         return (255 - mean) / 255
 
     def inside(self, start: int, stop: int) -> slice:
-        """Returns the odd frames whose neighbours lie in a window, too."""
+        """Return the slice of predictions whose frame and both neighbors are in the window."""
         first = -(-start // 2)
         return slice(first, max((stop - 1) // 2, first))
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        found = tables[InterpolationErrors(self.weights, self.device)]
-        score = self.scored(found["error"])
-        return score if score.value is not None else replace(score, reason=_explain_undefined(found, video.num_frames))
+        arrays = tables[InterpolationErrors(self.weights, self.device)]
+        score = self.scored(arrays["error"])
+        return score if score.value is not None else replace(score, reason=_explain_undefined(arrays, video.num_frames))
 
 
-def _explain_undefined(found: Arrays, num_frames: int) -> str:
-    height, width, smallest = found["size"]
+def _explain_undefined(arrays: Arrays, num_frames: int) -> str:
+    height, width, smallest = arrays["size"]
     if num_frames < 3:
-        return f"a frame is guessed from its two neighbours, and the video has {num_frames} frames"
+        return f"frame interpolation needs at least 3 frames, and the video has {num_frames}"
     if min(height, width) < smallest:
         return f"frames of {height} x {width} are too small: AMT-S needs {smallest} pixels a side"
-    return "the frames that AMT-S makes are not finite"
+    return "the frames that AMT-S predicts are not finite"

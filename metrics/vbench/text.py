@@ -1,6 +1,6 @@
-"""How well a video fits a text: its whole to the prompt by ViCLIP, its look to the name of a style by CLIP.
+"""VBench's text alignment metrics: overall consistency (ViCLIP) and appearance style (CLIP).
 
-Example: what ViCLIP says holds for the whole video alone.
+Example: overall consistency is only defined for the whole video.
     >>> series = {"cosine": [0.25], "frames": [16.0]}
     >>> OverallConsistency().window(series, 0, 16), OverallConsistency().window(series, 0, 8)
     (0.25, None)
@@ -27,11 +27,11 @@ __all__ = ["AppearanceStyle", "OverallConsistency"]
     unit="cosine",
     better="higher",
     version="1",
-    definition="How well the video as a whole fits the prompt: cosine of ViCLIP's features of eight frames and text.",
+    definition="Cosine similarity between the ViCLIP embeddings of the prompt and of eight sampled frames.",
 )
 @dataclass
 class OverallConsistency(FeatureReader):
-    """VBench's overall consistency, -1..1; its temporal style is the same number for prompts that end in an effect.
+    """VBench's overall consistency, -1..1. VBench's temporal style is the same score on different prompts.
 
     Series: `cosine` and `frames`, the length of the video; one value each.
 
@@ -49,19 +49,19 @@ class OverallConsistency(FeatureReader):
         return (ViClipFeatures(self.weights, self.device),)
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
-        """Returns the value if the window is the whole video; a part of it was never looked at by itself."""
+        """Return the score if the window covers the whole video, and None otherwise."""
         whole = bool(series["frames"]) and start <= 0 and stop >= (series["frames"][0] or 0)
         return series["cosine"][0] if whole else None
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        found = tables[ViClipFeatures(self.weights, self.device)]
-        parts: dict[str, Part] = {"prompt_truncated": bool(found["truncated"][0])}
-        nothing: Series = {"cosine": [], "frames": []}
+        arrays = tables[ViClipFeatures(self.weights, self.device)]
+        parts: dict[str, Part] = {"prompt_truncated": bool(arrays["truncated"][0])}
+        empty: Series = {"cosine": [], "frames": []}
         if not video.prompt.strip():
-            return Score(None, parts, nothing, "ViCLIP compares the video with a prompt, and there is none")
+            return Score(None, parts, empty, "ViCLIP needs a prompt, and the video has none")
         if isinstance(video.prompt, PromptSchedule):
-            return Score(None, parts, nothing, "the prompt changes on the way, and ViCLIP compares the whole with one")
-        cosine = to_json_list((l2_normalize(found["video"]) @ l2_normalize(found["text"])).reshape(1))
+            return Score(None, parts, empty, "the prompt changes during the video, and ViCLIP needs a single prompt")
+        cosine = to_json_list((l2_normalize(arrays["video"]) @ l2_normalize(arrays["text"])).reshape(1))
         series: Series = {"cosine": cosine, "frames": [float(video.num_frames)]}
         return Score(cosine[0], parts, series, "" if cosine[0] is not None else ZERO_NORM_REASON)
 
@@ -72,13 +72,13 @@ class OverallConsistency(FeatureReader):
     unit="cosine",
     better="higher",
     version="1",
-    definition="How well the frames show the style that the prompt names: cosine of CLIP's features, mean over frames.",
+    definition="Mean CLIP cosine similarity between the frames and the prompt's style phrase.",
 )
 @dataclass
 class AppearanceStyle(ClipSettings, SeriesMean, FeatureReader):
-    """VBench's appearance style: the CLIP score of the phrase that names the style, alone, -1..1.
+    """VBench's appearance style: the CLIP similarity of the frames to the prompt's style phrase, -1..1.
 
-    Series: `score`, one value per frame: the cosine times the model's own factor, which is 100 as released, over 100.
+    Series: `score`, one value per frame: the cosine times the logit scale (100 for OpenAI's CLIP), divided by 100.
 
     Source: VBench 45e79ec, `vbench/appearance_style.py:42-74`.
     """
@@ -93,13 +93,13 @@ class AppearanceStyle(ClipSettings, SeriesMean, FeatureReader):
         return self.clip_feature().text_settings()
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        found = tables[self.clip_feature()]
+        arrays = tables[self.clip_feature()]
         if not isinstance(video.prompt, StyledPrompt):
             return Score(
                 None,
                 {},
                 {"score": []},
-                'no style is named: write `style` beside the prompt in its list, such as "Van Gogh style"',
+                'the prompt has no style: add a `style` field to the prompt list, such as "Van Gogh style"',
             )
-        scores = found["scale"] * (l2_normalize(found["image"]) @ l2_normalize(found["style"])) / 100
+        scores = arrays["scale"] * (l2_normalize(arrays["image"]) @ l2_normalize(arrays["style"])) / 100
         return self.scored(scores, {"style": video.prompt.style})

@@ -1,11 +1,11 @@
-"""VBench's 16 dimensions, and how its totals weigh them: Quality, Semantic, and that of VBench-Long's six.
+"""VBench's 16 dimensions, and its weighted totals: the Quality Score, the Semantic Score and the VBench-Long total.
 
 Example:
     >>> round(weighted("quality", QUALITY).of(dict.fromkeys(DIMENSIONS, 0.9)), 4)
     0.8297
 
 Source: VBench 45e79ec, `scripts/constant.py:32-119` and `scripts/cal_final_score.py`, which counts a missing dimension
-as 0. The total of six dimensions is in no code of VBench; papers print it (arXiv:2512.04678, section 4.1).
+as 0. The total of six dimensions is not in VBench's code, but papers report it (arXiv:2512.04678, section 4.1).
 """
 
 from __future__ import annotations
@@ -37,8 +37,10 @@ DIMENSIONS: Mapping[str, tuple[float, float]] = MappingProxyType(
         "overall_consistency": (0.0, 0.364),
     }
 )
-"""Lowest and highest value of every dimension as a fraction: imaging quality is divided by 100, dynamic degree is the
-share of moving videos. The first seven are those of quality, the others semantic."""
+"""Normalization bounds of each dimension. The first seven are quality dimensions, and the rest are semantic.
+
+Values are fractions: imaging quality is divided by 100, and dynamic degree is the fraction of dynamic videos.
+"""
 
 QUALITY = tuple(DIMENSIONS)[:7]
 """Dimensions of the Quality Score."""
@@ -51,7 +53,7 @@ LONG = tuple(name for name in QUALITY if name != "temporal_flickering")
 
 
 def build_total_formula(name: str, dimensions: tuple[str, ...], full: float = 1.0) -> Formula:
-    """Returns the formula of a mean over stretched dimensions with VBench's weights: half for the dynamic degree."""
+    """Build a weighted mean of normalized dimensions. As in VBench, the dynamic degree has half the weight."""
     weights = {dimension: 0.5 if dimension == "dynamic_degree" else 1.0 for dimension in dimensions}
     ranges = {dimension: (full * low, full * high) for dimension, (low, high) in DIMENSIONS.items()}
     return Formula(name, weights, ranges={dimension: ranges[dimension] for dimension in dimensions}, full=full)

@@ -1,4 +1,4 @@
-"""The networks of the quality goldens: weights by rule from a seed, as `networks.json` describes them."""
+"""Recreate the seeded networks behind the golden quality scores, as `networks.json` describes them."""
 
 import importlib.util
 import json
@@ -11,7 +11,7 @@ NETWORKS = json.loads(golden("quality", "networks.json", travels=False).read_tex
 
 
 def load_fill_module():
-    """Returns the module that fills networks by rule."""
+    """Import the module that generates the seeded weights."""
     spec = importlib.util.spec_from_file_location("fill_quality", golden("quality", "fill_quality.py", travels=False))
     rule = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(rule)
@@ -19,7 +19,7 @@ def load_fill_module():
 
 
 def fill_golden_weights(module, name, prefix=""):
-    """Returns the module with the weights of a golden network; `prefix` stands before its names when they are drawn."""
+    """Fill a module with a golden network's weights. `prefix` is prepended to the parameter names for seeding."""
     rule = load_fill_module()
     network = NETWORKS[name]
     holder = torch.nn.Module()

@@ -1,4 +1,4 @@
-"""Every metric of the package on small networks: those of the miniature world, and drawn ones."""
+"""Instances of the built-in metrics that use toy or randomly initialized networks."""
 
 from __future__ import annotations
 
@@ -40,9 +40,9 @@ TESTED_SEPARATELY = {"motion_smoothness", "motion_drift", "chunk_discontinuity",
 
 
 def small_metrics(folder: Path) -> Mapping[str, Metric]:
-    """Returns the metrics by name; the heads of the judges and ViCLIP are drawn, and written into the folder.
+    """Return the metrics by name. Random weights for MUSIQ, ViCLIP and the aesthetic head are saved in `folder`.
 
-    TransNetV2 only where its extra is installed, as it is by the README's test line; none of `TESTED_SEPARATELY`.
+    TransNetV2 is included only if its extra is installed. The metrics in `TESTED_SEPARATELY` are omitted.
     """
     torch.manual_seed(0)
     sizes = {"width": 24, "mlp": 32, "heads": 2, "depth": 1}
@@ -55,7 +55,7 @@ def small_metrics(folder: Path) -> Mapping[str, Metric]:
         {"model": randomize_weights(ViClip(ViClipConfig(**small))).state_dict()}, folder / "viclip" / "model.pth"
     )
     (folder / "viclip" / "config.json").write_text(json.dumps(small))
-    made = [
+    instances = [
         Mawe(flow="dis", size=0),
         SceneCuts(),
         ClipScore(weights=CLIP),
@@ -79,13 +79,13 @@ def small_metrics(folder: Path) -> Mapping[str, Metric]:
         OverallConsistency(weights=str(folder / "viclip" / "model.pth")),
         AppearanceStyle(weights=CLIP),
     ]
-    found = {metric.info.name: metric for metric in made}
-    assert set(BUILT_IN) - set(found) <= {"tcuts", *TESTED_SEPARATELY}
-    return found
+    by_name = {metric.info.name: metric for metric in instances}
+    assert set(BUILT_IN) - set(by_name) <= {"tcuts", *TESTED_SEPARATELY}
+    return by_name
 
 
 def randomize_weights(network: torch.nn.Module) -> torch.nn.Module:
-    """Returns the network with random weights where it starts with zeros."""
+    """Randomize all parameters in place, because some are initialized to zero, and return the network."""
     for parameter in network.parameters():
         torch.nn.init.normal_(parameter, std=0.2)
     return network
