@@ -406,7 +406,8 @@ def backward_warp(maps: Tensor, flow: Tensor) -> Tensor:
     """Sample maps [N, C, H, W] bilinearly at the targets of a flow [N, 2, H, W], with border padding.
 
     Example: every pixel shows its right neighbor.
-        >>> warped(torch.tensor([[[[1.0, 2.0, 3.0]]]]), torch.tensor([1.0, 0.0]).view(1, 2, 1, 1).expand(1, 2, 1, 3))
+        >>> flow = torch.tensor([1.0, 0.0]).view(1, 2, 1, 1).expand(1, 2, 1, 3)
+        >>> backward_warp(torch.tensor([[[[1.0, 2.0, 3.0]]]]), flow)
         tensor([[[[2., 3., 3.]]]])
     """
     height, width = maps.shape[-2:]

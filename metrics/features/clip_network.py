@@ -241,7 +241,7 @@ def _strip_padding(tokens: Tensor, padding: Tensor) -> list[int]:
     """Remove leading and trailing padding tokens.
 
     Example: the end token (9) is also the padding token.
-        >>> _without_padding(torch.tensor([8, 4, 9, 5, 9, 9]), torch.tensor(9))
+        >>> _strip_padding(torch.tensor([8, 4, 9, 5, 9, 9]), torch.tensor(9))
         [8, 4, 9, 5]
     """
     indices = (tokens != padding).nonzero().flatten().tolist()

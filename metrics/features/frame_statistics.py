@@ -215,7 +215,7 @@ def measure_exposure(frames: Frames) -> list[tuple[float, ...]]:
 
     Example:
         >>> white = np.full((1, 4, 4, 3), 255, np.uint8)
-        >>> [round(number, 6) for number in exposures(white)[0]]
+        >>> [round(number, 6) for number in measure_exposure(white)[0]]
         [1.0, 0.0, 1.0, 0.0, 0.0]
 
     Source: ours; Self-Forcing++ (arXiv:2510.02283), section 3.4, says why quality scores do not replace it.
@@ -289,7 +289,7 @@ def measure_edge_width(levels: NDArray[np.float32]) -> float:
 
     Example: an edge over one pixel, and one over eight.
         >>> rows = np.array([[0] * 16 + [200] * 16, [0] * 12 + list(range(0, 200, 25)) + [200] * 12], np.float32)
-        >>> [round(edge_width(np.tile(row, (32, 1))), 1) for row in rows]
+        >>> [round(measure_edge_width(np.tile(row, (32, 1))), 1) for row in rows]
         [0.7, 2.0]
     """
     import cv2
@@ -306,7 +306,7 @@ def estimate_noise(levels: NDArray[np.float32]) -> float:
 
     Example: noise of ten gray levels in each channel, which is less in their weighted sum.
         >>> grain = np.random.default_rng(0).normal(120, 10, (64, 64, 3)).astype(np.uint8)
-        >>> round(noise(to_small_gray(grain))), noise(np.full((64, 64), 120, np.float32))
+        >>> round(estimate_noise(to_small_gray(grain))), estimate_noise(np.full((64, 64), 120, np.float32))
         (6, 0.0)
 
     Source: Immerkær (1996), Fast noise variance estimation, Computer Vision and Image Understanding 64(2).

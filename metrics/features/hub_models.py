@@ -20,8 +20,10 @@ def get_display_name(model: str) -> str:
     """Return a model's repository id, or its folder name if it is not from the Hugging Face Hub.
 
     Example:
-        >>> name_of("hub:google/siglip"), name_of("/cache/models--google--siglip/snapshots/7fd15f0689c7")
-        ('google/siglip', 'google/siglip')
+        >>> get_display_name("hub:google/siglip")
+        'google/siglip'
+        >>> get_display_name("/cache/models--google--siglip/snapshots/7fd15f0689c7")
+        'google/siglip'
     """
     folder = Path(model)
     if folder.parent.name == "snapshots":
@@ -64,8 +66,10 @@ def explain_unsupported(config: Mapping[str, object]) -> str:
     """Return why the model with this `config.json` is unsupported, or "" if it is supported.
 
     Example:
-        >>> refusal({"model_type": "siglip"}), refusal({"model_type": "vit"})[:33]
-        ('', "is a model of the type 'vit', whi")
+        >>> explain_unsupported({"model_type": "siglip"})
+        ''
+        >>> explain_unsupported({"model_type": "vit"}).split(":")[0]
+        "has the unsupported model type 'vit'"
     """
     kind = config.get("model_type")
     if kind in MODEL_TYPES:
@@ -78,7 +82,8 @@ def select_model_files(names: Sequence[str]) -> tuple[str, ...]:
     """Select the repository files that are needed to load a model. Empty if it has no safetensors weights.
 
     Example:
-        >>> needed_files(["README.md", "config.json", "model.safetensors", "onnx/config.json", "pytorch_model.bin"])
+        >>> names = ["README.md", "config.json", "model.safetensors", "onnx/config.json", "pytorch_model.bin"]
+        >>> select_model_files(names)
         ('config.json', 'model.safetensors')
     """
     root_files = [name for name in names if "/" not in name]

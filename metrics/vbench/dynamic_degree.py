@@ -1,7 +1,7 @@
 """VBench's dynamic degree, which measures motion. It complements the consistency metrics, which favor static videos.
 
 Example: three pairs at 256 pixels, where 6 pixels are the threshold.
-    >>> decision([6.5, 2.0, 7.0], num_frames=4, limit=threshold(256, 320))
+    >>> is_dynamic([6.5, 2.0, 7.0], num_frames=4, limit=threshold(256, 320))
     True
     >>> DynamicDegree().window({"top5": [6.0, 3.0], "frame": [0, 1], "step": [1], "threshold": [6.0]}, 0, 3)
     0.75
@@ -133,7 +133,7 @@ def mean_top_magnitudes(flows: Tensor, share: float) -> Tensor:
 
     Example: of two vectors, (3, 4) is the longer half.
         >>> import torch
-        >>> top_means(torch.tensor([[[[3.0, 0.0]], [[4.0, 0.0]]]]), share=0.5).tolist()
+        >>> mean_top_magnitudes(torch.tensor([[[[3.0, 0.0]], [[4.0, 0.0]]]]), share=0.5).tolist()
         [5.0]
     """
     import torch

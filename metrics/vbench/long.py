@@ -224,7 +224,7 @@ def count_dynamic_clips(series: Series, num_frames: int, fps: float) -> tuple[in
 
     Example: one of two clips of 20 frames moves.
         >>> series = {"top5": [9.0] * 20 + [1.0] * 19, "frame": list(range(39)), "step": [1], "threshold": [6.0]}
-        >>> moving_clips(series, 40, 10.0)
+        >>> count_dynamic_clips(series, 40, 10.0)
         (1, 2)
     """
     limit, step = (series[name][0] if series[name] else None for name in ("threshold", "step"))
@@ -244,17 +244,17 @@ def remap_score(score: float, table: tuple[float, ...]) -> float:
     """Map a clip-to-clip score to the in-clip scale by linear interpolation in a table, clamped at both ends.
 
     Example:
-        >>> round(remapped(0.5, SUBJECT), 3)
+        >>> round(remap_score(0.5, SUBJECT), 3)
         0.933
     """
     return float(np.interp(score, np.linspace(0, 1, len(table)), table))
 
 
 def fuse_scores(within: float, between: float | None, table: tuple[float, ...], published_zero: bool = False) -> float:
-    """Return 0.5 * within + 0.5 * remapped(between); `within` alone for a single clip, whose `between` is None.
+    """Return 0.5 * within + 0.5 * remap_score(between); `within` alone for a single clip, whose `between` is None.
 
     Example:
-        >>> round(fused(0.9, 0.5, SUBJECT), 3), fused(0.9, None, SUBJECT)
+        >>> round(fuse_scores(0.9, 0.5, SUBJECT), 3), fuse_scores(0.9, None, SUBJECT)
         (0.916, 0.9)
     """
     if between is None:

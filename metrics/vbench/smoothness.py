@@ -69,7 +69,7 @@ class MotionSmoothness(SeriesMean, FeatureReader):
 def _explain_undefined(arrays: Arrays, num_frames: int) -> str:
     height, width, smallest = arrays["size"]
     if num_frames < 3:
-        return f"frame interpolation needs at least 3 frames, and the video has {num_frames}"
+        return f"frame interpolation needs at least 3 frames, and the video has {num_frames} frames"
     if min(height, width) < smallest:
         return f"frames of {height} x {width} are too small: AMT-S needs {smallest} pixels a side"
     return "the frames that AMT-S predicts are not finite"

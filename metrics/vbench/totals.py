@@ -1,7 +1,7 @@
 """VBench's 16 dimensions, and its weighted totals: the Quality Score, the Semantic Score and the VBench-Long total.
 
 Example:
-    >>> round(weighted("quality", QUALITY).of(dict.fromkeys(DIMENSIONS, 0.9)), 4)
+    >>> round(build_total_formula("quality", QUALITY).of(dict.fromkeys(DIMENSIONS, 0.9)), 4)
     0.8297
 
 Source: VBench 45e79ec, `scripts/constant.py:32-119` and `scripts/cal_final_score.py`, which counts a missing dimension

@@ -1,4 +1,4 @@
-"""Subject and background consistency, VBench and VBench-Long, against upstream on the same seeded networks."""
+"""Compare the VBench and VBench-Long consistency metrics with the official code on the same seeded networks."""
 
 import json
 
@@ -29,7 +29,7 @@ def load(name):
         return {key: file[key] for key in file.files}
 
 
-def scored(name, metrics):
+def score_clip(name, metrics):
     scorer = VideoScorer(metrics, "", probe(clip_path(name)).fps)
     for frames in read_frames(clip_path(name), chunk=11):
         scorer.update(frames)
@@ -38,7 +38,7 @@ def scored(name, metrics):
 
 @pytest.fixture(scope="module")
 def transformers(tmp_path_factory):
-    """Folders with the golden DINO and DINOv2, as the released ones look."""
+    """Folders with the golden DINO and DINOv2 networks, in the format of the pretrained checkpoints."""
     folders = {}
     for name in ("dino", "dinov2"):
         net = NETWORKS[name]["net"]
@@ -67,7 +67,7 @@ def clip_folder(tmp_path_factory):
 
 
 def clip_tower(folder, name):
-    """Returns a folder open_clip reads, whose image tower is a golden one."""
+    """Return an open_clip model folder with a golden image encoder."""
     net = NETWORKS[name]["net"]
     vision = {
         "image_size": net["image_resolution"],
@@ -100,7 +100,7 @@ def test_the_formula_on_given_features(case):
 def test_subject_consistency(transformers, clip):
     expected = load("subject.npz")
     metric = SubjectConsistency(weights=transformers["dino"])
-    scores, tables = scored(clip, {"it": metric})
+    scores, tables = score_clip(clip, {"it": metric})
     features = tables[DinoFeatures(transformers["dino"])]["image"]
     np.testing.assert_allclose(features, expected[f"{clip}__features"], atol=1e-4)
     assert scores["it"].value == pytest.approx(float(expected[f"{clip}__score"]), abs=1e-5)
@@ -112,14 +112,14 @@ def test_subject_consistency(transformers, clip):
 def test_background_consistency(clip_folder, clip):
     expected = load("background.npz")
     metric = BackgroundConsistency(weights=clip_folder)
-    scores, tables = scored(clip, {"it": metric})
+    scores, tables = score_clip(clip, {"it": metric})
     (feature,) = metric.features()
     np.testing.assert_allclose(tables[feature]["image"], expected[f"{clip}__features"], atol=1e-4)
     assert scores["it"].value == pytest.approx(float(expected[f"{clip}__score"]), abs=1e-5)
     np.testing.assert_allclose(scores["it"].series["previous"], expected[f"{clip}__sim_prev"], atol=1e-5)
 
 
-def test_pixels_that_the_networks_see(clip_folder):
+def test_preprocessed_pixels_match_vbench(clip_folder):
     for file, see in (
         ("subject.npz", lambda frames: preprocess_frames(frames, "vbench", "cpu")),
         ("background.npz", BackgroundConsistency(weights=clip_folder).features()[0].load().pixels),
@@ -140,7 +140,7 @@ def test_spans_of_two_seconds(clip):
     assert clip_spans(case["frames"], float(case["int_fps"])) == [(a, b) for _, a, b in case["clips_2s"]]
 
 
-def test_broken_frame_rates_are_cut_to_whole_numbers():
+def test_fractional_frame_rates_are_rounded_down():
     assert clip_spans(100, 23.976)[0] == (0, 46)
     assert clip_spans(100, 29.97)[0] == (0, 58)
     assert clip_spans(100, 0.5) == [(0, 100)]
@@ -170,7 +170,7 @@ def test_long_consistencies(transformers, clip_folder, clip):
         "subject_dino": SubjectConsistencyLong(weights=dino, between="dino"),
         "background_clip": BackgroundConsistencyLong(weights=clip_folder),
     }
-    scores, _ = scored(clip, metrics)
+    scores, _ = score_clip(clip, metrics)
     for name, score in scores.items():
         entries = [e for e in LONG["fuse"][name]["entries"] if e["video"] == clip]
         if not entries:
@@ -186,7 +186,7 @@ def test_long_consistencies(transformers, clip_folder, clip):
         assert score.parts["in_clip"] == pytest.approx(np.mean([e["fused_no_dev_flag"] for e in entries]), abs=1e-5)
 
 
-def test_a_video_of_one_clip_is_its_in_clip_value(transformers):
+def test_single_clip_video_gets_its_in_clip_score(transformers):
     metric = SubjectConsistencyLong(weights=transformers["dino"], between="dino")
     frames = np.random.default_rng(0).integers(0, 256, (24, 48, 64, 3), np.uint8)
     scores = []

@@ -1,4 +1,4 @@
-"""Drift definitions and HeliosBench's arithmetic against what upstream code gave for the same numbers."""
+"""Compare the drift definitions and HeliosBench's ratings with the outputs of the official code."""
 
 import json
 import math
@@ -44,7 +44,7 @@ def test_video_drift_error(case):
     assert found == pytest.approx(float(case["vde"]), rel=1e-6, abs=1e-6)  # "inf" is a text in the file
 
 
-def test_an_infinite_drift_error_is_no_value():
+def test_infinite_drift_error_is_undefined():
     series = [0.0] * 10 + [0.5] * 90
     assert math.isinf(vde([0.0, 0.5]))
     assert DRIFTS["vde"].read(mean_window(series), 100, 10.0) is None

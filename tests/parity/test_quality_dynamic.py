@@ -1,4 +1,4 @@
-"""Dynamic degree: VBench's arithmetic on given flow and decisions, and RAFT with 20 updates end to end."""
+"""Compare the dynamic degree with VBench, both on precomputed flow and end to end with RAFT."""
 
 import importlib.util
 import json
@@ -28,7 +28,7 @@ from tests.parity.clips import clip_path, clips_in, named, read_clip
 from tests.parity.quality_networks import NETWORKS
 
 PAIRS = 4
-"""Pairs of a clip that the network reads: each takes it half a second."""
+"""Number of frame pairs per clip that go through the network. Each takes half a second."""
 
 SAMPLING = json.loads(golden("quality", "sampling.json", travels=False).read_text(encoding="utf-8"))
 
@@ -87,7 +87,7 @@ def network():
 @pytest.mark.slow
 @pytest.mark.parametrize("clip", clips_in("dynamic.npz", "raft__(.+)__top5"))
 def test_raft_end_to_end(expected, network, clip):
-    """The network reads the first pairs only, the decision the scores of all."""
+    """Only the first pairs go through the network. The decision uses the stored scores of all pairs."""
     path = clip_path(clip)
     step, tops = sampling_step(probe(path).fps), expected[f"raft__{clip}__top5"]
     accumulator = _SampledFlow(DynamicDegree(), network, step)
@@ -117,7 +117,7 @@ def test_flow_of_the_first_pair(expected, network):
 
 @pytest.mark.slow
 def test_the_static_filter_through_the_network(expected, network):
-    """Its last two pairs go from the first frame to the last one, and back; most frames between them are left out."""
+    """The last two pairs go from the first frame to the last and back. Most other frames are skipped."""
     for clip in named("raft__(.+)__static_filter_top2", expected):
         frames, tops = read_clip(clip), expected[f"raft__{clip}__static_filter_top2"]
         pass_ = StaticPairsPass(network)
@@ -146,7 +146,7 @@ def test_one_sampled_frame_has_no_motion(network):
     assert "only 1 frame" in score.reason
 
 
-def test_borders_are_repeated_on_both_sides():
+def test_padding_replicates_both_borders():
     frames = torch.arange(3 * 5 * 6, dtype=torch.uint8).view(1, 3, 5, 6)
     wide = pad_to_multiple(frames, 8)
     assert tuple(wide.shape) == (1, 3, 8, 8)
@@ -154,8 +154,8 @@ def test_borders_are_repeated_on_both_sides():
     assert torch.equal(wide[..., 0, 1:7], frames[..., 0, :])
 
 
-def test_the_wraps_are_not_among_the_pairs_that_may_move():
-    """Of 16 frames two pairs may move, and a wrap may be four times the threshold long."""
+def test_first_to_last_flow_does_not_count_as_a_moving_pair():
+    """With 16 frames, two pairs may move, and the first-to-last flow may reach four times the threshold."""
     assert is_static([0.0] * 13 + [4.0, 4.0], (4.0, 4.0), 16, 3.0)
     assert not is_static([0.0] * 12 + [4.0, 4.0, 4.0], (0.0, 0.0), 16, 3.0)
     assert not is_static([0.0] * 15, (12.5, 0.0), 16, 3.0)

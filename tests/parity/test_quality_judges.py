@@ -1,4 +1,4 @@
-"""Aesthetic and imaging quality against upstream on the same seeded networks."""
+"""Compare aesthetic and imaging quality with VBench on the same seeded networks."""
 
 import json
 

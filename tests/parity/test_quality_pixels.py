@@ -1,4 +1,4 @@
-"""Exposure, flickering, repetition and collapse against the golden numbers, frames streamed in odd chunks."""
+"""Compare exposure, flickering, repetition and collapse with golden values, streaming frames in uneven chunks."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""TransNetV2 with its released weights: probabilities, cuts and shots on real clips and synthetic ones."""
+"""Check the probabilities, cuts and shots of pretrained TransNetV2 on real and synthetic clips."""
 
 import hashlib
 import itertools
@@ -27,7 +27,7 @@ CLIPS = [
     for name, facts in FACTS.items()
     if not name.startswith("_") and (facts["frames"] < 150 or facts["cuts_at_0_1"])
 ]
-"""All but long clips without a cut, in which the network says nothing that it does not say of short ones."""
+"""The tested clips. Long clips without a cut are skipped, because they add no coverage."""
 
 
 @pytest.fixture(scope="module")
@@ -41,8 +41,8 @@ def metric():
     return TransNetCuts()
 
 
-def shots(probabilities, threshold=0.5):
-    """Returns first and last frame of every shot as the released code does (soCzech/TransNetV2, predictions_to_scenes).
+def split_into_shots(probabilities, threshold=0.5):
+    """Return each shot's first and last frame, as in the official code (soCzech/TransNetV2, predictions_to_scenes).
 
     Frames inside of a transition belong to no shot; a shot that the video ends inside of a transition is not listed.
     """
@@ -54,14 +54,14 @@ def shots(probabilities, threshold=0.5):
     return list(zip(starts, ends, strict=False)) or [(0, len(high) - 1)]
 
 
-def path_of(name):
+def find_clip(name):
     if "." in name:
         return handed("clips", name)
     return clip_path(name)
 
 
 def rgb24(path, chunk=7):
-    """Yields the frames of a file as the goldens read them: the library's own conversion, not this project's rule."""
+    """Decode frames as the goldens did, with the library's color conversion instead of ours."""
     with av.open(str(path)) as container:
         frames = (frame.to_ndarray(format="rgb24") for frame in container.decode(container.streams.video[0]))
         while held := list(itertools.islice(frames, chunk)):
@@ -72,7 +72,7 @@ def rgb24(path, chunk=7):
 def test_probabilities_cuts_and_shots(metric, expected, name):
     facts = FACTS[name]
     scorer, digest = VideoScorer({"tcuts": metric}, "", 10.0), hashlib.sha256()
-    for frames in rgb24(path_of(name)):
+    for frames in rgb24(find_clip(name)):
         scorer.update(frames)
         digest.update(b"".join(resize_frame(frame).tobytes() for frame in frames))
     score = scorer.compute()["tcuts"]
@@ -82,16 +82,16 @@ def test_probabilities_cuts_and_shots(metric, expected, name):
     np.testing.assert_allclose(many, expected[f"{name}__many"], atol=1e-4)
     assert score.series["cuts"] == facts["cuts_first_frame"]
     assert score.value == len(facts["cuts_first_frame"])
-    assert [list(shot) for shot in shots(score.series["probability"])] == facts["scenes"]
+    assert [list(shot) for shot in split_into_shots(score.series["probability"])] == facts["scenes"]
     assert cut_boundaries(score.series["probability"], 0.1) == facts["cuts_at_0_1"]
 
 
 @pytest.mark.parametrize(("probabilities", "expected_shots"), SCENES)
 def test_shots_in_corner_cases(probabilities, expected_shots):
-    assert [list(shot) for shot in shots(probabilities)] == expected_shots
+    assert [list(shot) for shot in split_into_shots(probabilities)] == expected_shots
 
 
-def test_loading_leaves_the_process_as_it_was():
+def test_loading_does_not_change_global_state():
     torch.manual_seed(7)
     np.random.seed(7)  # noqa: NPY002
     random.seed(7)
@@ -111,7 +111,7 @@ def test_a_single_frame_has_no_value(metric):
     assert "two" in score.reason
 
 
-def test_frames_come_from_the_rule_of_this_project():
+def test_frames_come_from_our_video_reader():
     """The package's own reader takes the largest stream of this file and finds 390 frames."""
     with av.open(str(handed("clips", "nasa_13013_multistream.mp4"))) as container:
         assert len(container.streams.video) == 2

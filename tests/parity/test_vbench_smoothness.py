@@ -1,4 +1,4 @@
-"""AMT-S and motion smoothness against upstream on the same seeded weights: every intermediate, frame and score."""
+"""Compare AMT-S activations, frames and motion smoothness with VBench on the same seeded weights."""
 
 import json
 
@@ -38,7 +38,7 @@ def pictures(frames):
 
 @pytest.fixture(scope="module")
 def found(io, amt):
-    """Everything the network computes on the way, by the names of the goldens."""
+    """The network's intermediate activations, keyed by their names in the golden files."""
     made = io["out"][0].permute(1, 2, 0)
     fitting = [clip for clip in CONFIG["clips"] if io[f"{clip}.interpolated"][0].shape == made.shape]
     clip = min(fitting, key=lambda clip: float((io[f"{clip}.interpolated"][0] / 255 - made).abs().mean()))
@@ -95,7 +95,7 @@ def test_interpolated_frames_and_scores(io, amt, clip):
 
 
 @pytest.mark.parametrize("name", [name for name in CONFIG["shapes"] if name.endswith(".padded_frame0")])
-def test_borders_are_repeated_on_both_sides(io, name):
+def test_padding_replicates_both_borders(io, name):
     frames = io[f"{name.partition('.')[0]}.frames"]
     ours = (pictures(frames[:1])[0] * 255).round().to(torch.uint8).permute(1, 2, 0)
     assert torch.equal(ours, io[name])

@@ -1,4 +1,4 @@
-"""Overall consistency and appearance style against upstream on tiny networks with the same seeded weights."""
+"""Compare overall consistency and appearance style with VBench on tiny networks with the same seeded weights."""
 
 import json
 
@@ -29,14 +29,14 @@ def io():
     return load_file(FOLDER / "io.safetensors")
 
 
-def frames_of(clip, io):
+def load_frames(clip, io):
     stored = io.get(f"{clip}.frames")
     return np.concatenate(list(read_frames(clip_path(clip)))) if stored is None else stored.numpy()
 
 
 @pytest.fixture(scope="module")
 def weights(tmp_path_factory):
-    """The golden network as a file, with its sizes beside it."""
+    """The golden network as a checkpoint file, with a config file next to it."""
     folder = tmp_path_factory.mktemp("viclip")
     (folder / "weights.safetensors").symlink_to(FOLDER / "weights.safetensors")
     vision, text = CONFIG["constructor"]["vision"], CONFIG["constructor"]["text"]
@@ -53,7 +53,7 @@ def viclip(weights) -> ViClip:
 
 @pytest.mark.parametrize("clip", CONFIG["clips"])
 def test_pixels_and_features(io, viclip, clip):
-    frames = frames_of(clip, io)
+    frames = load_frames(clip, io)
     crops = viclip.crops(frames[sample_frame_indices(len(frames))]).numpy()
     step = STEPS[f"{clip}.resized0"]
     np.testing.assert_array_equal(crops[0].transpose(2, 0, 1)[:, ::step, ::step], io[f"{clip}.resized0"])
@@ -65,7 +65,7 @@ def test_pixels_and_features(io, viclip, clip):
     assert_near(feature / feature.norm(), io[f"{clip}.feature"], LIMITS["rel_l2"])
 
 
-def test_texts(io, viclip):
+def test_text_embeddings(io, viclip):
     tokens = viclip._tokenizer(PROMPTS)
     assert torch.equal(tokens, io["text.tokens"])
     tower = viclip.text_encoder
@@ -82,13 +82,13 @@ def test_texts(io, viclip):
 
 
 def test_intermediates(io, viclip):
-    """Those of the first clip, or of the one whose patches they are."""
+    """Compare the activations for the clip that each golden was computed from."""
     tower, step = viclip.vision_encoder, STEPS["mid.patches"]
     parts = {"patches": tower.conv1, "tokens": tower.ln_pre, "block0": tower.transformer.resblocks[0]}
     parts["last"] = tower.transformer
     ran = []
     for clip in CONFIG["clips"]:
-        frames, out = frames_of(clip, io), {}
+        frames, out = load_frames(clip, io), {}
         with inputs_and_outputs(parts, out):
             viclip.video(viclip.crops(frames[sample_frame_indices(len(frames))]).numpy())
         ran.append(out | {"patches": out["patches"][1][0, :, :, ::step, ::step]})
@@ -104,7 +104,7 @@ def test_intermediates(io, viclip):
 
 @pytest.mark.parametrize("clip", CONFIG["clips"])
 def test_overall_consistency(io, weights, clip):
-    metric, frames = OverallConsistency(weights), frames_of(clip, io)
+    metric, frames = OverallConsistency(weights), load_frames(clip, io)
     for prompt, expected in zip(PROMPTS, io[f"{clip}.scores"].tolist(), strict=True):
         scorer = VideoScorer({"it": metric}, prompt, 8.0)
         for start in range(0, len(frames), 5):
@@ -113,7 +113,7 @@ def test_overall_consistency(io, weights, clip):
 
 
 @pytest.mark.parametrize("case", CONFIG["frame_indices"])
-def test_chosen_frames(case):
+def test_sampled_frame_indices(case):
     clip, frames = case.removesuffix(" frames)").split(" (")
     assert clip in CONFIG["clips"]
     assert sample_frame_indices(int(frames)) == CONFIG["frame_indices"][case]
@@ -130,7 +130,7 @@ def styled_io():
 
 @pytest.mark.parametrize("clip", APPEARANCE["scores"])
 def test_appearance_style(io, styled_io, clip):
-    metric, frames = AppearanceStyle(weights=str(STYLED.parent)), frames_of(clip, io)
+    metric, frames = AppearanceStyle(weights=str(STYLED.parent)), load_frames(clip, io)
     (feature,) = metric.features()
     for number, style in enumerate(APPEARANCE["styles"]):
         scorer = VideoScorer({"it": metric}, StyledPrompt(f"a boat, {style}", style), 8.0)
@@ -151,7 +151,7 @@ def test_pixels_and_tokens_of_appearance_style(io, styled_io, clip):
     network = feature.load()
     assert torch.equal(network._tokenizer(APPEARANCE["styles"]), styled_io["text.tokens"])
     side, mean, std = 224, torch.tensor(MEAN).view(3, 1, 1), torch.tensor(STD).view(3, 1, 1)
-    pixels = ((network.prepare(frames_of(clip, io)[:1])[0] * std + mean) * 255).round().to(torch.uint8)
+    pixels = ((network.prepare(load_frames(clip, io)[:1])[0] * std + mean) * 255).round().to(torch.uint8)
     expected = styled_io[f"{clip}.resized0"]
     step = side // expected.shape[-1]
     assert torch.equal(pixels[:, ::step, ::step], expected)

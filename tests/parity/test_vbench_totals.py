@@ -1,4 +1,4 @@
-"""VBench's totals against its own script, and a missing dimension, which that script counts as 0."""
+"""Compare the total scores with VBench's script, including a missing dimension, which that script counts as 0."""
 
 import json
 
@@ -12,7 +12,7 @@ CASES = json.loads(golden("vbench", "final_scores.json", travels=False).read_tex
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_totals_of_vbenchs_own_script(name):
+def test_totals_match_the_vbench_script(name):
     case = CASES[name]
     found = compute_vbench_totals(case["raw"])
     for total, parts in (("quality", QUALITY), ("semantic", SEMANTIC), ("total", tuple(DIMENSIONS))):

@@ -131,7 +131,7 @@ def test_scoring_works_with_an_unwritable_cache(here: Path, capsys: pytest.Captu
         with pytest.raises(SystemExit) as ended:
             main(["score", "a.mkv", "--metrics", "brightness", "--plugin", "plugin.py"])
     assert ended.value.code == 0
-    assert capsys.readouterr().err.count("nothing computed is kept") == 1
+    assert capsys.readouterr().err.count("Feature caching is disabled") == 1
 
 
 @pytest.mark.parametrize("content", ["", "[]", '{"prompt": 3}', "\x00\x01"])

@@ -60,7 +60,7 @@ def test_missing_weights_are_reported_before_the_first_frame(metric, words):
 
 def test_weights_of_other_models_are_rejected(tmp_path):
     save_file({"layer.weight": torch.zeros(2, 2)}, tmp_path / "model.safetensors")
-    with pytest.raises(WeightsError, match="does not hold a DINO transformer"):
+    with pytest.raises(WeightsError, match="is not a DINO checkpoint"):
         SubjectConsistency(weights=str(tmp_path)).begin("", 8.0)
     with pytest.raises(WeightsError, match="does not contain MUSIQ's weights"):
         ImagingQuality(weights=str(tmp_path / "model.safetensors")).begin("", 8.0)

@@ -288,7 +288,7 @@ def test_preprocessing_defaults_to_the_models_training_setting(weights, tmp_path
         (lambda: SceneCuts(rule="0.5"), "'installed' or '0.6.2'"),
         (lambda: ClipScore(preprocess="stretch"), "'crop', 'squash', 'pad' or 'vbench'"),
         (lambda: ClipScore(dtype="int8"), "bfloat16"),
-        (lambda: Mawe(flow="dis", size=-1).begin("", 8.0), "side of a square"),
+        (lambda: Mawe(flow="dis", size=-1).begin("", 8.0), "side length in pixels"),
     ],
 )
 def test_invalid_settings_are_rejected(make, message):
@@ -305,7 +305,7 @@ def test_missing_weights_error_names_the_fetch_command(tmp_path, monkeypatch):
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_OFFLINE", True)
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_CACHE", str(tmp_path))
     with pytest.raises(
-        WeightsError, match=r"openai is not on this machine\. Run `python -m bench fetch clip`, or name"
+        WeightsError, match=r"openai is not on this machine\. Run `python -m bench fetch clip`, or pass"
     ):
         ClipScore().begin("x", 8.0)
 

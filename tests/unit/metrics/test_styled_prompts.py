@@ -68,6 +68,6 @@ def test_adding_a_style_triggers_rescoring(tmp_path: Path) -> None:
     manifest.write_text(json.dumps({"path": str(clip), "prompt": TEXT}))
     before = score(manifest=str(manifest), frames=4, **wanted)
     assert before.value.isna().all()
-    assert "no style is named" in before.reason.iloc[0]
+    assert "the prompt has no style" in before.reason.iloc[0]
     manifest.write_text(json.dumps({"path": str(clip), "prompt": TEXT, "style": STYLE}))
     assert score(manifest=str(manifest), frames=4, **wanted).value.notna().all()

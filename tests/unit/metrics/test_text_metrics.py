@@ -69,7 +69,8 @@ def test_buffered_frames_are_spooled_to_disk(checkpoint, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("prompt", "words"), [(" ", "there is none"), (PromptSchedule("rain", ((4, "sunshine"),)), "changes on the way")]
+    ("prompt", "words"),
+    [(" ", "needs a prompt"), (PromptSchedule("rain", ((4, "sunshine"),)), "changes during the video")],
 )
 def test_overall_consistency_needs_exactly_one_prompt(checkpoint, prompt, words):
     metric = OverallConsistency(checkpoint)

@@ -213,7 +213,7 @@ def test_unusable_cache_warns_once_and_stores_nothing(tmp_path, monkeypatch):
         cache = FeatureCache(folder, warn=warned.append)
         cache.put("video", "a", arrays)
         assert cache.get("video", "a") is None
-    assert ["no home folder" in text or "cannot be made" in text for text in warned] == [True] * 4
+    assert ["no home folder" in text or "cannot be created" in text for text in warned] == [True] * 4
     with pytest.warns(UserWarning, match="no home folder"):
         FeatureCache(None)
     monkeypatch.delenv("XDG_CACHE_HOME", raising=False)

@@ -1,4 +1,4 @@
-"""Rows that grow with a video: in order, and of one type."""
+"""Growable row buffers preserve the order and dtype of their rows."""
 
 import numpy as np
 import pytest
@@ -16,7 +16,7 @@ def test_rows_come_back_as_they_were_appended(step, shape):
     np.testing.assert_array_equal(rows.array((0, *shape)), given)
 
 
-def test_rows_are_copies_of_the_type_that_was_asked_for():
+def test_rows_are_copied_with_the_requested_dtype():
     given = np.full((2, 2), 1.5)
     rows = FrameRows(np.float32)
     rows.append(given)
@@ -26,7 +26,7 @@ def test_rows_are_copies_of_the_type_that_was_asked_for():
     assert found.tolist() == [[1.5, 1.5], [1.5, 1.5]]
 
 
-def test_without_rows_the_shape_is_the_one_that_was_named():
+def test_empty_buffer_has_the_requested_shape():
     rows = FrameRows(np.uint8)
     rows.append([])
     assert rows.array((0, 16, 3)).shape == (0, 16, 3)

@@ -1,4 +1,4 @@
-"""Frames are measured one by one, however they come, and as OpenCV measures them."""
+"""Frame statistics match OpenCV and do not depend on batching."""
 
 import weakref
 
@@ -16,17 +16,17 @@ from metrics.features.frame_statistics import (
 )
 
 SIZES = [(480, 832), (512, 512), (300, 304), (48, 32), (17, 40)]
-"""Height and width, pixels: shrunk by fractions, by whole numbers and not at all."""
+"""Resolutions (height, width) that need fractional, integer and no downscaling."""
 
 
-def frames_of(height: int, width: int) -> np.ndarray:
+def make_frames(height: int, width: int) -> np.ndarray:
     """Returns six frames of black and white pixels, whose means lie on halves more often than others."""
     return 255 * np.random.default_rng(height).integers(0, 2, (6, height, width, 3), np.uint8)
 
 
 @pytest.mark.parametrize("size", SIZES)
-def test_frames_are_measured_together_as_one_by_one(size: tuple[int, int]) -> None:
-    frames = frames_of(*size)
+def test_batched_statistics_equal_per_frame_statistics(size: tuple[int, int]) -> None:
+    frames = make_frames(*size)
     together, alone = FrameStatistics().begin(""), FrameStatistics().begin("")
     together.update(frames)
     for frame in frames:
@@ -37,14 +37,14 @@ def test_frames_are_measured_together_as_one_by_one(size: tuple[int, int]) -> No
 
 
 @pytest.mark.parametrize("size", [*SIZES, (32, 32), (64, 32), (8, 8), (720, 1280)])
-def test_thumbnails_are_those_of_opencv(size: tuple[int, int]) -> None:
-    for frame in frames_of(*size)[:2]:
+def test_thumbnails_match_opencv(size: tuple[int, int]) -> None:
+    for frame in make_frames(*size)[:2]:
         expected = cv2.resize(frame, (THUMBNAIL_SIDE, THUMBNAIL_SIDE), interpolation=cv2.INTER_AREA)
         np.testing.assert_array_equal(make_thumbnail(frame), expected)
 
 
 @pytest.mark.parametrize("size", [*SIZES, (129, 7), (2, 3)])
-def test_exposure_is_that_of_whole_frames_at_once(size: tuple[int, int]) -> None:
+def test_exposure_by_strips_equals_whole_frame_exposure(size: tuple[int, int]) -> None:
     frames = np.random.default_rng(0).integers(0, 256, (5, *size, 3), np.uint8)
     frames[1, : size[0] // 2] = 0
     for frame in frames:
@@ -76,14 +76,14 @@ def test_the_difference_is_the_mean_over_pixels_and_channels(size: tuple[int, in
 
 def test_a_pass_is_freed_without_the_garbage_collector() -> None:
     statistics = FrameStatistics().begin("")
-    statistics.update(frames_of(48, 32))
+    statistics.update(make_frames(48, 32))
     reference = weakref.ref(statistics)
     del statistics
     assert reference() is None
 
 
-def test_fewer_first_frames_are_the_first_columns_of_all() -> None:
-    frames = frames_of(48, 32)
+def test_fewer_anchors_give_the_leading_columns() -> None:
+    frames = make_frames(48, 32)
     columns = []
     for anchors in (1, 2, 3):
         statistics = FrameStatistics("anchor_distance", anchors).begin("")

@@ -1,4 +1,4 @@
-"""Image-text models in transformers' format as the scorer of texts, on a tiny SigLIP that is made here."""
+"""Score text alignment with transformers models, using a tiny randomly initialized SigLIP."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def frames(count: int = 20) -> np.ndarray:
     return np.random.default_rng(0).integers(0, 256, (count, 40, 64, 3), np.uint8)
 
 
-def test_scores_are_those_of_the_models_own_processor(siglip: Path) -> None:
+def test_scores_match_the_transformers_processor(siglip: Path) -> None:
     score = score_frames(frames(), fps=10, prompt=PROMPT, metrics=[ClipScore(model=str(siglip))])["clip"]
     model, processor = AutoModel.from_pretrained(siglip).eval(), AutoProcessor.from_pretrained(siglip)
     for frame, cosine in zip(frames(), score.series["cosine"], strict=True):
@@ -76,7 +76,7 @@ def test_scores_are_those_of_the_models_own_processor(siglip: Path) -> None:
     assert (score.parts["model"], score.parts["preprocess"]) == ("siglip", "own")
 
 
-def test_a_text_beyond_the_models_own_length_is_said_to_be_cut(siglip: Path) -> None:
+def test_long_prompt_is_reported_as_truncated(siglip: Path) -> None:
     network = ClipScore(model=str(siglip)).features()[0].load()
     assert [network.text(text)[1] for text in (PROMPT, 9 * PROMPT)] == [False, True]
 
@@ -86,14 +86,14 @@ def test_other_metrics_read_the_same_model(siglip: Path) -> None:
     assert score_frames(frames(2), 10, prompt, [AppearanceStyle(model=str(siglip))])["appearance_style"].value
 
 
-def test_it_takes_the_place_of_the_weights_that_a_profile_names(siglip: Path) -> None:
+def test_hub_model_overrides_the_profile_weights(siglip: Path) -> None:
     (feature,) = ClipScore(model=str(siglip), weights=CLIP).features()
     assert feature.describe() == "siglip"
     assert type(feature.load()).__name__ == "PretrainedClip"
 
 
-def test_another_preprocessing_than_its_own_is_refused(siglip: Path) -> None:
-    with pytest.raises(SettingError, match="prepares pictures in its own way, not by 'crop'"):
+def test_custom_preprocessing_is_rejected(siglip: Path) -> None:
+    with pytest.raises(SettingError, match="uses its own preprocessing: remove the setting 'crop'"):
         ClipScore(model=str(siglip), preprocess="crop")
 
 
@@ -118,7 +118,9 @@ def test_score_reports_truncation_and_the_report_has_curves(
     folder = shutil.copytree(siglip, tmp_path / "model")
     write_clip(tmp_path / "a.mp4", frames(48), 8)
     options = ["--metrics", "clip", "--set", f"metrics.clip.model={folder}", "--out", str(tmp_path / "out")]
-    code, printed = said(capfd, "score", str(tmp_path / "a.mp4"), "--prompts", 9 * PROMPT, *options, "--no-cache")
+    code, printed = read_output(
+        capfd, "score", str(tmp_path / "a.mp4"), "--prompts", 9 * PROMPT, *options, "--no-cache"
+    )
     assert code == 0
     assert f"clip: 1 prompt was truncated to {LENGTH} tokens" in printed
     assert "indexing errors" not in printed + caplog.text
@@ -126,7 +128,7 @@ def test_score_reports_truncation_and_the_report_has_curves(
     assert "\nclip," in bench.report(tmp_path / "out").with_name("curves.csv").read_text()
 
 
-def said(capsys: pytest.CaptureFixture[str], *words: str) -> tuple[object, str]:
+def read_output(capsys: pytest.CaptureFixture[str], *words: str) -> tuple[object, str]:
     code: object = 0
     try:
         main([*words])
@@ -136,7 +138,7 @@ def said(capsys: pytest.CaptureFixture[str], *words: str) -> tuple[object, str]:
     return code, captured.out + captured.err
 
 
-def test_fetch_brings_a_model_of_the_hub_and_refuses_others_before_their_weights(
+def test_fetch_downloads_supported_models_and_rejects_others_early(
     siglip: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     held = {file.name: file.read_bytes() for file in siglip.iterdir()}
@@ -159,13 +161,13 @@ def test_fetch_brings_a_model_of_the_hub_and_refuses_others_before_their_weights
             ("old", "no weights in safetensors"),
             ("open", "holds open_clip_con"),
         ):
-            code, text = said(capsys, "fetch", "clip", choose[0], choose[1].format(name))
+            code, text = read_output(capsys, "fetch", "clip", choose[0], choose[1].format(name))
             assert code != 0
             assert why in text
         assert set(hub.sent) == {"config.json"}
-        code, text = said(capsys, "fetch", "clip", choose[0], choose[1].format("siglip"))
+        code, text = read_output(capsys, "fetch", "clip", choose[0], choose[1].format("siglip"))
         assert code == 0, text
         assert set(hub.sent) == set(held)
         assert ClipScore(model="hub:owner/siglip").begin(PROMPT, 10.0)
-        _, doctor = said(capsys, "doctor", "--profile", "paper", *(word.format("siglip2") for word in choose))
+        _, doctor = read_output(capsys, "doctor", "--profile", "paper", *(word.format("siglip2") for word in choose))
         assert "skipping clip: owner/siglip2 is not on this machine: run `python -m bench fetch clip --set" in doctor

@@ -1,4 +1,4 @@
-"""Flow estimators: the streaming RAFT is torchvision's, weights are checked, errors say what to do."""
+"""Flow estimators: streaming RAFT matches torchvision, weights are validated, and errors suggest a fix."""
 
 import json
 import sys
@@ -20,7 +20,7 @@ PRECISIONS_TRIED = ("float32", "bfloat16")
 PLAIN = {**RAFT_MINI, "mask_hidden": None, "gru_kernels": [[3, 3]], "gru_paddings": [[1, 1]], "context_norm": "none"}
 
 
-def moving(num_frames, side, seed=0, step=(2, 1)):
+def make_moving_frames(num_frames, side, seed=0, step=(2, 1)):
     """A smooth texture that moves `step` pixels (x, y) a frame."""
     draw = torch.Generator().manual_seed(seed)
     coarse = torch.rand(1, 3, side // 4, side // 4, generator=draw)
@@ -31,12 +31,12 @@ def moving(num_frames, side, seed=0, step=(2, 1)):
     return np.stack([picture[y : y + side, x : x + side] for x, y in starts])
 
 
-def flow_of(estimator, frames):
+def estimate_flow(estimator, frames):
     stream = estimator.stream()
     return torch.cat([pairs.flow for pairs in [*stream.push(frames), *stream.flush()]])
 
 
-def seeded(build):
+def make_seeded_raft(build):
     torch.manual_seed(0)
     return build().eval()
 
@@ -46,18 +46,18 @@ def seeded(build):
     [lambda: build_raft(RAFT_MINI), lambda: build_raft(PLAIN), lambda: raft_small(weights=None)],
     ids=["mini", "one GRU, no mask", "raft_small"],
 )
-def test_streaming_gives_torchvisions_flow(build):
-    model = seeded(build)
-    frames = resize_frames(moving(3, 128), 0)
+def test_streaming_raft_matches_torchvision(build):
+    model = make_seeded_raft(build)
+    frames = resize_frames(make_moving_frames(3, 128), 0)
     pictures = frames.float() / 127.5 - 1
     with torch.inference_mode():
         expected = model(pictures[:-1], pictures[1:])[-1]
-    difference = (flow_of(RaftFlow(model), frames) - expected).abs().max()
+    difference = (estimate_flow(RaftFlow(model), frames) - expected).abs().max()
     assert difference < 1e-4 * max(1.0, float(expected.abs().max()))
 
 
-def test_half_precision_is_the_networks_alone():
-    model = seeded(lambda: build_raft(RAFT_MINI))
+def test_half_precision_applies_only_to_the_network():
+    model = make_seeded_raft(lambda: build_raft(RAFT_MINI))
     network = RaftFlow(model, updates=1)
     with torch.inference_mode(), torch.autocast("cpu", torch.bfloat16):
         features = network.encode(torch.rand(2, 3, 64, 64))
@@ -65,7 +65,7 @@ def test_half_precision_is_the_networks_alone():
     assert features.dtype == torch.bfloat16
     assert {level.dtype for level in model.corr_block.corr_pyramid} == {torch.float32}
     stream = RaftFlow(model, precision="bfloat16").stream()
-    for _ in [*stream.push(resize_frames(moving(2, 64), 0))]:
+    for _ in [*stream.push(resize_frames(make_moving_frames(2, 64), 0))]:
         pass
     for pairs in stream.flush():
         assert not torch.is_autocast_enabled("cpu")
@@ -74,10 +74,10 @@ def test_half_precision_is_the_networks_alone():
 
 
 @pytest.mark.parametrize("cuts", [(), (1, 2), (9,), (3, 10, 11)])
-def test_neither_cuts_nor_the_end_of_a_video_change_the_flow_of_a_pair(cuts):
-    estimator = RaftFlow(seeded(lambda: build_raft(RAFT_MINI)), updates=2)
-    frames = resize_frames(moving(19, 64), 0)
-    whole = flow_of(estimator, frames)
+def test_flow_does_not_depend_on_chunking_or_video_length(cuts):
+    estimator = RaftFlow(make_seeded_raft(lambda: build_raft(RAFT_MINI)), updates=2)
+    frames = resize_frames(make_moving_frames(19, 64), 0)
+    whole = estimate_flow(estimator, frames)
     stream = estimator.stream()
     pieces = [pairs for part in torch.tensor_split(frames[:13], cuts) for pairs in stream.push(part)]
     pieces += stream.flush()
@@ -86,30 +86,30 @@ def test_neither_cuts_nor_the_end_of_a_video_change_the_flow_of_a_pair(cuts):
 
 
 def test_a_video_of_one_frame_has_no_pairs():
-    estimator = RaftFlow(seeded(lambda: build_raft(RAFT_MINI)))
+    estimator = RaftFlow(make_seeded_raft(lambda: build_raft(RAFT_MINI)))
     stream = estimator.stream()
-    assert [*stream.push(resize_frames(moving(1, 64), 0)), *stream.flush()] == []
+    assert [*stream.push(resize_frames(make_moving_frames(1, 64), 0)), *stream.flush()] == []
     assert list(estimator.stream().flush()) == []
 
 
-def test_the_folder_says_how_often_the_flow_is_updated(tmp_path):
-    model = seeded(lambda: build_raft(RAFT_MINI))
-    frames = resize_frames(moving(2, 64), 0)
+def test_config_sets_the_number_of_iterations(tmp_path):
+    model = make_seeded_raft(lambda: build_raft(RAFT_MINI))
+    frames = resize_frames(make_moving_frames(2, 64), 0)
     identities, flows = [], []
     for updates in (1, 2):
         save_raft(model, {**RAFT_MINI, "updates": updates}, tmp_path)
         identities.append(weights_identity("mini", str(tmp_path)))
-        flows.append(flow_of(load_estimator("mini", str(tmp_path)), frames))
+        flows.append(estimate_flow(load_estimator("mini", str(tmp_path)), frames))
     assert identities[0] != identities[1]
-    expected = flow_of(RaftFlow(load_raft(tmp_path)[0], updates=2), frames)
+    expected = estimate_flow(RaftFlow(load_raft(tmp_path)[0], updates=2), frames)
     assert torch.equal(flows[1], expected)
     assert not torch.equal(flows[0], expected)
 
 
 def test_running_out_of_memory_halves_the_batch_and_changes_nothing(monkeypatch):
-    model = seeded(lambda: build_raft(RAFT_MINI))
-    frames = resize_frames(moving(7, 64), 0)
-    expected = flow_of(RaftFlow(model), frames)
+    model = make_seeded_raft(lambda: build_raft(RAFT_MINI))
+    frames = resize_frames(make_moving_frames(7, 64), 0)
+    expected = estimate_flow(RaftFlow(model), frames)
     monkeypatch.setattr("metrics.flow.raft_streaming._pairs_per_batch", lambda frames: 6)
     sanitized = RaftFlow.flow
 
@@ -119,31 +119,32 @@ def test_running_out_of_memory_halves_the_batch_and_changes_nothing(monkeypatch)
         return sanitized(self, pictures, *rest)
 
     monkeypatch.setattr(RaftFlow, "flow", tight)
-    torch.testing.assert_close(flow_of(RaftFlow(model), frames), expected, atol=1e-4, rtol=0)
+    torch.testing.assert_close(estimate_flow(RaftFlow(model), frames), expected, atol=1e-4, rtol=0)
 
 
 def test_half_precision_is_an_option_that_stays_close():
-    frames = resize_frames(moving(2, 64), 0)
+    frames = resize_frames(make_moving_frames(2, 64), 0)
     full, half = (
-        flow_of(RaftFlow(seeded(lambda: build_raft(RAFT_MINI)), precision=p), frames) for p in PRECISIONS_TRIED
+        estimate_flow(RaftFlow(make_seeded_raft(lambda: build_raft(RAFT_MINI)), precision=p), frames)
+        for p in PRECISIONS_TRIED
     )
     assert half.dtype == torch.float32
     assert 0 < float((full - half).abs().max()) < 0.1  # 0.04 measured
 
 
 def test_dis_finds_a_translation():
-    flow = flow_of(load_estimator("dis"), resize_frames(moving(3, 128), 0))
+    flow = estimate_flow(load_estimator("dis"), resize_frames(make_moving_frames(3, 128), 0))
     assert np.allclose(flow[:, :, 16:-16, 16:-16].median(dim=-1).values.median(dim=-1).values, [2, 1], atol=0.1)
 
 
-def test_sizes_raft_cannot_take_are_named():
-    estimator = RaftFlow(seeded(lambda: build_raft(RAFT_MINI)))
+def test_unsupported_frame_sizes_are_rejected():
+    estimator = RaftFlow(make_seeded_raft(lambda: build_raft(RAFT_MINI)))
     with pytest.raises(SettingError, match="at least 64 pixels, not 48 x 48"):
-        flow_of(estimator, torch.zeros(2, 3, 48, 48, dtype=torch.uint8))
+        estimate_flow(estimator, torch.zeros(2, 3, 48, 48, dtype=torch.uint8))
 
 
 def test_a_mini_folder_round_trips_through_half_precision(tmp_path):
-    model = seeded(lambda: build_raft(RAFT_MINI))
+    model = make_seeded_raft(lambda: build_raft(RAFT_MINI))
     save_raft(model, RAFT_MINI, tmp_path)
     loaded, _ = load_raft(tmp_path)
     for name, tensor in model.state_dict().items():
@@ -156,16 +157,16 @@ def test_a_mini_folder_round_trips_through_half_precision(tmp_path):
     [
         ({"feature_norm": "layer"}, "'layer'"),
         ({"feature_layers": [1, 2]}, "number of layers is 5"),
-        ({"colour": 1}, "has the entries"),
+        ({"colour": 1}, "needs the entries"),
         ({"updates": 0}, "updates of 1 or more"),
     ],
 )
-def test_wrong_configurations_are_named(change, message):
+def test_invalid_configurations_are_rejected(change, message):
     with pytest.raises(SettingError, match=message):
         build_raft({**RAFT_MINI, **change})
 
 
-def test_a_folder_whose_weights_are_another_networks_is_refused(tmp_path):
+def test_weights_that_do_not_match_the_config_are_rejected(tmp_path):
     save_raft(build_raft(RAFT_MINI), RAFT_MINI, tmp_path)
     (tmp_path / "config.json").write_text(json.dumps({**RAFT_MINI, "flow_head_hidden": 8}))
     with pytest.raises(WeightsError, match=r"do not fit its config\.json"):
@@ -178,7 +179,7 @@ def test_a_folder_whose_weights_are_another_networks_is_refused(tmp_path):
         ("mini", "", "needs `flow_weights`"),
         ("mini", "no-such-folder", r"no config\.json in no-such-folder"),
         ("raft_large", "no-such-file.pth", r"no-such-file.*raft_large_C_T_SKHT_V2-ff5fadd5\.pth \(20\.1 MB"),
-        ("ptlflow:rapidflow", "", "'ptlflow:rapidflow' needs an extra.* pip install --no-deps ptlflow"),
+        ("ptlflow:rapidflow", "", "'ptlflow:rapidflow' needs the ptlflow extra.* pip install --no-deps ptlflow"),
     ],
 )
 def test_missing_weights_say_what_to_do(monkeypatch, flow, weights, message):
@@ -187,7 +188,7 @@ def test_missing_weights_say_what_to_do(monkeypatch, flow, weights, message):
         load_estimator(flow, weights)
 
 
-def test_absent_weights_are_named_and_never_downloaded(monkeypatch, tmp_path):
+def test_missing_weights_are_reported_and_never_downloaded(monkeypatch, tmp_path):
     def download(*args, **kwargs):
         pytest.fail("a metric reached for the network")
 
@@ -200,17 +201,19 @@ def test_absent_weights_are_named_and_never_downloaded(monkeypatch, tmp_path):
         assert part in str(caught.value)
 
 
-def test_a_released_file_is_checked_by_hash_and_read_as_data(monkeypatch, tmp_path):
-    path, model = tmp_path / "small.pth", seeded(lambda: raft_small(weights=None))
+def test_pretrained_checkpoint_is_verified_and_loaded_safely(monkeypatch, tmp_path):
+    path, model = tmp_path / "small.pth", make_seeded_raft(lambda: raft_small(weights=None))
     torch.save(model.state_dict(), path)
     with pytest.raises(WeightsError, match=r"is not the official raft_small_C_T_V2-01064c6d\.pth"):
         load_estimator("raft_small", str(path))
     monkeypatch.setattr("metrics.runtime.weights.file_sha256", lambda path: "01064c6d")
-    frames = resize_frames(moving(2, 128), 0)
-    assert torch.equal(flow_of(load_estimator("raft_small", str(path)), frames), flow_of(RaftFlow(model), frames))
+    frames = resize_frames(make_moving_frames(2, 128), 0)
+    assert torch.equal(
+        estimate_flow(load_estimator("raft_small", str(path)), frames), estimate_flow(RaftFlow(model), frames)
+    )
 
 
-def test_unknown_estimators_and_precisions_are_named():
+def test_unknown_estimators_and_precisions_are_rejected():
     with pytest.raises(SettingError, match="raft_large, raft_small, mini, dis, ptlflow:NAME"):
         load_estimator("farneback")
     with pytest.raises(SettingError, match="float32, tf32, bfloat16, float16"):
@@ -218,7 +221,7 @@ def test_unknown_estimators_and_precisions_are_named():
 
 
 class _Shift(torch.nn.Module):
-    """Stands for a network of ptlflow: its flow is its one weight, everywhere."""
+    """A fake ptlflow model whose flow equals its only weight at every pixel."""
 
     def __init__(self):
         super().__init__()
@@ -232,7 +235,7 @@ class _Shift(torch.nn.Module):
 
 @pytest.fixture
 def fake_ptlflow(monkeypatch):
-    """ptlflow as far as it is used here, and the logger it brings along, which keeps what is said to it."""
+    """Minimal fakes of ptlflow and of its logger, which records its calls."""
     quiet = []
     logger = types.SimpleNamespace(disable=quiet.append, enable=quiet.remove)
 
@@ -260,13 +263,17 @@ def test_a_network_of_ptlflow_runs_from_a_local_checkpoint(fake_ptlflow, tmp_pat
 @pytest.mark.parametrize(
     ("name", "content", "words"),
     [
-        ("shift", None, "nothing is fetched"),
+        ("shift", None, "download one from the releases"),
         ("nothing", {"state_dict": {"weight": torch.zeros(2)}}, "unknown model"),
-        ("shift", {"state_dict": {"bias": torch.zeros(2)}}, r"not a checkpoint of ptlflow's 'shift': other tensors$"),
+        (
+            "shift",
+            {"state_dict": {"bias": torch.zeros(2)}},
+            r"not a checkpoint of ptlflow's 'shift': its tensors do not match$",
+        ),
         ("shift", {"weights": torch.zeros(2)}, "state_dict"),
     ],
 )
-def test_trouble_with_ptlflow_is_said_in_a_sentence(fake_ptlflow, tmp_path, name, content, words):
+def test_ptlflow_failures_give_short_errors(fake_ptlflow, tmp_path, name, content, words):
     file = tmp_path / "some.ckpt"
     if content is not None:
         torch.save(content, file)
@@ -277,14 +284,14 @@ def test_trouble_with_ptlflow_is_said_in_a_sentence(fake_ptlflow, tmp_path, name
 @pytest.mark.parametrize(
     ("name", "content"), [("model.safetensors", b"version https://git-lfs"), ("config.json", b"[]")]
 )
-def test_a_damaged_folder_of_flow_weights_is_named(tmp_path, name, content):
-    save_raft(seeded(lambda: build_raft(RAFT_MINI)), RAFT_MINI, tmp_path)
+def test_error_names_the_corrupt_weights_folder(tmp_path, name, content):
+    save_raft(make_seeded_raft(lambda: build_raft(RAFT_MINI)), RAFT_MINI, tmp_path)
     (tmp_path / name).write_bytes(content)
     with pytest.raises(WeightsError, match=str(tmp_path)):
         load_estimator("mini", str(tmp_path))
 
 
-def test_missing_weights_of_vbenchs_flow_name_the_metric_that_fetches_them(tmp_path):
+def test_missing_vbench_weights_suggest_the_fetch_command(tmp_path):
     with pytest.raises(WeightsError, match="bench fetch dynamic_degree") as missing:
         load_vbench_raft("raft_large", str(tmp_path / "none.pth"), "cpu", "float32")
     (entry,) = required_weights("dynamic_degree")

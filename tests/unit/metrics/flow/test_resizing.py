@@ -1,4 +1,4 @@
-"""Frames for optical flow are resized to the same bytes whatever does it: releases, threads, processors, devices."""
+"""Resizing for optical flow is bit-identical across releases, thread counts, CPUs and devices."""
 
 import hashlib
 
@@ -22,24 +22,24 @@ RELEASED = {
 }
 
 
-def drawn(size, seed=35):
+def make_binary_frames(size, seed=35):
     noise = np.random.default_rng(seed).integers(0, 256, (2, *size, 3), np.uint8)
     return noise, (noise > 127).astype(np.uint8) * np.uint8(255)
 
 
 @pytest.mark.parametrize(("before", "after"), RELEASED)
 @pytest.mark.parametrize("opencv", [True, False])
-def test_the_bytes_are_those_of_earlier_releases(monkeypatch, before, after, opencv):
+def test_output_matches_earlier_releases(monkeypatch, before, after, opencv):
     if not opencv:  # as where it weighs pixels in another way
         monkeypatch.setattr(resizing, "opencv_agrees", lambda *sizes: False)
-    for frames, digest in zip(drawn(before), RELEASED[before, after], strict=True):
+    for frames, digest in zip(make_binary_frames(before), RELEASED[before, after], strict=True):
         resized = resize_frames(frames, after).permute(0, 2, 3, 1).numpy()
         assert hashlib.sha256(resized.tobytes()).hexdigest()[:12] == digest
 
 
-def test_threads_change_no_byte():
+def test_output_does_not_depend_on_thread_count():
     before = torch.get_num_threads()
-    frames = drawn((480, 832))[1][:1]
+    frames = make_binary_frames((480, 832))[1][:1]
     found = []
     try:
         for threads in (1, 2, 8):
@@ -54,8 +54,8 @@ def test_threads_change_no_byte():
 
 
 @pytest.mark.parametrize("size", [(61, 97), (97, 61), (40, 200), (3, 5), (1, 1)])
-def test_opencv_and_the_spelt_out_sum_agree(size):
-    for frames in drawn((60, 90), seed=1):
+def test_opencv_matches_the_exact_interpolation(size):
+    for frames in make_binary_frames((60, 90), seed=1):
         assert resizing.opencv_agrees((60, 90), size)
         places = np.arange(3 * size[0] * size[1], dtype=np.int32)
         plain = np.stack([np.rint(interpolate_exactly(frame, places, *size)).reshape(*size, 3) for frame in frames])
@@ -65,7 +65,7 @@ def test_opencv_and_the_spelt_out_sum_agree(size):
         assert (near - plain).abs().max() < 0.51
 
 
-def test_intels_library_is_left_as_it_was():
+def test_intel_ipp_setting_is_restored():
     before = cv2.ipp.useIPP()
-    resize_frames(drawn((20, 30))[0], 16)
+    resize_frames(make_binary_frames((20, 30))[0], 16)
     assert cv2.ipp.useIPP() == before

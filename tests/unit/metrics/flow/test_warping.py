@@ -1,4 +1,4 @@
-"""Forward warping against a plain loop over pixels, and the per-pair numbers' corner cases."""
+"""Compare forward warping with a loop over pixels, and check the edge cases of the pair statistics."""
 
 import math
 
@@ -12,7 +12,7 @@ from metrics.flow.warping import forward_warp, pair_numbers
 
 
 def warp_by_loop(image, flow):
-    """The definition: pixels are written one after the other, row by row; a later one overwrites."""
+    """Reference implementation: write pixels in row-major order, so that later pixels overwrite earlier ones."""
     _, height, width = image.shape
     warped, known = np.zeros_like(image), np.zeros((height, width), bool)
     for y in range(height):
@@ -46,7 +46,7 @@ def test_equals_a_loop_over_pixels(height, width, seed, scale):
     np.testing.assert_array_equal(warped[0].numpy(), expected)
 
 
-def test_a_batch_is_its_members():
+def test_batched_warp_equals_individual_warps():
     draw = torch.Generator().manual_seed(0)
     left, right = torch.randint(0, 256, (2, 3, 3, 16, 16), generator=draw, dtype=torch.uint8)
     flow = torch.randn(3, 2, 16, 16, generator=draw)
@@ -58,7 +58,7 @@ def test_a_batch_is_its_members():
         assert together.known[i] == alone.known[0]
 
 
-def test_no_known_cell_gives_no_error_and_says_so():
+def test_pair_without_covered_pixels_has_zero_error():
     white = torch.full((1, 3, 8, 8), 255, dtype=torch.uint8)
     numbers = pair_numbers(white, torch.zeros_like(white), torch.full((1, 2, 8, 8), 100.0))
     assert (float(numbers.warp_error), int(numbers.known)) == (0.0, 0)
