@@ -52,6 +52,9 @@ def cli(context: click.Context) -> None:
     """Generate, score and compare long text-to-video outputs.
 
     To evaluate your own videos, start with `score` and then run `report`. `COMMAND --help` shows examples.
+
+    A method is a model that generates videos. A profile is a named set of settings, and a protocol is a profile that
+    reproduces the evaluation of a paper. A bundle is a .zip file of results, written by `report --bundle`.
     """
     if context.invoked_subcommand != "fetch":
         stay_offline()

@@ -71,7 +71,8 @@ def compare(
 ) -> None:
     """Test whether NEW is worse than OLD, on videos with the same prompts and seeds.
 
-    OLD and NEW are results folders or bundles. Append :MODEL to select one model, as in results/ours:svd.
+    OLD and NEW are results folders, or .zip files from `report --bundle`. Append :MODEL to select one model, as in
+    results/ours:svd.
 
     Without NEW, estimate how many prompts are needed to detect the loss given in --margin.
     """

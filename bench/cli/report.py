@@ -35,11 +35,17 @@ from bench.cli.options import (
 @click.option(
     "--metrics", default="", metavar="A,B=TITLE", help="Metrics to show, in order, with optional titles. Default: all."
 )
-@click.option("--drift", default="", metavar="NAME", help="Show drift under one definition, such as start_end_15.")
+@click.option(
+    "--drift",
+    default="",
+    metavar="NAME",
+    help="Show how much each score changes over a video, instead of the score. NAME is a definition of drift, such as "
+    "start_end_15, which compares the first and the last 15 % of the frames.",
+)
 @click.option(
     "--scale", type=click.Choice(["vbench"]), callback=none_to_empty, help="Normalize scores as VBench's totals do."
 )
-@click.option("--sort", default="", metavar="METRIC", help="Sort models by this metric. Default: stable time.")
+@click.option("--sort", default="", metavar="METRIC", help="Sort models by this metric. Default: stable_time.")
 @click.option("--all-videos", is_flag=True, help="Show every video, instead of at most 24 per model.")
 @grouped_option(
     OUTPUT,

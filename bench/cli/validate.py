@@ -29,7 +29,10 @@ from bench.cli.help import Command
     help="Use a tenth of the videos. Takes about ten minutes; the figures are too noisy to cite.",
 )
 def validate(out: Path, quick: bool) -> None:
-    """Measure the metrics on synthetic videos with known defects, and write a metric card for each."""
+    """Measure the metrics on synthetic videos with known defects, and write a metric card for each.
+
+    A metric card is a Markdown page that shows which defects a metric detects and which it misses.
+    """
     from bench.validation import run_validation
 
     run_validation(out, quick=quick)
