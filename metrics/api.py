@@ -258,8 +258,7 @@ class Metric(Protocol):
         """Compute the score of frames start <= i < stop from a video's series, or None if it is undefined.
 
         This must use only `series` and the metric's settings, and must not load weights. For the whole video, the
-        result
-        equals `Score.value`.
+        result equals `Score.value`.
         """
         ...
 
@@ -287,8 +286,7 @@ class SupportsResolvedSettings(Protocol):
         """Return entries that replace or extend the settings stored with a score. Must not load weights.
 
         Examples are the effective value of a setting whose default depends on the model, and the version of the library
-        that
-        implements a flow estimator.
+        that implements a flow estimator.
         """
         ...
 

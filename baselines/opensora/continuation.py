@@ -65,8 +65,8 @@ def continue_frames(
     as part of the first segment.
 
     Args:
-        text: The prompt's embedding. Guidance uses the null prompt with this prompt's mask, which no golden test
-            covers.
+        text: The prompt's embedding. Guidance uses the null prompt with this prompt's mask. No test compares this step
+            with the official code.
         conditioning: Frames [C, H, W, 3]. H and W are multiples of 8; C is 1 or a multiple of 17 below num_frames.
         generator: CPU generator for all noise, in this order: posteriors, initial noise, sampling steps.
     """

@@ -27,7 +27,7 @@ SAFE_PATH_MARKER = "bench"
 
 
 def stay_offline() -> None:
-    """Keep this process and its workers offline for good. Call this before `huggingface_hub` is imported."""
+    """Keep this process and its workers offline permanently. Call this before `huggingface_hub` is imported."""
     os.environ[OFFLINE_VARIABLE] = "1"
 
 

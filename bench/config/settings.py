@@ -168,7 +168,7 @@ def resolve_key_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict
         return key_settings
     try:
         local = with_local_weights(metric.info.name, settings, "")
-    except MissingWeightsError:  # Settings that depend on the weights stay open. No score can be computed anyway.
+    except MissingWeightsError:  # Settings that depend on the weights stay unresolved. No score is computed anyway.
         local = dict(settings)
     instance: SupportsResolvedSettings = construct(metric.cls, local, metric.info.name)
     return key_settings | dict(instance.resolved())

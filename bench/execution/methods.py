@@ -42,7 +42,7 @@ class LoadedMethod:
         return self._instance
 
     def meter(self, *, counts: bool = False) -> CostMeter:
-        """Return the cost meter, reset for a new attempt. With `counts`, it counts FLOPs if the method allows it."""
+        """Return the cost meter, reset for a new attempt. If `counts` is true, count FLOPs where possible."""
         self._meter = self._meter or CostMeter(str(self._settings.get("device", "")))
         self._meter.begin(counts=counts and self._countable)
         return self._meter

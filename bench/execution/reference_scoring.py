@@ -66,7 +66,7 @@ class PairScorer:
         return Outcome(task, "ok")
 
     def score(self, record: Record, task: Task, stop: threading.Event) -> dict[str, StoredScore]:
-        """Return the scores of a pair, by loaded metrics. Once `stop` is set, return only those that are finished."""
+        """Score a pair with the metrics that `load` has loaded. Once `stop` is set, return only the finished scores."""
         reference = task.reference
         assert reference is not None
         scores = {}
@@ -110,7 +110,7 @@ def _until_stopped(chunks: Generator[Frames, None, None], stop: threading.Event)
 
 
 def save_scores(cell: Cell, scores: Mapping[str, StoredScore], store: Store) -> None:
-    """Add scores to the record of a cell."""
+    """Add scores to the record of a video."""
     with store.lock(cell, wait=True):
         if scores and (record := store.find(cell)) is not None:
             store.save(replace(record, scores={**record.scores, **scores}))
@@ -142,7 +142,7 @@ def compare(
 
 
 def describe_uncompared(records: Iterable[Record], reference: str) -> Iterator[str]:
-    """Yield a note for each model and reason why videos have no fidelity score although a reference is set."""
+    """Explain why videos have no fidelity score although a reference is set. Yield one note per model and reason."""
     counts = Counter(
         (record.title, reason)
         for record in records

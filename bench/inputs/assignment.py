@@ -34,7 +34,7 @@ class Assignment:
 
     @property
     def by_position(self) -> tuple[Positional, ...]:
-        """The fields, out of prompt and seed, that were inferred only from the order of the files."""
+        """The fields ("prompt", "seed" or both) that were inferred only from the order of the files."""
         positional: list[Positional] = []
         if self.video.in_list_order:
             positional.append("prompt")

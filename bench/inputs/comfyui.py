@@ -89,7 +89,7 @@ def parse_graph(graph: Mapping[str, Any]) -> Generation:
 
 def _trace_prompt(link: list[Any], nodes: Mapping[str, Any]) -> str:
     """Follow a link back to its text encoder. Return an empty prompt if texts are combined or computed on the way."""
-    for _ in nodes:  # The bound ends cycles.
+    for _ in nodes:  # The limit guards against cycles in the graph.
         node_id, output = link
         inputs: Inputs = nodes.get(str(node_id), {}).get("inputs", {})
         if "positive" in inputs and "negative" in inputs and output != 0:

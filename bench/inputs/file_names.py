@@ -67,7 +67,7 @@ _DATE_OR_TIME = re.compile(
     rf"(?<!\d){DATE_PATTERN}(?:[-_. t]*{_CLOCK_PATTERN})?(?!\d)"
     r"|(?<![\d.])(?:[01]\d|2[0-3])([-_.:])[0-5]\d\2[0-5]\d(?!\d)"
 )
-"""A date with an optional time (`2025-03-01_100722`), or a time alone (`10-07-22`). Its parts never count prompts."""
+"""A date with an optional time (`2025-03-01_100722`), or a time alone (`10-07-22`). It is never a prompt number."""
 
 
 @lru_cache(maxsize=100_000)

@@ -32,7 +32,7 @@ class KnownList:
     Attributes:
         name: its name in reports.
         sha256: its `prompts_fingerprint`. A prompt schedule contributes all of its prompts.
-        prefix_fingerprints: the fingerprint of its first N prompts by N, for the subsets that papers use.
+        prefix_fingerprints: maps N to the fingerprint of the first N prompts, for the subsets that papers use.
         short_hashes: one per distinct prompt, or empty if only the fingerprints are known.
     """
 

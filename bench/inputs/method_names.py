@@ -98,12 +98,12 @@ def _split_folder(folder: Path) -> list[str]:
 
 
 def _disambiguate_folders(folders: Sequence[Path]) -> dict[Path, str]:
-    """Return a unique title for each folder: its name, or the part of its path that differs from its namesakes'."""
+    """Return a unique title for each folder: its name or, if several share that name, the path parts that differ."""
     parts_by_folder = {folder: _split_folder(folder) for folder in folders}
     titles = {folder: parts[-1] for folder, parts in parts_by_folder.items()}
     counts = Counter(titles.values())
     namesakes = {folder: parts for folder, parts in parts_by_folder.items() if counts[parts[-1]] > 1}
-    # Drop the tail that all namesakes share: `wan/samples` and `pika/samples` become `wan` and `pika`.
+    # Drop the common end of the paths: `wan/samples` and `pika/samples` become `wan` and `pika`.
     while len({parts[-1] for parts in namesakes.values()}) == 1 and all(len(parts) > 1 for parts in namesakes.values()):
         namesakes = {folder: parts[:-1] for folder, parts in namesakes.items()}
     for length in range(1, max(map(len, parts_by_folder.values())) + 1):

@@ -30,7 +30,7 @@ from metrics.decoding.sources import absolute_path
 TIMING_SCHEMA = TableSchema("list of chunk times", ("path", "seconds", "frames", "hardware"), ("path",))
 
 MAX_FIRST_CHUNK_SECONDS = 24 * 3600.0
-"""A larger time for the first chunk is a raw clock reading, counted from 1970 or from system start."""
+"""The latest plausible time of a first chunk. A larger value is a timestamp, counted from 1970 or from system start."""
 
 
 @dataclass(frozen=True)

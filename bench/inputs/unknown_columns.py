@@ -34,7 +34,7 @@ def describe_merged_models(videos: Sequence[VideoEntry], manifest: str) -> str:
     columns = dict.fromkeys(column for group in samples for column in find_differing_columns(group))
     sampled = [video for group in samples for video in group]
     values = {column: list(dict.fromkeys(dict(video.extra).get(column, "") for video in sampled)) for column in columns}
-    # Model names recur from prompt to prompt. Ids and run times do not, so they are named only for lack of others.
+    # Prefer columns whose values recur across prompts, as model names do. Ids and run times do not recur.
     suspects = [column for column in columns if len(values[column]) <= max(map(len, samples))]
     if not suspects and not all(video.seed for video in sampled):
         suspects = list(columns)

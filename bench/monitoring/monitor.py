@@ -59,7 +59,7 @@ class Monitor:
     ) -> dict[str, float]:
         """Add videos to a step, and return the step's mean score per metric, for TensorBoard or Weights & Biases.
 
-        The calls of one process, of concurrent processes and of different ranks add up. Identical frames with the same
+        Videos accumulate across calls, concurrent processes and ranks. Identical frames with the same
         prompt count once, so a padded sampler does not shift the mean. A resumed training run replaces the videos that
         an earlier, ended process of the same rank logged for the same step and prompt.
 

@@ -36,7 +36,7 @@ class NewVideo:
 
 @dataclass(frozen=True)
 class LogEntry:
-    """One process's claim to one video. Several entries share a seed, and a file, if their frames are identical.
+    """A video as logged by one process. Several entries share a seed, and a file, if their frames are identical.
 
     Attributes:
         explicit_seed: whether the caller chose the seed.

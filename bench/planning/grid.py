@@ -54,7 +54,7 @@ class Grid:
         metrics: Resolved settings by metric name, in table order.
         first_chunk: Resolved settings of the first-chunk model.
         plugins: Paths of the plugin files.
-        cells: One entry per video, ordered by method.
+        cells: One `Cell` (a method, prompt and seed) per video, ordered by method.
         plugin_hashes: The SHA-256 of each plugin file at planning time.
         feature_cache: The cache folder for features of external videos, or "" to disable caching.
         named_metrics: The metrics that the command requests by name rather than through a group or the profile.

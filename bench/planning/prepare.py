@@ -143,7 +143,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
 
 
 def _is_result(record: Record) -> bool:
-    """Return whether a record has a generated video or a score. If none has, the stored settings may be at fault."""
+    """Return whether a record has a generated video or a score. If no record does, stored settings may be wrong."""
     return record.status == "ok" and (
         not record.source or any(score.status == "ok" for score in record.scores.values())
     )

@@ -1,4 +1,7 @@
-"""Find the work that is left in a results folder: videos to generate, and scores that are missing or outdated."""
+"""Find the work that is left in a results folder: videos to generate, and scores that are missing or outdated.
+
+A cell is one combination of model, prompt and seed, and therefore one video. See `bench.store.cell`.
+"""
 
 from __future__ import annotations
 

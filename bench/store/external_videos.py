@@ -64,14 +64,14 @@ def stated_rate(record: Record) -> float:
 
 
 def may_be_outdated(record: Record) -> bool:
-    """Return whether an earlier release may have read other frames from this video. The file is not opened."""
+    """Return whether an earlier release may have read different frames from this video. The file is not opened."""
     if record.status != "ok" or not record.source or record.reader_revision >= READER_REVISION:
         return False
     return _is_resampled(record) or is_animated_image(record)
 
 
 def outdated_reason(record: Record, path: Path) -> str | None:
-    """Return a clause that says why a record's scores are of other frames than the reader yields now.
+    """Return a clause that explains why the frames that a record scored differ from those that are decoded now.
 
     Returns:
         The clause, "" if the frames are the same, or None if the scored video is no longer at `path`.

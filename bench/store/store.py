@@ -1,5 +1,7 @@
 """Access the files of a run: run.json, the first chunks, and a video and a record for each cell.
 
+A cell is one combination of model, prompt and seed. Its record is a JSON file with the video's status and scores.
+
 Every file is written atomically, and a record is written after its video. A killed run therefore leaves no incomplete
 file under a final name. Several processes may write to the same run.
 """

@@ -142,7 +142,7 @@ class FrameEncoder(ControlNetConditioningEmbedding):  # type: ignore[misc]
     activations (to 1e-4 in the toy model) and CAM learns nothing for many steps.
 
     Source: StreamingT2V section 4.1; ControlNet's condition embedding (arXiv:2302.05543); He et al. (arXiv:1502.01852)
-        for the start, with SiLU's mean square of 0.36 for unit input in place of ReLU's.
+        for the initialization, with SiLU's mean square of 0.36 for unit input in place of ReLU's.
     """
 
     def __init__(self, channels: tuple[int, ...], out_channels: int, in_channels: int = 3) -> None:

@@ -188,8 +188,7 @@ def vde(scores: Sequence[float], weights: Literal["linear", "log"] = "linear") -
     """Compute the video drift error (VDE) of per-chunk scores exactly as published. Return inf if the first score is 0.
 
     The weights decrease over time, contrary to LV-Bench's README, and are not normalized. The same error therefore
-    costs
-    nine times as much in the second of ten chunks as in the last, and more chunks give a larger result.
+    costs nine times as much in the second of ten chunks as in the last, and more chunks give a larger result.
 
     Args:
         weights: "linear" gives chunk i of N (counted from 1) the weight N - i + 1. "log" uses the logarithm of that.

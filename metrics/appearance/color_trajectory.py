@@ -29,10 +29,8 @@ def color_trajectory(thumbnails: NDArray[np.uint8]) -> NDArray[np.float64]:
     """Return the first frame's mean color plus the cumulative global color change, as RGB [T, 3] scaled to [0, 1].
 
     Between consecutive frames, camera motion is modeled as a translation and a zoom, fitted by least squares on the
-    image
-    gradients. The remaining change is averaged over pixels with robust weights. A pixel gets less weight if it varies a
-    lot
-    throughout the video, and less again in a frame where its residual is unusually large.
+    image gradients. The remaining change is averaged over pixels with robust weights. A pixel gets less weight if it
+    varies a lot throughout the video, and less again in a frame where its residual is unusually large.
     """
     noise = np.ones(thumbnails.shape[1:], np.float32).reshape(-1, 3)
     starts = range(0, len(thumbnails) - 1, FRAMES_PER_BLOCK)

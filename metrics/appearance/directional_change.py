@@ -31,8 +31,7 @@ def directional_change(features: NDArray[np.floating]) -> NDArray[np.float64]:
     """Project features [T, D] onto the direction from the mean of the first 15 % to the mean of the last 15 %.
 
     The result [T] is centered and divided by the RMS distance of the features from their mean. Its variance is
-    therefore
-    the fraction of the total variance that lies along this direction.
+    therefore the fraction of the total variance that lies along this direction.
     """
     num_end_frames = edge_length(len(features))
     direction = features[-num_end_frames:].mean(axis=0) - features[:num_end_frames].mean(axis=0)

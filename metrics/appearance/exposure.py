@@ -65,8 +65,7 @@ class Exposure(WindowedMetric, FeatureReader):
 
     The statistics are mean luma, mean saturation and the fraction of clipped pixels (highlights plus shadows), each in
     [0, 1]. `parts` contains the signed changes, including that of contrast. If the frame rate is known, it also
-    contains
-    least-squares slopes per 10 s.
+    contains least-squares slopes per 10 s.
 
     Series, one value per frame: `luma`, `saturation`, `clipped_high`, `clipped_low` and `contrast`.
 

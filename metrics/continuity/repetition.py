@@ -57,10 +57,8 @@ class SinkCollapse(WindowedMetric, FeatureReader):
     """Sink collapse: how closely a video returns to its first frames, in percent.
 
     A frame's distance is its RMS difference from the first frames, averaged over those frames. The score is the largest
-    drop
-    of this distance below its running maximum, as a percentage of the overall maximum. A cut back to an earlier shot
-    and a
-    circling camera have the same effect, so inspect the frame given in `parts["frame"]`.
+    drop of this distance below its running maximum, as a percentage of the overall maximum. A cut back to an earlier
+    shot and a circling camera have the same effect, so inspect the frame given in `parts["frame"]`.
 
     Series: `distance`, one value per frame, in gray levels.
 
@@ -117,15 +115,12 @@ class Repetition(FeatureReader):
 
     The mean difference between frames a given lag apart normally grows with the lag, and drops at a lag where the video
     repeats. The score is the largest relative drop below the maximum at any shorter lag. Lags range from `MIN_LAG`
-    frames
-    (or a third of a shorter video) to seven eighths of the video. Differences are measured on 16 x 16 thumbnails, so
-    they
-    are smaller than those of full frames.
+    frames (or a third of a shorter video) to seven eighths of the video. Differences are measured on 16 x 16
+    thumbnails, so they are smaller than those of full frames.
 
     A video that never repeats scores 0. So does a frozen video, which `stillness` detects. Natural periodic motion also
     counts as repetition, so the score suggests a lag to inspect and does not rank models. `parts` contains that lag,
-    the
-    distance at that lag, and the largest distance at a shorter lag.
+    the distance at that lag, and the largest distance at a shorter lag.
 
     Series: `rms_by_lag`, in gray levels, starting at lag 0. It describes the whole video, so shorter windows are
     undefined.
@@ -193,8 +188,7 @@ def largest_return(by_lag: Sequence[float | None], num_frames: int) -> tuple[flo
     """Return the largest drop of the distance below its running maximum, in percent, and the lag of that drop.
 
     Return None if no lag is long enough to count as repetition. The drop is relative to at least `MIN_DISTANCE`, so
-    that
-    compression noise in a frozen video does not count.
+    that compression noise in a frozen video does not count.
     """
     shortest = max(1, min(MIN_LAG, num_frames // 3))
     distances = np.array([distance for distance in by_lag if distance is not None])

@@ -82,8 +82,7 @@ class SceneCuts:
 
         The detector reports a cut `DETECTOR_WINDOW_WIDTH` frames late. A prefix therefore gets exactly the count of the
         truncated video. With consecutive windows, each cut counts once, and a cut in the last two frames of a window
-        counts in
-        the next window.
+        counts in the next window.
         """
         if stop - start < 2:
             return None

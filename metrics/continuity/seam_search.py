@@ -122,8 +122,7 @@ def _score_patterns(scores: NDArray[np.float64], period: int) -> _PatternScores:
     """Score all patterns with this period, given the score of every candidate boundary.
 
     A pattern may start anywhere within three periods, because the first chunk can be longer than the others and the
-    first
-    one or two seams can be invisible.
+    first one or two seams can be invisible.
     """
     rows = -(-len(scores) // period)
 

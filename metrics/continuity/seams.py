@@ -1,8 +1,8 @@
 """Seams: how much more a video changes at chunk boundaries than within chunks.
 
 Long videos are generated chunk by chunk. A cut detector misses a seam where the pose jumps but the colors stay the
-same.
-This metric compares each declared boundary with the frame pairs inside the two adjacent chunks, using six signals.
+same. This metric compares each declared boundary with the frame pairs inside the two adjacent chunks, using six
+signals.
 
 Example: a boundary at frame 4 with a contrast of 3, and an invisible boundary at frame 8.
     >>> Seams().window({"seam": [4, 8], "contrast": [3.0, 1.0]}, 0, 12)
@@ -76,8 +76,7 @@ class Seams(FlowSettings, FeatureReader):
         clip: The cosine distance between CLIP embeddings, if a CLIP model is configured and available.
 
     Series, one entry per boundary: `seam` (the first frame of the later chunk), `contrast`, and each signal's contrast
-    under
-    the signal's name. If no boundaries are declared, the score is None and `parts` contains an estimate of them.
+    under the signal's name. If no boundaries are declared, the score is None and `parts` contains an estimate of them.
 
     Attributes:
         clip_model: See `ClipScore.model`. If this and `clip_weights` are both empty, the CLIP signal is omitted.
@@ -207,8 +206,7 @@ def seam_contrasts(signals: Signals, seams: Sequence[int], num_frames: int) -> d
     """Compute the series of `Seams`, with one entry per boundary. Undefined entries are None.
 
     A signal's contrast is (s + f) / (m + f), where s is its value at the boundary, m is its median within the two
-    adjacent
-    chunks, and f is its noise floor. `contrast` is the geometric mean over signals.
+    adjacent chunks, and f is its noise floor. `contrast` is the geometric mean over signals.
 
     Args:
         seams: Boundaries in ascending order, with 0 < boundary < num_frames.

@@ -37,8 +37,7 @@ class TransNetCuts(FeatureReader):
     The model was trained on long videos, and may report false cuts at the ends of very short ones (32 frames).
 
     Series: `cuts`, the first frame of every shot except the first, in ascending order. `probability`, one value per
-    frame,
-    which peaks on the last frame of a shot.
+    frame, which peaks on the last frame of a shot.
 
     Attributes:
         threshold: The probability above which a frame ends a shot.
@@ -89,8 +88,7 @@ def cut_boundaries(probabilities: Sequence[float], threshold: float = 0.5) -> li
     """Return the first frame of every shot except the first.
 
     A run of frames above the threshold is one cut, placed after the run's first frame. A run at the very start or end
-    of the
-    video does not separate two shots and is ignored.
+    of the video does not separate two shots and is ignored.
     """
     high = np.asarray(probabilities) > threshold
     rises = np.flatnonzero(high[1:] & ~high[:-1]) + 1

@@ -25,7 +25,7 @@ from metrics.decoding.sources import Condition, RgbFrame, check_frame_size, stor
 from metrics.errors import VideoError
 
 MAX_VIDEOS = 1000
-"""Most videos in one file. An .npz has to be read from its start to reach each video of a batch."""
+"""Maximum number of videos in one file. An .npz has to be read from its start to reach each video of a batch."""
 
 LAYOUTS = "[T, H, W, 3], [T, 3, H, W] or [3, T, H, W], or a batch of them"
 

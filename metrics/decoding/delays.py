@@ -26,7 +26,7 @@ from metrics.decoding.rates import GIF_STEP, MILLISECOND_STEP, same_rate, with_r
 from metrics.errors import VideoError
 
 MAX_REPEATED_FRAMES = 20_000
-"""Most frames that expanding one file may add: 11 minutes at 30 fps. A tiny file can state a delay of hours."""
+"""Limit on the frames added by repeating held frames: 11 minutes at 30 fps. A tiny file can state a delay of hours."""
 
 HELD_RATIO = 1.75
 """A frame is held if its delay is at least this multiple of the base delay."""
@@ -35,7 +35,7 @@ COMMON_RATES = (24, 16, 8, 12, 30, 15, 6, 7, 14, 60, 48)
 """Frame rates whose delays animated images have to round, the most likely first."""
 
 RARE_FRACTION = 0.05
-"""A short delay that fewer frames than this fraction have is an outlier, not the base delay."""
+"""A short delay is an outlier, not the base delay, if it occurs in less than this fraction of the frames."""
 
 
 @dataclass(frozen=True)

@@ -13,8 +13,7 @@ def read_ahead(chunks: Iterator[Chunk]) -> Generator[Chunk, None, None]:
     """Yield the items of `chunks` in order, while a background thread reads the next one.
 
     Only that thread touches the iterator. Its exceptions are raised after all earlier chunks have been yielded. If the
-    caller
-    stops early, the thread finishes the current chunk and then closes the iterator.
+    caller stops early, the thread finishes the current chunk and then closes the iterator.
     """
     sentinel = object()
     with ThreadPoolExecutor(max_workers=1) as executor:

@@ -104,6 +104,8 @@ def common_rate(rates: Collection[float]) -> float | None:
 class FrameSelector:
     """A selector of the frame nearest to each tick of a lower frame rate. No frame is selected twice.
 
+    The ticks are the frame times of the target rate: 0, 1 / rate, 2 / rate, and so on.
+
     If `fps` is a multiple of `rate` up to rounding, the video's clock is corrected to that multiple. The selected
     frames are then evenly spaced, however long the video is.
 

@@ -124,7 +124,7 @@ class VideoReader:
             yield frames[:count]
 
     def _resample(self, wanted: FrameFormat) -> Iterator[RgbFrame]:
-        """Yield the frame nearest to each tick of the wanted frame rate."""
+        """Yield the frame nearest to each frame time of the target frame rate."""
         fps = wanted.stated_fps or self.probe().fps
         check_resampling(self._path, fps, wanted.rate)
         if frame_stride(fps, wanted.rate) is None:

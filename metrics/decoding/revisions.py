@@ -39,7 +39,7 @@ def change_since_first_revision(path: Path, wanted: FrameFormat | None) -> str:
 
 
 def _select_next_frames(times: Sequence[float], rate: float) -> Iterator[bool]:
-    """Yield for each frame whether revision 0 kept it: the first frame at or after each tick."""
+    """Yield for each frame whether revision 0 kept it: the first frame at or after each multiple of 1 / rate."""
     next_tick = 0
     for seconds in times:
         tick = math.floor((seconds + TIME_TOLERANCE) * rate)

@@ -46,8 +46,7 @@ class Mawe(FlowSettings, WindowedMetric, FeatureReader):
     """The motion-aware warp error.
 
     Series: `warp_error`, `motion`, `motion_squared` and `known`. Index i is the pair of frames i and i + 1, and
-    non-finite
-    values are None. See `metrics.features.flow_statistics.FlowStatisticsPass`.
+    non-finite values are None. See `metrics.features.flow_statistics.FlowStatisticsPass`.
 
     Attributes:
         mode: "official" follows the authors' script: the mean over pairs of W_i / (coeff * O_i), where W_i is the warp

@@ -67,12 +67,12 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
     """The percentage of frame pairs whose mean absolute difference is at most `FROZEN_DIFFERENCE`.
 
     `parts` contains the longest frozen span, the fraction of repeated frames, the loop period (up to `MAX_LOOP_PERIOD`)
-    and
-    the motion floor. `parts["flag"]` is "frozen" if at least half of the pairs are frozen, "loop" for a loop, or "".
+    and the motion floor. `parts["flag"]` is "frozen" if at least half of the pairs are frozen, "loop" for a loop, or
+    "".
 
     Series, where index i is the pair of frames i and i + 1: `frozen` (0 or 1), `difference` (gray levels) and
-    `correlation`
-    (between the thumbnails, -1 to 1). Break detection uses the correlation to distinguish a flash from a cut.
+    `correlation` (between the thumbnails, -1 to 1). Break detection uses the correlation to distinguish a flash from a
+    cut.
 
     Attributes:
         flow: The optical flow estimator, used only for the motion floor. The motion floor is omitted if this is empty
@@ -146,10 +146,8 @@ def detect_loop(thumbnails: NDArray[np.uint8]) -> tuple[float, int | None]:
     """Return the fraction of frames that repeat an earlier frame, and the loop period (None if there is no loop).
 
     A frame counts as repeated only if it differs from the frame half a period earlier, so a frozen video is not a loop.
-    The
-    fraction is the maximum over all periods. The period is the shortest one that reaches 95 % of this maximum, or None
-    if
-    the fraction is below `MIN_LOOP_FRACTION`.
+    The fraction is the maximum over all periods. The period is the shortest one that reaches 95 % of this maximum, or
+    None if the fraction is below `MIN_LOOP_FRACTION`.
 
     Example:
         >>> levels = np.tile(np.arange(0, 80, 10, dtype=np.uint8), 3)
@@ -167,7 +165,7 @@ def detect_loop(thumbnails: NDArray[np.uint8]) -> tuple[float, int | None]:
 
 
 def _repeated_fraction(flattened: NDArray[np.uint8], period: int) -> float:
-    """Returns the fraction of the frames from index `period` on that repeat the frame one period earlier."""
+    """Return the fraction of the frames from index `period` on that repeat the frame one period earlier."""
     same = _mean_differences(flattened[period:], flattened[:-period]) <= REPEAT_DIFFERENCE
     candidates = period + np.flatnonzero(same)
     if not len(candidates):

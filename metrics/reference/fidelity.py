@@ -2,8 +2,7 @@
 
 They show whether quantization, caching or pruning changed a model's output. Each video is compared with the video that
 the original model generated for the same prompt and seed. Any small change makes two runs diverge within seconds, so
-the
-first windows are the most informative.
+the first windows are the most informative.
 
 Example: the second of two frames is off by one gray level everywhere, so the mean squared error is 0.5.
     >>> round(float(Psnr().windows({"error": np.array([[0.0, 1.0]])}, 0, 2)[0]), 2)
@@ -212,9 +211,8 @@ class Psnr(Fidelity):
     """PSNR of the mean squared error over all frames, pixels and channels of a video or window.
 
     Averaging per-frame PSNR gives infinity as soon as one frame is identical. The usual workaround is a cap, but the
-    choice
-    of cap can change a video's score by 18 dB. Averaging the error first avoids both problems. Identical videos score
-    `IDENTICAL_PSNR`. For comparison with papers, `parts["mean_of_frames"]` is the capped mean of per-frame PSNR.
+    choice of cap can change a video's score by 18 dB. Averaging the error first avoids both problems. Identical videos
+    score `IDENTICAL_PSNR`. For comparison with papers, `parts["mean_of_frames"]` is the capped mean of per-frame PSNR.
 
     Series: `error`, the mean squared error of each frame, in squared gray levels.
     """

@@ -153,8 +153,8 @@ class SeverityReader(FeatureReader):
 class Degradation(SeverityReader):
     """Mean severity of the worst quarter of a video, relative to its beginning.
 
-    Parts: `variant`; `onset_frame` and `onset_seconds` (None unless the value is 1.5 or more; the seconds are also None
-    if the frame rate is unknown); and `kinds` (see `metrics.stability.kinds`; empty without an onset).
+    `parts` contains `variant`; `onset_frame` and `onset_seconds` (None unless the value is 1.5 or more; the seconds are
+    also None if the frame rate is unknown); and `kinds` (see `metrics.stability.kinds`; empty without an onset).
 
     Series, two samples per second: `frame` (the frame index of each sample) and `severity`.
 

@@ -30,7 +30,7 @@ MAX_KINDS = 3
 
 
 def parse_kinds(text: object) -> tuple[str, ...]:
-    """Return the identifiers in the stored part `kinds`, strongest first."""
+    """Return the identifiers in a score's `parts["kinds"]`, strongest first."""
     return tuple(text.split(",")) if isinstance(text, str) and text else ()
 
 

@@ -35,8 +35,8 @@ class StableTime(SeverityReader):
 
     Give it the same settings as `degradation`. The two metrics then share their features.
 
-    Parts: `variant`, `capped` (true if the value is the length, and therefore only a lower bound), `length_seconds`
-    and `onset_frame`. Series: `frame` and `severity` as in `degradation`, and `fps` (a single value).
+    `parts` contains `variant`, `capped` (true if the value is the length, and therefore only a lower bound),
+    `length_seconds` and `onset_frame`. Series: `frame` and `severity` as in `degradation`, and `fps` (a single value).
     """
 
     def window(self, series: Series, start: int, stop: int) -> float | None:

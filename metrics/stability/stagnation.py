@@ -32,7 +32,7 @@ HORIZON_SECONDS = 5
 """Each sample is compared with the samples up to this long before it and after it."""
 
 STAGNANT = 0.5
-"""Value of the series from which a sample counts as stagnant."""
+"""A sampled frame counts as stagnant if its value in the series `stagnant` is at least this."""
 
 MIN_STAGNANT_FRACTION = 0.9
 """Fraction of the samples in a stagnant segment that must be stagnant. A blink or a flash does not end the segment."""
@@ -57,8 +57,8 @@ TOO_SHORT = "stagnation compares frames with each other, which needs at least tw
 class Stagnation(FeatureReader):
     """Percentage of a video that shows no progress.
 
-    Parts: `onset_frame` and `onset_seconds`. They are None unless the video ends in a stagnant segment of at least a
-    third of its length.
+    `parts` contains `onset_frame` and `onset_seconds`. They are None unless the video ends in a stagnant segment of at
+    least a third of its length.
 
     Series, two samples per second: `frame` (the frame index of each sample) and `stagnant` (0 to 1).
     """

@@ -27,10 +27,10 @@ SIGLIP_SHA256 = "2c63cb7d1f2e95ba501893cbb8faeb4ea9a3af295498d35097126228659c2af
 """Hash of `model.safetensors`. The fitted coefficients are valid for this checkpoint only."""
 
 PIXELS_PREFIX = "pixels_"
-"""Prefix of the parts and series in which a SigLIP score stores the `pixels` result."""
+"""Prefix of the keys in `Score.parts` and `Score.series` under which a SigLIP score stores the `pixels` result."""
 
 SHARED_KEYS = ("variant", "frame", "fps", "length_seconds")
-"""Parts and series that are stored only once in a SigLIP score."""
+"""Keys of `Score.parts` and `Score.series` that are stored only once in a SigLIP score."""
 
 Value = TypeVar("Value")
 

@@ -1,5 +1,7 @@
 """Build the `summary` DataFrame: each model's mean over videos, for every metric, reading and window.
 
+A reading is a kind of window, such as the whole video or sliding windows. See `bench.analysis.temporal.windows`.
+
 Every table and curve of a report is a selection of its rows. The columns are `KEY_COLUMNS`, as in the `scores`
 DataFrame, followed by the fields of `bench.analysis.stats.intervals.Summary` (NaN where undefined).
 """

@@ -18,7 +18,7 @@ STABILITY_METRICS = (STABLE_TIME, DEGRADATION, STAGNATION)
 """The metrics that say how long a model lasts, in the order in which tables show them."""
 
 GUARD_METRICS = frozenset({"stillness", STAGNATION, "motion_drift"})
-"""Metrics that only expose a failure. A video that dissolves into noise scores perfectly, so nobody wins on them."""
+"""Metrics that only expose a failure. A video that dissolves into noise scores perfectly, so no winner is named."""
 
 DISPLAY_TITLES = {
     (STABLE_TIME, "Stable time (pixels)"): "Stable time",  # The variant is named once, below the table.

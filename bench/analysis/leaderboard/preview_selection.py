@@ -19,7 +19,7 @@ from bench.analysis.stats.intervals import is_defined
 from bench.store.records import Record
 
 MAX_PREVIEWS = 24
-"""A model with more videos than this is shown by a sample."""
+"""If a model has more videos than this, the report shows only a sample of them."""
 
 PREVIEWS_PER_RANK = 2
 """Number of best, of median and of worst videos in a sample."""

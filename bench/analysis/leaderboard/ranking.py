@@ -268,7 +268,10 @@ def _describe_wins(rankings: Mapping[MetricInfo, Ranking], titles: Mapping[str, 
 
 
 def _describe_guard_failures(rankings: Mapping[MetricInfo, Ranking], titles: Mapping[str, str]) -> Iterator[str]:
-    """Yield the significantly worst model on each guard metric. Passing a guard is no merit, so no winner is named."""
+    """Yield the significantly worst model on each guard metric.
+
+    A guard metric only detects a failure, such as a frozen video, so no winner is named.
+    """
     for column, ranking in rankings.items():
         if column.name not in GUARD_METRICS or not ranking.beats:
             continue
@@ -373,7 +376,7 @@ def write_caveats(rows: Sequence[TableRow], columns: Sequence[MetricInfo], recor
 
 
 def _describe_substitute_models(columns: Sequence[MetricInfo], finished: Sequence[Record]) -> Iterator[str]:
-    """Yield the metrics that were computed with another model than in papers, which changes their values."""
+    """Yield the metrics that were computed with a different model than in papers, which changes their values."""
     for column in columns:
         name = column_metric(column.name)
         scores = [record.scores[name] for record in finished if name in record.scores]

@@ -193,7 +193,7 @@ def _select_videos(results: Results, method: str, dimension: str) -> list[int]:
 
 
 def _generation_speed(row: TableRow, speed: str) -> float | None:
-    """Return a model's latency or throughput. `speed` is one of `bench.config.protocol.SPEEDS`."""
+    """Return a model's latency or throughput. `speed` is "latency" or "throughput"."""
     if speed == "latency":
         return row.cost["seconds_to_first_chunk"]
     seconds = row.cost["seconds_per_frame"]

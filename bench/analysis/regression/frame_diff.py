@@ -92,7 +92,7 @@ def _pair_videos(records: Sequence[Record]) -> list[tuple[Record, Record]]:
     identities = []
     for record in records:
         identity = VideoIdentity.from_record(record)
-        has_name_as_prompt = record.source and record.prompt.text == record.prompt.id  # See `paired_by_name`.
+        has_name_as_prompt = record.source and record.prompt.text == record.prompt.id  # See `use_name_as_prompt`.
         identities.append(replace(identity, prompt="") if has_name_as_prompt else identity)
     by_key = {record.key: record for record in records}
     pairs = [(by_key[old], by_key[new]) for new, old in match_all_models(identities, OLD).items()]

@@ -309,7 +309,7 @@ def _compare_metric(
         missing=runs.describe_missing_scores(results, metric.name),
         verdict=_decide_verdict(metric, test, still),
     )
-    if margin and (limit := margin.of(comparison.old or 0.0)):  # a percentage of a mean of 0 is no margin
+    if margin and (limit := margin.of(comparison.old or 0.0)):  # a relative margin is undefined if the mean is 0
         margin_test, failure = _test_margin(metric, old, new, prompts, margin, limit)
         return replace(comparison, margin=margin_test, failures=(failure,) if failure else ())
     if comparison.verdict == "worse":

@@ -38,7 +38,7 @@ class MarginTest:
     Attributes:
         margin: The margin as the user stated it.
         size: The margin in the metric's unit.
-        shown: Whether the loss is shown to be smaller than the margin.
+        shown: Whether the loss is significantly smaller than the margin.
         prompts: The approximate number of prompts needed to show this. None if the measured loss reaches the margin.
     """
 

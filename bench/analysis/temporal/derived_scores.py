@@ -55,7 +55,7 @@ BREAKS = MetricInfo(
     "The number of cuts, loops, freezes and drifts in a video.",
 )
 BREAK_METRICS = ("scuts", "stillness", "exposure", "collapse")
-"""Metrics whose series show breaks and that need neither weights nor optical flow."""
+"""Metrics whose series reveal breaks (see `bench.analysis.temporal.breaks`) without weights or optical flow."""
 
 
 CONTEXT_FIGURES = {

@@ -1,4 +1,4 @@
-"""Types that the detectors of breaks share."""
+"""Types shared by the detectors of breaks: visible failures in a video, such as a cut, a freeze or a drift."""
 
 from __future__ import annotations
 

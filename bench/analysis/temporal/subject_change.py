@@ -19,7 +19,7 @@ from bench.analysis.temporal.trends import MIN_FRAMES
 SUBJECT = "subject_consistency"
 
 MIN_DISTANCE = 0.6
-"""The `final_distance` from which the subject counts as changed. `bench.validation.subject_change` fits it for
+"""The smallest `final_distance` at which the subject counts as changed. `bench.validation.subject_change` fits it for
 DINOv2-small."""
 
 ONSET_FRACTION = 0.75
@@ -32,7 +32,7 @@ def final_distance(similarity: Array) -> float:
 
 
 def find_subject_change(series: SeriesByMetric) -> Iterator[Finding]:
-    """Yield a finding if the video ends far from its first frame. A subject that leaves and returns is no change.
+    """Yield a finding if the video ends far from its first frame. A subject that leaves and returns is ignored.
 
     The change starts at the first frame from which the distance stays above `ONSET_FRACTION` of its final value.
     """

@@ -12,10 +12,10 @@ from bench.analysis.leaderboard.columns import STABLE_TIME
 from bench.analysis.results import Results
 
 MAX_WINDOWS = 40
-"""Windows in the longest video, at most."""
+"""Maximum number of time windows in the longest video."""
 
 WINDOW_SECONDS = (0.5, 1.0, 2.0, 5.0, 10.0, 30.0)
-"""Round window lengths. Videos too long for the last one get whole minutes."""
+"""The window lengths to choose from, in seconds. Longer windows are a whole number of minutes."""
 
 COLUMNS = ("metric", "method", "start_seconds", "stop_seconds", *STATISTIC_COLUMNS)
 
@@ -47,7 +47,7 @@ def summarize_time_windows(results: Results) -> pd.DataFrame:
     binned = sliding.assign(window=(middles // width).astype(np.int32))
     groups = binned.groupby(["metric", "method", "video", "prompt", "window"], observed=True)
     per_video = groups["value"].mean().reset_index()
-    # Sliding windows are too many for confidence intervals, but time windows are few, as segments are.
+    # Confidence intervals are too slow for sliding windows, but not for the few time windows.
     reading = pd.Categorical(["segment"] * len(per_video), dtype=scores["reading"].dtype)
     summary = summarize_scores(per_video.assign(reading=reading, start=0, stop=0), results.info.metrics)
     timed = summary.assign(start_seconds=summary["window"] * width, stop_seconds=(summary["window"] + 1) * width)

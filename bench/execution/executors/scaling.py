@@ -29,7 +29,7 @@ SAMPLED_VIDEOS = 16
 """Number of videos whose headers are read to estimate the work."""
 
 MIN_PIXELS_PER_WORKER = 150_000_000
-"""The least work that pays for starting a process: about two seconds of pixel metrics, or 375 frames at 832x480."""
+"""The least work that justifies starting a process: about two seconds of pixel metrics, or 375 frames at 832x480."""
 
 FRAME_OVERHEAD_PIXELS = 20_000
 """The fixed cost of scoring a frame, expressed in pixels. It dominates for very small frames."""
@@ -101,7 +101,7 @@ def plan_workers(grid: Grid, store: Store, tasks: Sequence[Task]) -> WorkerBudge
 
 @contextmanager
 def open_scaled_pool(grid: Grid, store: Store, tasks: Sequence[Task], note: Callable[[str], None]) -> Iterator[Pool]:
-    """Open a pool of as many processes as pay off, or else the profile's executor.
+    """Open a process pool sized by `plan_workers`, or the profile's executor if no pool is planned.
 
     The profile's executor is also used, with a note, if the metrics cannot be loaded in a worker process.
     """
@@ -152,7 +152,7 @@ def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: Wor
 
 
 def _find_videos_to_decode(grid: Grid, store: Store, tasks: Sequence[Task]) -> list[ExternalVideo]:
-    """Return the videos of the tasks, except those whose only missing scores still lack their weights."""
+    """Return the tasks' videos, except those that need only metrics whose weights are still missing."""
     weights_dir = grid.profile.run.weights_dir
     stale = {name for task in tasks if task.kind == "scores" for name in task.stale}
     unavailable = {name for name in stale if any(missing_weights(name, grid.metrics[name], weights_dir))}

@@ -22,7 +22,7 @@ def pair_by_text(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]:
     candidates = find_prompts_in_names(videos.names, listing.texts)
     if not all(candidates):
         return
-    # Unless some names are unambiguous, their number may just count the samples of one prompt.
+    # Trust the numbers in the names only if some names are unambiguous. Otherwise they may count one prompt's samples.
     if any(len(texts) == 1 for texts in candidates) and any(len(texts) > 1 for texts in candidates):
         candidates = _narrow_by_number(candidates, videos, listing)
     for name, texts in zip(videos.names, candidates, strict=True):
@@ -39,7 +39,7 @@ def pair_by_text(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]:
 
 
 def _narrow_by_number(candidates: list[set[str]], videos: VideoNames, listing: PromptList) -> list[set[str]]:
-    """Keep the candidates of each name that a numbering selects, among numberings that agree with all names."""
+    """Narrow each name's candidate prompts by its number, using only numberings that fit the text of every name."""
     consistent = [
         pairing.texts
         for pairing in pair_by_number(videos, listing)

@@ -315,11 +315,11 @@ class _TableReader:
         return Table(rows, other_fields)
 
     def _make_missing_header_error(self, rows: NumberedRows) -> ConfigError:
-        """Build the error for a table without a known header. It quotes the first row that is too full for a title."""
+        """Build the error for a table without a known header. It quotes the first row that looks like data."""
         filled = [(number, [cell for cell in cells if cell]) for number, cells in rows]
         max_cells = max((len(cells) for _, cells in filled), default=0)
         for number, cells in filled:
-            if 2 * len(cells) > max_cells:
+            if 2 * len(cells) > max_cells:  # A row with fewer filled cells is probably a title.
                 return self._make_unknown_columns_error(f"{self.name}, row {number}", cells)
         columns = ", ".join(self.schema.columns)
         return ConfigError(f"{self.name} is empty. Add a header with the column names ({columns}) and some rows")

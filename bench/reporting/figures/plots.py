@@ -153,13 +153,13 @@ ModelCurves = Mapping[str, "pd.DataFrame"]
 
 
 def _select_curves(report: Report, reading: str) -> dict[str, ModelCurves]:
-    """Return the curves of one reading by metric. Stable time is omitted, as it describes only whole videos."""
+    """Return the curves for one kind of window, by metric. Stable time is omitted: it describes only whole videos."""
     summary = report.summary
     return group_curves(report, summary[(summary["reading"] == reading) & (summary["metric"] != STABLE_TIME)])
 
 
 def group_curves(report: Report, rows: pd.DataFrame) -> dict[str, ModelCurves]:
-    """Return summary rows by metric and model, with Table 1's metrics first. Identical frames get no point."""
+    """Return summary rows by metric and model, with Table 1's metrics first. PSNR of identical videos is masked."""
     curves: dict[str, dict[str, pd.DataFrame]] = {}
     units = {metric.name: metric.unit for metric in report.info.metrics}  # Includes metrics that the table hides.
     for (metric, method), line in rows.groupby(["metric", "method"], observed=True):

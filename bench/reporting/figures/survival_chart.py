@@ -1,4 +1,7 @@
-"""The survival chart: one small curve per model for the page, and a figure for papers."""
+"""The survival chart: one small curve per model for the page, and a figure for papers.
+
+A curve shows the fraction of a model's videos that have not degraded yet, over time.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 MAX_BANDS = 4
-"""Models whose confidence bands can overlap in one panel and stay readable. More models get a panel each."""
+"""Maximum number of models whose confidence bands share one panel. With more models, each gets its own panel."""
 
 PANEL_COLUMNS = 4
 PANEL_INCHES = (2.1, 1.45)
@@ -37,7 +40,7 @@ TICK_SECONDS = (0.5, 1, 2, 5, 10, 20, 30, 60)
 
 @dataclass(frozen=True)
 class SurvivalPaths:
-    """One model's curve as SVG paths in a box of 100 x 100. Time runs to the right, and all videos are at the top.
+    """One model's curve as SVG paths in a box of 100 x 100. Time runs to the right, and the top edge is 100 %.
 
     Attributes:
         line: The Kaplan-Meier estimate.

@@ -153,7 +153,7 @@ def _write_preview(sources: Sources, record: Record, preview: Preview, folder: R
 
 
 def _decode_for_preview(sources: Sources, record: Record) -> Iterator[VideoFrame]:
-    """Yield the frames that were scored, by the fastest route that the video allows."""
+    """Yield the frames that were scored, using the fastest decoding that the video supports."""
     store, stored = sources.places[record.key]
     if not stored.source or (stored.wanted and stored.wanted.width):
         yield from wrap_rgb_frames(sources.frames(record))

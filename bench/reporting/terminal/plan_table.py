@@ -26,7 +26,7 @@ VIDEOS_AT_EACH_END = 20
 """Number of videos shown at the start and at the end of a long list."""
 
 SCREEN_VIDEOS = 20
-"""The most videos that a terminal lists one by one."""
+"""Maximum number of videos that are listed individually in a terminal."""
 
 COMPACT_MODELS = 6
 """Number of models that a compact plan lists."""

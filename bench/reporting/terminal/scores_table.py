@@ -1,4 +1,4 @@
-"""Format the output of `score`: a table of videos, a table of models, and the file of `--json`.
+"""Format the output of `score`: a table of videos, a table of models, and the JSON file that `--json` writes.
 
 Example:
     >>> print(format_score_tables(records, store.info().metrics))   # doctest: +SKIP
@@ -34,11 +34,11 @@ MAX_LISTED_VIDEOS = 1000
 """Maximum number of videos that are listed in full. The JSON file always has all videos."""
 
 RESULTS_FORMAT = 1
-"""Version in the `format` field of the file of `score --json`. Files without that field have version 1."""
+"""The `format` version that `score --json` writes. Files without that field have version 1."""
 
 
 def format_score_tables(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
-    """Return the per-video table and the per-model table. Of very many videos, only the first and last are listed."""
+    """Return the per-video table and the per-model table. A long list shows only its first and last videos."""
     listed = (
         records
         if len(records) <= MAX_LISTED_VIDEOS
@@ -115,7 +115,7 @@ def summarize_models(records: Sequence[Record], metrics: Sequence[MetricInfo]) -
 
 
 def write_results(path: Path, records: Sequence[Record], metrics: Sequence[MetricInfo]) -> None:
-    """Write the file of `score --json`, with the model summaries in `rows` and the records in `videos`.
+    """Write the output of `score --json`, with the model summaries in `rows` and the records in `videos`.
 
     For compatibility with release 0.1.0 (d6e5b39), the file also has `groups`, and each video has `job`, `values` and
     `seconds`.
