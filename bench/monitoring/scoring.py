@@ -28,7 +28,7 @@ from metrics.errors import MetricError, VideoError
 
 
 def serve(reply_path: str) -> None:
-    """Answer the request on standard input."""
+    """Read one request from standard input, process it, and write the reply."""
     stay_offline()
     stream = sys.stdin.buffer
     request = msgspec.convert(json.loads(stream.readline()), Request)

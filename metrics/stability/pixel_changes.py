@@ -37,7 +37,7 @@ class PixelChanges:
     Attributes:
         signals: One non-negative curve for each way in which the image can change.
         layout_change: 0 where the layout is the same as at the beginning, and 1 where it is unrelated.
-        reference: Number of the first sample that belongs to the beginning; above 0 after a fade-in.
+        reference: Index of the first sample that belongs to the beginning; above 0 after a fade-in.
         cuts: Whether each sample is the first of a new scene.
     """
 

@@ -24,12 +24,12 @@ CONTENT_VARIATION = MappingProxyType(
         "color_detail": 0.17,
     }
 )
-"""Typical change of each statistic over a video that holds up. The step at a cut is measured in these units."""
+"""Typical change of each statistic over a video that does not degrade. The step at a cut is measured in these units."""
 
 ORDINARY_RANGES = MappingProxyType(
     {"lightness": (6.0, 85.0), "chroma": (0.0, 75.0), "contrast": (2.3, np.inf), "edges": (1.25, np.inf)}
 )
-"""Ranges that contain the frames of videos that hold up. A cut to a frame outside them is a failure, not a scene."""
+"""The range of each statistic in videos that do not degrade. A cut to a frame outside a range is a failure."""
 
 BEGINNING_TOLERANCE = 3.0
 """A value within this many `CONTENT_VARIATION` of the beginning is ordinary too: a video may be foggy throughout."""
@@ -53,7 +53,7 @@ def find_scene_changes(statistics: Arrays, layouts: NDArray[np.float64], referen
     Args:
         statistics: The arrays of `ImageStatistics`.
         layouts: The layout vector of each sample.
-        reference: Number of the sample that represents the beginning.
+        reference: Index of the sample that represents the beginning.
     """
     scaled = np.array([statistics[name] / unit for name, unit in CONTENT_VARIATION.items()])
     steps = np.sqrt(np.mean(np.diff(scaled) ** 2, axis=0))

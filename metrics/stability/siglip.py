@@ -30,7 +30,7 @@ Encoder = Callable[[Frames], NDArray[np.float32]]
 
 
 def is_embedded(sample: int) -> bool:
-    """Return whether the sample with this number goes through the encoder.
+    """Return whether the sample with this index goes through the encoder.
 
     The first two seconds, which are the reference, get a frame per second. The interval is then 2 s, 4 s after 64 s
     and 8 s after 128 s. This limits the cost of very long videos and is never more than 1/16 of the elapsed time.

@@ -112,7 +112,7 @@ NOISE_FLOOR = 1.0
 """Gray levels added to the numerator and denominator of a jump ratio. Smaller differences are invisible."""
 
 FLASH_CORRELATION = 0.9
-"""The correlation between two thumbnails from which they show the same scene in the same pose."""
+"""The minimum correlation at which two thumbnails show the same scene in the same pose."""
 
 FLASH_CONTRAST = 0.1
 """The smallest relative change of contrast that makes a flash."""

@@ -33,7 +33,7 @@ class IdColumn:
 
     Attributes:
         prompts: the prompt of each number.
-        certain: False if the numbers are the names of files in a folder, which may be other files than the videos.
+        certain: False if the numbers are the names of files in a folder, which need not be the videos.
     """
 
     prompts: dict[int, str]

@@ -25,7 +25,7 @@ Tokens = Sequence[str]
 
 
 def pair_by_number(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]:
-    """Yield each pairing in which a number in the names counts the prompts, or counts the videos."""
+    """Yield each pairing in which a number in the names is the prompt's index, or a running index of the videos."""
     names = [tokenize_name(name) for name in videos.names]
     fields = _relabel_batches_as_prompts(find_number_fields(names, videos.names[0]))
     if batched := _pair_by_batches(names, fields, listing):
@@ -40,12 +40,12 @@ def pair_by_number(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]
 
 
 def numbers_cover_list(videos: VideoNames, listing: PromptList) -> bool:
-    """Return whether a number in the names counts the whole list."""
+    """Return whether a number in the names indexes every prompt of the list."""
     return any(pairing.is_balanced for pairing in pair_by_number(videos, listing))
 
 
 def _relabel_batches_as_prompts(fields: list[NumberField]) -> list[NumberField]:
-    """Drop labels such as `batch` if no other number can count the prompts, as in `batch_3_seed42`."""
+    """Drop labels such as `batch` if no other number can be the prompt's index, as in `batch_3_seed42`."""
     if any(field.varies and field.may_count_prompts for field in fields):
         return fields
     return [replace(field, label="") if field.label in BATCH_LABELS and field.varies else field for field in fields]
@@ -59,7 +59,7 @@ def _restarts_per_job(names: Sequence[Tokens], fields: Sequence[NumberField]) ->
 
 
 def _select_prompt_fields(fields: Sequence[NumberField]) -> list[NumberField]:
-    """Return the most likely numbers of the prompt, in the order of the name."""
+    """Return the number fields that are most likely to be the prompt's index, from left to right."""
     possible = [field for field in fields if field.may_count_prompts]
     labeled = [field for field in possible if field.is_prompt_number]
     varying = [field for field in possible if field.varies]

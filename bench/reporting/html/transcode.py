@@ -32,7 +32,7 @@ X264_OPTIONS = {
 }
 
 PLAIN_EXTENSIONS = frozenset({".mkv", ".mov", ".mp4", ".webm"})
-"""Containers whose frames `metrics.decoding` yields one by one, without repeating any."""
+"""Extensions of containers for which `metrics.decoding` yields each stored frame exactly once."""
 
 
 def is_plain_video(path: Path, height: int, width: int) -> bool:
