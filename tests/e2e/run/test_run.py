@@ -349,7 +349,7 @@ def test_a_duplicate_prompt_is_generated_once(here: Path, capsys: pytest.Capture
     assert call(*arguments("--dry-run")) == 0
     said = capsys.readouterr()
     assert "p.txt repeats 1 of its prompts" in said.err
-    assert "walk    2 " in said.out
+    assert "walk   2 " in said.out
 
 
 def test_no_first_chunk_is_generated_if_no_method_needs_it(tmp_path: Path) -> None:
