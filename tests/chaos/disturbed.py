@@ -1,6 +1,6 @@
-"""Runs commands one after another in a process in which `faults.c` is loaded, until enough of its calls have failed.
+"""Run commands in a process that has `faults.c` preloaded, until enough system calls have failed.
 
-Prints how many failed. A finished video that is written again ends it with an error.
+Prints the number of failed calls. Exits with an error if a finished video is rewritten.
 
 Example:
     $ LD_PRELOAD=./faults.so FAULTS_ROOT=out … python -m tests.chaos.disturbed 100 12 out

@@ -49,7 +49,7 @@ def test_a_run_resumes_after_random_kills(tmp_path: Path, extent: Extent, monkey
         after = _finished(folder)
         assert before.items() <= after.items(), "a finished cell was made again"
         assert not any(name.endswith(".json") and path.read_bytes() == b"" for name, path in _files(folder))
-    ended = run(tmp_path, words(*OPTIONS, "--redo", "failed", methods="walk,still,pan"))  # lost three times is failed
+    ended = run(tmp_path, words(*OPTIONS, "--redo", "failed", methods="walk,still,pan"))  # 3 losses mean failed
     assert ended.returncode == 0, ended.stderr
     assert image(folder) == image(tmp_path / "clean")
     assert litter(folder) == []

@@ -44,7 +44,7 @@ def test_tutorial_section_generates_videos_and_a_report(
     assert (record["title"], record["num_frames"], record["seams"]) == ("My Wan", 40, [16, 30])
     main(["report", "--out", "run"])
     assert "My Wan" in Path("run/report/table1.md").read_text()
-    assert "first text only" not in Path("run/report/table1.md").read_text()  # it switched, and Still reads no text
+    assert "first text only" not in Path("run/report/table1.md").read_text()  # Still ignores the switch
 
 
 def test_tutorial_program_can_be_constructed() -> None:

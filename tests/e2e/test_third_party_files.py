@@ -93,7 +93,7 @@ def test_secret_in_a_program_environment_is_not_stored(sample: Path, monkeypatch
     assert len(made("sk-0123456789")) == 2  # the value affects the cache key
     info = Path("run/run.json")
     assert "sk-01234567" not in info.read_text()
-    info.write_text(info.read_text().replace('"API_KEY": "not stored"', '"API_KEY": "sk-0123456789"'))  # as it was once
+    info.write_text(info.read_text().replace('"API_KEY": "not stored"', '"API_KEY": "sk-0123456789"'))  # the old format
     bench("report", "run", "--xlsx", "--bundle", "made.zip")
     with zipfile.ZipFile("made.zip") as archive:
         packed = {name: archive.read(name) for name in archive.namelist()}

@@ -1,4 +1,4 @@
-"""Which logged videos count for a training step."""
+"""Tests of the rules that select the logged videos of a training step."""
 
 import subprocess
 import sys

@@ -1,4 +1,4 @@
-"""The pages are true: links lead somewhere, files are there, commands and options exist."""
+"""The documentation is accurate: links resolve, and the files, commands and options that it mentions exist."""
 
 import ast
 import importlib.util
@@ -22,17 +22,17 @@ CODE = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 COMMAND = re.compile(r"python -m ((?:bench|baselines|generators|metrics)[\w.]*)((?:'[^'\n]*'|[^`'\n|;&#…])*)")
 FILE = re.compile(r"`((?:bench|baselines|generators|metrics|prompts|tests)/[\w/.-]+)")
 BUILT = "generators/mini/cache"
-"""Where trainings leave their files."""
+"""Output locations of the training scripts."""
 
 
 def anchors(page: Path) -> set[str]:
-    """Returns the anchors that GitHub gives the headings of a page."""
+    """Return the anchors that GitHub generates for the headings of a page."""
     headings = re.findall(r"^#+ (.+)$", CODE.sub("", page.read_text(encoding="utf-8")), re.MULTILINE)
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
 def unknown_words(module: str, words: list[str]) -> list[str]:
-    """Returns what a command line says that the command does not know."""
+    """Return the words of a command line that the command does not recognize."""
     if module == "bench" and words:
         command = cli.commands.get(words[0])
         if command is None:
@@ -52,7 +52,7 @@ def unknown_words(module: str, words: list[str]) -> list[str]:
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(REPOSITORY)))
-def test_page(page: Path) -> None:
+def test_page_has_valid_links_files_and_commands(page: Path) -> None:
     text = page.read_text(encoding="utf-8")
     wrong = []
     for target in re.findall(r"\]\(([^)\s]+)\)", CODE.sub("", text)):
@@ -63,7 +63,7 @@ def test_page(page: Path) -> None:
     wrong += [file for file in FILE.findall(text) if not (REPOSITORY / file).exists() and not file.startswith(BUILT)]
     for module, line in COMMAND.findall(text.replace("\\\n", " ")):
         wrong += unknown_words(module, shlex.split(re.sub(r"\[[A-Z]+\]", "", line)))
-    wrong += re.findall(r"pip install longvideo-bench.*", text)  # no index has it: extras find the installed one
+    wrong += re.findall(r"pip install longvideo-bench.*", text)  # not on PyPI; extras use the installed copy
     for language, code in CODE.findall(text):
         wrong += ["sbatch refuses a script without #!"] if "#SBATCH" in code and not code.startswith("#!/") else []
         for node in ast.walk(ast.parse(code)) if language == "python" else ():

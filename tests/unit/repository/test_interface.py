@@ -38,4 +38,4 @@ def test_entry_point_groups_are_listed() -> None:
     ours = {entry.group for entry in entry_points(name="still")}
     ours |= {"bench.metrics", "bench.method_classes", "bench.profiles"}
     assert set(first_column("Plugins")) == ours
-    assert all(entry_points(group=group) for group in ours - {"bench.metrics"})  # ours are found without
+    assert all(entry_points(group=group) for group in ours - {"bench.metrics"})  # built-in metrics need no entry point

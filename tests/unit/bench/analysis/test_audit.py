@@ -174,7 +174,7 @@ def test_published_rows_against_the_reference_sheet():
         assert recomputed["explained_by_rounding"] == counts["comes out"] + counts["within rounding"]
 
 
-def test_the_command(tmp_path, capsys):
+def test_audit_command(tmp_path, capsys):
     table = tmp_path / "table.tex"
     table.write_text(LATEX.replace("84.31", "84.13"))
     with pytest.raises(SystemExit) as ended:

@@ -54,7 +54,7 @@ def test_an_injected_artifact_is_found_at_its_frame(fault: Fault, kind: str, fra
 
 
 def test_blur_that_saturates_is_found_at_its_onset() -> None:
-    """The width of its edges grows no further, and the line that was fitted began too early."""
+    """Edge width stops growing, which used to make the fitted line start too early."""
     found = kinds(detect_toy_breaks(frames_of(Fault("blur", 4.0, at=16)), ""))
     assert abs(found["sharpness"] - 19) <= 4
 
@@ -72,7 +72,7 @@ def test_a_gradual_subject_change_is_found_at_its_onset() -> None:
 
 
 def test_motion_in_a_short_video_is_not_a_drift() -> None:
-    """In three seconds a zoom changes the contrast as much as a fault would: one movement fills the video."""
+    """Within three seconds, a single zoom can change the contrast as much as an artifact would."""
     scene = parse("a blue square standing still and a red cross spinning on snow, the camera zooms in and out")
     frames = FaultyClip(scene, 5, Fault("freeze", 0.0), 240).render(0, 240)
     assert [found for start in range(0, 240, 24) for found in detect_toy_breaks(frames[start : start + 24], "")] == []
@@ -88,7 +88,7 @@ def test_hue_wraparound_is_not_a_cut() -> None:
 
 
 def test_a_jump_in_a_fast_video_is_found_without_a_cut_detector() -> None:
-    """Chunk by chunk, a panda on a swing jumped five times by three times the usual difference."""
+    """A real video of a panda on a swing jumped at five seams, by three times the usual frame difference."""
     moving = [10.0 + 4 * np.sin(pair / 3) for pair in range(60)]
     moving[29] = 32.0
     assert kinds(breaks_of({"stillness": {"difference": moving}}, 8.0)) == {"cut": 30}
@@ -108,7 +108,7 @@ def test_a_gradual_change_is_not_a_cut(difference: list[float]) -> None:
 
 
 def test_a_cut_seen_only_by_a_detector_is_not_a_drift() -> None:
-    """Without the frames' differences a step in brightness was called a drift that began long before."""
+    """Without frame differences, a step in brightness used to be reported as a drift that began much earlier."""
     series = {"scuts": {"cuts": [30.0]}, "exposure": {"luma": [0.3] * 30 + [0.6] * 30}}
     assert kinds(breaks_of(series, 10.0)) == {"cut": 30}
 
@@ -125,7 +125,7 @@ def test_per_chunk_losses_are_a_drift_only_if_they_accumulate(afresh: bool, drif
 
 @pytest.mark.parametrize("lost", [0.0, 0.6])
 def test_prompt_drift_at_seams_is_found_at_its_onset(lost: float) -> None:
-    """Every chunk has a level of its own, and the steps between them were taken out with the drift in them."""
+    """Each chunk has its own level. Removing the steps between chunks used to remove the drift as well."""
     seams, chunks = range(16, 1200, 16), np.arange(1200) // 16
     cosine = 0.9 - lost * np.clip((chunks - 10) / 15, 0, 1) + np.random.default_rng(0).normal(0, 0.08, 75)[chunks]
     difference = [30.0 if frame in seams else 2.0 for frame in range(1, 1200)]
@@ -152,7 +152,7 @@ def test_panning_to_a_brighter_area_is_not_a_drift() -> None:
 
 @pytest.mark.parametrize(("share", "found"), [(0.5, {}), (0.7, {"exposure": 20})])
 def test_a_brightness_drift_must_show_in_the_whole_frame(share: float, found: dict[str, int]) -> None:
-    """A ride through a forest seemed to grow twice as bright as its pictures did."""
+    """Regression test: the brightness drift of a ride through a forest was overestimated by a factor of two."""
     grown = np.maximum(0, np.arange(60) - 19) * 0.002
     series = {"brightness": (0.4 + grown).tolist(), "luma": (0.4 + share * grown).tolist()}
     assert kinds(breaks_of({"exposure": series}, 10.0)) == found
@@ -198,7 +198,7 @@ def test_the_report_links_breaks_and_summarizes_them(tmp_path: Path) -> None:
     assert "Ours: all 3 videos have cuts." in page.read_text("utf-8")
     rows = (page.parent / "breaks.csv").read_text("utf-8").splitlines()
     assert rows[1].startswith("ours,fox,0,30,3.75,cut,")
-    assert rows[1].endswith(f".mkv,{PROMPTS[0].text}")  # a file and a text that people know
+    assert rows[1].endswith(f".mkv,{PROMPTS[0].text}")  # the user's own file name and prompt
     assert len(rows) == 4
 
 

@@ -46,7 +46,7 @@ def write_scored_run(
     frames: int = 24,
     seed: int = 0,
 ) -> Path:
-    """Writes a run with a row per name and a video per value; that of the prompt `lost` has failed."""
+    """Write a run with one model per name and one video per value. The video of the prompt `lost` has failed."""
     store = Store(folder)
     prompts = PROMPTS[: len(next(iter(values.values())))]
     store.open(replace(info(folder.name, tuple(values), prompts=prompts, frames=frames), seeds=(seed,)))
@@ -86,7 +86,7 @@ def test_models_of_one_run_are_selected_after_a_colon(tmp_path: Path) -> None:
     assert compare(f"{run}:a", f"{run}:b").rows[0].verdict == "worse"
     assert compare(f"{run}:A", f"{run}:a").rows[0].verdict == "equal"  # by title, too
     alone = write_scored_run(tmp_path / "alone", {"b": (10 + SPREAD).tolist()})
-    assert compare(alone, run).rows[0].verdict == "worse"  # the row of the same name
+    assert compare(alone, run).rows[0].verdict == "worse"  # the model with the same name
     for words, said in (((run, run), "choose one of the models a, b"), ((f"{run}:c", alone), "only a, b")):
         with pytest.raises(ConfigError, match=said):
             compare(*words)
@@ -105,7 +105,7 @@ def test_a_frozen_video_does_not_silently_drop_out(old: Path, tmp_path: Path) ->
     values: list[float | None] = (10 + SPREAD).tolist()
     frozen = write_scored_run(tmp_path / "frozen", {"ours": [None, *values[1:]]})
     assert "1 × undefined (nothing moves)" in compare(old, frozen).failures["wobble"][0]
-    assert compare(frozen, frozen).passed  # undefined on both sides is no gap
+    assert compare(frozen, frozen).passed  # undefined on both sides does not count as missing
     blank = write_scored_run(tmp_path / "blank", {"ours": [None] * 12})
     with pytest.raises(ConfigError, match="no scores on a ranking metric"):
         compare(blank, blank)
@@ -229,12 +229,12 @@ def test_power_analysis_needs_only_the_old_version(old: Path, capsys: pytest.Cap
     assert 0.7 < np.mean([test.p is not None and test.p < 0.05 for test in tests]) < 0.9
 
 
-# -- what people fear -------------------------------------------------------------------------------------------------
+# -- common failures ---------------------------------------------------------------------------------------------------
 
 
 @pytest.fixture(scope="module")
 def sound() -> dict[VideoSpec, dict[str, StoredScore]]:
-    """Two sound videos of each of ten prompts, scored with the profile `gate`."""
+    """Two intact videos for each of ten prompts, scored with the `gate` profile."""
     return {
         task: render_and_score(task) for task in (VideoSpec(scene, seed) for scene in range(10) for seed in range(2))
     }

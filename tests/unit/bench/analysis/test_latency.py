@@ -39,8 +39,8 @@ def make_record(method: str = "svd", **changes: object) -> Record:
         ((2.0, 3.0, 4.0), Playback(8.0, 1.0, 0, 0.0, 2.0)),  # exactly as fast as it plays
         ((2.0, 2.5, 3.0), Playback(16.0, 2.0, 0, 0.0, 2.0)),
         ((2.0, 4.0, 6.0), Playback(4.0, 0.5, 2, 2.0, 4.0)),  # every chunk is a second late
-        ((2.0, 5.0, 5.0), Playback(8 * 2 / 3, 2 / 3, 1, 2.0, 4.0)),  # one long wait, then it is ahead
-        ((2.0, 2.1, 9.0), Playback(16 / 7, 2 / 7, 1, 5.0, 7.0)),  # frames in store last for a while
+        ((2.0, 5.0, 5.0), Playback(8 * 2 / 3, 2 / 3, 1, 2.0, 4.0)),  # one long stall, then ahead of playback
+        ((2.0, 2.1, 9.0), Playback(16 / 7, 2 / 7, 1, 5.0, 7.0)),  # buffered frames last for a while
         ((2.0,), Playback(None, None, 0, 0.0, 2.0)),  # all at once
         ((), Playback()),
     ],
@@ -51,7 +51,7 @@ def test_playback_of_scripted_clocks(ready: tuple[float, ...], expected: Playbac
 
 
 def test_the_start_delay_is_the_smallest_without_a_stall() -> None:
-    """Plays random clocks frame by frame: no frame is late after the delay, and one is a little before it."""
+    """Simulate playback with random clocks. No frame is late with the delay, and one is late with a shorter delay."""
     random = np.random.default_rng(0)
     for _ in range(50):
         ready = np.cumsum(random.exponential(1.0, 6))
@@ -69,8 +69,8 @@ def test_the_start_delay_is_the_smallest_without_a_stall() -> None:
 @pytest.mark.parametrize(
     ("changes", "given", "expected"),
     [
-        ((8,), 0, 1.0),  # a chunk ends there, and the next one reads the new text
-        ((12,), 0, 3.0),  # the chunk that is under way reads the old one
+        ((8,), 0, 1.0),  # a chunk ends there, so the next one uses the new prompt
+        ((12,), 0, 3.0),  # the current chunk still uses the old prompt
         ((8, 16), 0, 1.5),
         ((4,), 0, 3.0),
         ((24,), 16, 1.0),
@@ -104,7 +104,7 @@ def test_the_meter_records_when_each_chunk_was_ready(monkeypatch: pytest.MonkeyP
         with meter.step():
             now[0] += seconds
         meter.add(np.zeros((8, 1, 1, 3), np.uint8))
-        now[0] += 64.0  # of metrics
+        now[0] += 64.0  # time spent in metrics
     assert meter.chunks == chunks(2.0, 2.5)
 
 
@@ -137,7 +137,7 @@ def test_hardware_is_named_and_never_mixed() -> None:
     assert hardware_name(make_record(machine={"device": "cpu", "node": "n"})) == "processor of n"
 
 
-# -- times that people bring -------------------------------------------------------------------------------------------
+# -- external timing files ---------------------------------------------------------------------------------------------
 
 VIDEOS = ("/v/ours/fox.mp4", "/v/theirs/fox.mp4", "/v/ours/boat.mp4")
 

@@ -43,7 +43,7 @@ STATED = {name: 0.2 + 0.01 * place for place, name in enumerate(DIMENSIONS)}
 def write_scored_run(
     folder: Path, profile: str = "", settings: dict[str, Any] | None = None, rows: tuple[str, ...] = ("ours",)
 ) -> Store:
-    """Returns a run of given videos with the scores of `MEASURED`, by the protocol of a profile or of settings."""
+    """Return a run of external videos with the scores in `MEASURED`, under the protocol of a profile or of settings."""
     if profile:
         settings = {"table": load_profile(profile).table, "published": load_profile(profile).published}
     about = info("a", rows)
@@ -67,7 +67,7 @@ def table(store: Store, *imports: str) -> ProtocolTable:
 
 
 def vbench_results(path: Path, dimensions: dict[str, float], folder: str = "") -> Path:
-    """Writes results as VBench does, of every prompt's video."""
+    """Write results in VBench's format, with one video per prompt."""
     content = {
         name: [mean, [{"video_path": f"{folder}{prompt.id}-0.mp4", "video_results": mean} for prompt in PROMPTS]]
         for name, mean in dimensions.items()

@@ -49,7 +49,7 @@ def test_values_and_clusters_must_pair_up() -> None:
 
 @example([0.0, 0.0, 1.3146280467501637e-110])
 @given(st.lists(finite, min_size=1, max_size=20))
-def test_mean_is_plain_and_interval_stays_inside_the_data(values: list[float]) -> None:
+def test_mean_is_unweighted_and_interval_stays_within_the_data(values: list[float]) -> None:
     summary = summarize(values, range(len(values)))
     assert summary.mean == pytest.approx(np.mean(values), rel=1e-12, abs=1e-9)
     if len(values) < MIN_CLUSTERS:
@@ -63,7 +63,7 @@ def test_mean_is_plain_and_interval_stays_inside_the_data(values: list[float]) -
         assert min(values) - slack <= summary.low <= summary.high <= max(values) + slack
 
 
-def test_interval_is_the_same_every_time_and_moves_with_the_seed() -> None:
+def test_interval_is_deterministic_and_depends_on_the_seed() -> None:
     values = np.random.default_rng(1).normal(size=12)
     first = bootstrap_interval(values, range(12), seed=3)
     assert first == bootstrap_interval(values, range(12), seed=3)
@@ -87,7 +87,7 @@ def test_seeds_of_one_prompt_do_not_narrow_the_interval() -> None:
 
 
 @given(st.lists(finite, min_size=1, max_size=9))
-def test_sign_flips_count_every_pattern(differences: list[float]) -> None:
+def test_exact_sign_flip_test_enumerates_every_pattern(differences: list[float]) -> None:
     d = np.array(differences)
     p, exact = sign_flips(d)
     observed, slack = abs(d.sum()), 1e-9 * np.abs(d).sum()
@@ -96,7 +96,7 @@ def test_sign_flips_count_every_pattern(differences: list[float]) -> None:
     assert p == pytest.approx(np.mean(extreme))
 
 
-def test_sign_flips_cannot_go_below_two_over_all_patterns() -> None:
+def test_smallest_sign_flip_p_value_is_two_over_the_number_of_patterns() -> None:
     p, _ = sign_flips(np.ones(4))
     assert p == 2 / 2**4
 
@@ -131,13 +131,13 @@ def test_paired_tests_without_shared_videos_have_no_p() -> None:
     assert (test.p, test.n) == (None, 0)
 
 
-def test_one_shared_prompt_rules_nothing_out() -> None:
+def test_one_shared_prompt_is_inconclusive() -> None:
     (test,) = paired_tests(np.array([[3.0]]), np.array([[1.0]]), ["a"])
     assert (test.difference, test.p_holm, test.low, test.high) == (2.0, 1.0, None, None)
 
 
 def test_intervals_agree_with_their_p_values() -> None:
-    """Both come from the same flips, at the level that the correction leaves to each test."""
+    """Both use the same sign flips, at each test's corrected significance level."""
     rng, told = np.random.default_rng(0), set()
     for prompts in (5, 6, 9, 16):
         for _ in range(40):
@@ -156,13 +156,13 @@ def test_the_interval_of_a_difference_has_nominal_coverage() -> None:
     assert 0.91 <= np.mean([test.low <= 1.0 <= test.high for test in found]) <= 0.99
 
 
-def test_holm_by_hand() -> None:
+def test_holm_matches_a_hand_computed_example() -> None:
     assert holm([0.01, 0.04, None, 0.03]) == pytest.approx([0.03, 0.06, None, 0.06])
     assert holm([0.5, 0.9]) == [1.0, 1.0]
 
 
 @given(st.lists(st.floats(0, 1), max_size=12))
-def test_holm_only_raises_and_keeps_the_order(p_values: list[float]) -> None:
+def test_holm_never_lowers_p_values_and_keeps_their_order(p_values: list[float]) -> None:
     adjusted = holm(p_values)
     assert all(p <= a <= 1 for p, a in zip(p_values, adjusted, strict=True))
     assert [a for _, a in sorted(zip(p_values, adjusted, strict=True))] == sorted(adjusted)

@@ -142,7 +142,7 @@ def test_weights_in_nested_tables_are_listed_and_hashed() -> None:
     assert strip_description({"weights": "w"}) == {"weights": "w"}
 
 
-# -- texts that change -------------------------------------------------------------------------------------------------
+# -- changing prompts --------------------------------------------------------------------------------------------------
 
 
 def prompts(tmp_path: Path, *lines: object) -> Path:
@@ -212,7 +212,7 @@ def test_clip_compares_each_frame_with_the_active_prompt() -> None:
     assert series(eye[0], "rain") == [1.0, 1.0, 0.0, 0.0]
     assert series(eye, PromptSchedule("rain", ((2, "sun"),))) == [1.0, 1.0, 1.0, 1.0]
     assert series(eye, PromptSchedule("rain", ((3, "sun"),))) == [1.0, 1.0, 0.0, 1.0]
-    assert repr(PromptSchedule("rain", ((3, "sun"),))) != repr("rain")  # kept features are named by it
+    assert repr(PromptSchedule("rain", ((3, "sun"),))) != repr("rain")  # cached features are keyed by it
 
 
 def test_model_is_flagged_for_ignoring_prompt_changes_and_for_its_note() -> None:

@@ -25,7 +25,7 @@ from tests.conftest import REPOSITORY
 PROFILE = load_profile("paper")
 METHODS = sorted(PROFILE.methods)
 UNRELEASED = "streaming_opensora"
-"""The paper's section 6, of which nobody has released weights."""
+"""Models from section 6 of the paper that have no released weights."""
 
 
 def spec_of(method: str) -> Grid:

@@ -23,14 +23,14 @@ def test_built_in_profiles_match_the_paper() -> None:
 def test_naive_has_the_settings_of_the_first_chunk(name: str) -> None:
     profile = load_profile(name)
     naive = dict(profile.methods["naive"])
-    naive.pop("batch", None)  # speed alone: frames stay the same
+    naive.pop("batch", None)  # affects speed only, not the frames
     assert naive == profile.first_chunk
 
 
 @pytest.mark.parametrize("name", ["mini", "mini-refined", "paper"])
 def test_every_value_states_its_source(name: str) -> None:
     path = REPOSITORY / "bench" / "config" / "profiles" / f"{name}.toml"
-    copies = {"[methods.naive]", "[metrics.seams]", "[metrics.stillness]"}  # their head says of what
+    copies = {"[methods.naive]", "[metrics.seams]", "[metrics.stillness]"}  # their header comment names the original
     section = head = ""
     for line in path.read_text(encoding="utf-8").splitlines():
         if line.startswith("["):

@@ -1,4 +1,4 @@
-"""Workers take the cores of the job or container, not those of the machine."""
+"""The number of workers follows the cores of the job or container, not those of the machine."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from bench.execution.executors import worker_slots
         ({"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/cpu.max": "3200000 100000\n"}, 8),
     ],
 )
-def test_a_quota_counts_like_fewer_cores(
+def test_cpu_quota_limits_the_core_count(
     files: Mapping[str, str], expected: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(os, "sched_getaffinity", lambda process: set(range(8)))
@@ -47,7 +47,7 @@ def write_files(root, files):
         (root / name).write_text(text)
 
 
-def test_a_quota_of_cgroup_v1(tmp_path, monkeypatch):
+def test_cgroup_v1_quota_is_read(tmp_path, monkeypatch):
     monkeypatch.setattr(os, "sched_getaffinity", lambda process: set(range(8)))
     quotas = {"job/cpu.cfs_quota_us": "300000", "job/cpu.cfs_period_us": "100000"}
     quotas |= {"cpu.cfs_quota_us": "-1", "cpu.cfs_period_us": "100000"}

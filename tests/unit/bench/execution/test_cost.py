@@ -24,7 +24,7 @@ from generators.pipelines import quiet_libraries
 
 @contextmanager
 def making(meter: CostMeter, num_frames: int) -> Iterator[None]:
-    """Returns a context around a step that makes a chunk of so many frames."""
+    """Return a context manager for a step that generates a chunk with the given number of frames."""
     with meter.step():
         yield
     meter.add(np.zeros((num_frames, 1, 1, 3), np.uint8))
@@ -64,7 +64,7 @@ def test_the_fast_path_of_attention_layers_is_counted(train: bool) -> None:
 
 
 @pytest.mark.parametrize("mode", [torch.no_grad, torch.inference_mode])
-def test_counting_does_not_change_a_bit(mode: type[torch.no_grad | torch.inference_mode]) -> None:
+def test_counting_does_not_change_the_output(mode: type[torch.no_grad | torch.inference_mode]) -> None:
     torch.manual_seed(0)
     layers = nn.Conv2d(3, 8, 3), nn.BatchNorm2d(8), nn.SiLU(), nn.Upsample(scale_factor=2, mode="bilinear")
     network = nn.Sequential(*layers, nn.GroupNorm(2, 8), nn.Conv2d(8, 3, 3)).eval()
@@ -97,9 +97,9 @@ def test_time_per_frame_leaves_out_the_first_chunk(monkeypatch: pytest.MonkeyPat
     for seconds in (8.0, 1.0, 2.0):
         with making(meter, 2):
             now[0] += seconds
-        now[0] += 64.0  # what is between two chunks is not the method's
+        now[0] += 64.0  # time between chunks is not attributed to the method
     with meter.step():
-        now[0] += 16.0  # the method looks for a further chunk and has none
+        now[0] += 16.0  # the method is asked for another chunk and has none
     cost = meter.finish(metric_seconds=3.0)
     assert (cost["seconds_to_first_chunk"], cost["seconds_per_frame"], cost["generation_seconds"]) == (8.0, 0.75, 11.0)
     assert (cost["metric_seconds"], cost["cold"], cost["peak_gpu_mb"]) == (3.0, 1.0, None)
@@ -131,7 +131,7 @@ def test_loading_time_is_attributed_once_to_the_video_that_caused_it(
         with making(meter, 2):
             load(parts=0)
             now[0] += 1.0
-    load(parts=0)  # of somebody else
+    load(parts=0)  # loaded outside the method
     cost = meter.finish(metric_seconds=0.0)
     assert (cost["loading_seconds"], cost["generation_seconds"]) == (16.0 if tried else 8.0, 2.0)
     meter.begin()
@@ -141,8 +141,8 @@ def test_loading_time_is_attributed_once_to_the_video_that_caused_it(
     assert (cost["cold"], later["cold"], later["loading_seconds"]) == (float(not tried), 0.0, None)
 
 
-def test_a_video_that_loads_nothing_has_no_time_of_loading() -> None:
-    with quiet_libraries():  # imports diffusers, if nobody has
+def test_video_that_loads_nothing_has_no_loading_time() -> None:
+    with quiet_libraries():  # imports diffusers on first use
         pass
     meter = CostMeter()
     with making(meter, 2), quiet_libraries():
@@ -168,7 +168,7 @@ def test_only_the_first_chunk_is_counted_though_an_inference_mode_outlives_it() 
 
 
 def test_peak_memory_covers_only_the_steps_of_the_method() -> None:
-    """In a process of its own: from one that holds a gigabyte of earlier tests, the system takes idle pages away."""
+    """Run in a fresh process, because the OS reclaims idle pages from one that holds memory of earlier tests."""
     program = """
 import numpy as np
 from bench.execution.cost import CostMeter
@@ -191,7 +191,7 @@ print(first["peak_rss_mb"], meter.finish(0.0)["peak_rss_mb"])
     assert 140 < later < 250
 
 
-def test_a_worker_uses_freed_memory_again() -> None:
+def test_worker_reuses_freed_memory() -> None:
     program = """
 import resource, numpy as np
 np.ones(2**24)
@@ -213,8 +213,8 @@ def test_compiled_methods_are_not_counted() -> None:
         assert method.meter(counts=True).counting is not compiled
 
 
-def test_on_a_gpu_the_networks_of_metrics_do_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
-    allocated = [1000]  # bytes, by the metrics of earlier videos
+def test_gpu_memory_excludes_metric_networks(monkeypatch: pytest.MonkeyPatch) -> None:
+    allocated = [1000]  # bytes allocated by the metrics of earlier videos
     initialised: list[bool] = []
 
     def stats(device: int) -> dict[str, dict[str, dict[str, int]]]:
@@ -225,7 +225,7 @@ def test_on_a_gpu_the_networks_of_metrics_do_not_count(monkeypatch: pytest.Monke
         if not initialised:
             raise RuntimeError(f"Invalid device argument {device}: did you call init?")
 
-    # What torch asks CUDA's library, which refuses a numbered GPU that nobody has used yet.
+    # torch calls this CUDA function, which rejects the index of a GPU that has not been used yet.
     monkeypatch.setattr(torch.cuda, "_lazy_init", lambda: initialised.append(True))
     monkeypatch.setattr(torch.cuda.memory, "is_initialized", lambda: bool(initialised))
     monkeypatch.setattr(torch._C, "_cuda_memoryStats", stats, raising=False)
@@ -240,7 +240,7 @@ def test_on_a_gpu_the_networks_of_metrics_do_not_count(monkeypatch: pytest.Monke
     assert footprint.gpu.peak == 300 + 20 + 50
 
 
-def test_the_gpu_that_a_method_runs_on_is_the_one_watched(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_memory_is_measured_on_the_gpu_of_the_method(monkeypatch: pytest.MonkeyPatch) -> None:
     watched: list[str] = []
     monkeypatch.setattr("bench.execution.cost.MemoryTracker", watched.append)
     for settings in ({"device": "cuda:1"}, {}):
@@ -259,7 +259,7 @@ def test_memory_of_an_external_program_is_unknown() -> None:
     assert cost["seconds_per_frame"] is not None
 
 
-def test_provenance_names_versions() -> None:
+def test_provenance_records_versions() -> None:
     facts = collect_provenance()
     assert (
         facts["packages"]["torch"] == torch.__version__.split("+")[0] or facts["packages"]["torch"] == torch.__version__

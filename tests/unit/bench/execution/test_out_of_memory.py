@@ -1,4 +1,7 @@
-"""Out of memory: one more try with the next stronger option, the same frames, and a record that says so."""
+"""After running out of memory, a video is retried with the next memory-saving option.
+
+The frames stay the same, and the record states the option.
+"""
 
 from __future__ import annotations
 
@@ -93,7 +96,7 @@ def file(tmp_path: Path) -> str:
 
 
 def worker(file: str, tmp_path: Path, method: str, *overrides: str) -> tuple[Worker, Grid]:
-    """A worker over three prompts whose first chunks are there already."""
+    """A worker for three prompts whose first chunks are already stored."""
     small = ["video.num_frames=12", "video.height=16", "video.width=16", "run.metrics=[]"]
     spec = plan(
         find_plugins([file]), load_profile("mini", [*small, *overrides]), methods=method, prompts="3", plugins=[file]
@@ -124,7 +127,7 @@ def test_a_video_that_does_not_fit_is_tried_with_the_next_option(file: str, tmp_
     assert first.status == "ok"
     assert first.memory.startswith('offload = "model", because with "none" hungry raised ')
     assert ("Tried to allocate" in first.memory, "long story" in first.memory) == (False, False)
-    assert tries(run) == ["none", "model", "model", "model"]  # later videos do not run into the same wall
+    assert tries(run) == ["none", "model", "model", "model"]  # later videos start with the option that worked
     assert [record.memory for record in later] == [first.memory] * 2
     stored = run.store.find(spec.cells[0])
     assert stored is not None
@@ -140,7 +143,7 @@ def test_offload_does_not_change_the_cache_key(file: str, tmp_path: Path) -> Non
     assert cache_key_settings({"offload": "model", "steps": 4}) == {"steps": 4}
 
 
-def test_a_video_is_tried_until_no_option_saves_more(file: str, tmp_path: Path) -> None:
+def test_video_is_retried_until_the_memory_options_are_exhausted(file: str, tmp_path: Path) -> None:
     run, spec = worker(file, tmp_path, "hungry", 'methods.hungry.too_much="none model sequential"')
     made = records(run, spec)
     assert [record.status for record in made] == ["failed"] * 3

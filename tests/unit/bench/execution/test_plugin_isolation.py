@@ -161,7 +161,7 @@ def test_invalid_scores_name_the_metric(score: Any, words: str) -> None:
 )
 def test_changed_global_settings_are_reported_and_restored(change: Callable[[], object], name: str) -> None:
     with isolated_state(0, 1, []):
-        for _ in range(2):  # the second time it is a change again
+        for _ in range(2):  # a repeated change is reported again
             with plugin_step() as changed:
                 change()
             assert list(changed) == [name]
@@ -196,7 +196,7 @@ def test_a_generator_keeps_its_own_settings_between_steps() -> None:
 
 
 @pytest.mark.parametrize("level", ["high", "medium"])
-def test_precision_set_by_the_older_functions_of_torch_can_be_read_by_them_at_the_next_step(level: str) -> None:
+def test_precision_set_with_the_old_torch_api_is_readable_at_the_next_step(level: str) -> None:
     theirs: dict[str, Any] = {}
     with plugin_step(theirs):
         torch.set_float32_matmul_precision(level)
@@ -210,7 +210,7 @@ def test_precision_set_with_the_new_torch_api_is_isolated() -> None:
     with plugin_step(theirs):
         torch.backends.cuda.matmul.fp32_precision = "tf32"
         torch.backends.cudnn.conv.fp32_precision = "ieee"
-        with pytest.raises(RuntimeError):  # why we never ask the older getters
+        with pytest.raises(RuntimeError):  # this is why the old getters are never called
             torch.get_float32_matmul_precision()
     assert (torch.get_float32_matmul_precision(), torch.backends.cudnn.allow_tf32) == ("highest", True)
     with plugin_step(theirs):
@@ -218,7 +218,7 @@ def test_precision_set_with_the_new_torch_api_is_isolated() -> None:
         assert torch.backends.cudnn.conv.fp32_precision == "ieee"
 
 
-def test_threads_left_behind_are_named() -> None:
+def test_leftover_threads_are_reported() -> None:
     go_on = threading.Event()
     threads = [threading.Thread(target=go_on.wait, name="t", daemon=daemon) for daemon in (False, True)]
     with isolated_state(0, 1, warned := []):
@@ -230,7 +230,7 @@ def test_threads_left_behind_are_named() -> None:
         thread.join()
 
 
-def test_global_generators_do_not_depend_on_earlier_tasks() -> None:
+def test_global_random_generators_do_not_depend_on_earlier_tasks() -> None:
     def drawn() -> tuple[float, float]:
         with isolated_state(3, 1, []):
             return float(np.random.rand()), float(torch.rand(()))  # noqa: NPY002

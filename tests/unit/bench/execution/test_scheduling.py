@@ -31,7 +31,7 @@ def task(method: str, key: str = "key") -> Task:
 
 
 class Mortal:
-    """A worker that dies of the cells that `deadly` names, as often as it says, and of its own starts."""
+    """A worker that dies on the videos listed in `deadly`, as often as specified there, and can also die at startup."""
 
     def __init__(self, pool: Fake) -> None:
         self.pool = pool
@@ -89,7 +89,7 @@ def test_a_locked_video_is_retried_last(tmp_path: Path, grid: Grid) -> None:
 
 
 @pytest.mark.parametrize("size", [1, 2, 3])
-def test_a_lost_task_is_done_by_another_worker_and_given_up_after_three(size: int, tmp_path: Path, grid: Grid) -> None:
+def test_lost_task_is_reassigned_and_abandoned_after_three_attempts(size: int, tmp_path: Path, grid: Grid) -> None:
     tasks = [task(method, f"{method}{i}") for method in "ab" for i in range(4)]
     notes: list[str] = []
     with Fake(grid, Store(tmp_path), size, {"a1": 2, "b2": 3}) as pool:
@@ -122,7 +122,7 @@ def test_a_transient_storage_error_postpones_only_its_own_task(tmp_path: Path, g
     assert notes == ["left for the next run: hindered 1", "left for the next run: hindered 2"]
 
 
-def test_workers_that_cannot_start_end_the_run_and_cost_no_task_a_try(tmp_path: Path, grid: Grid) -> None:
+def test_worker_startup_failure_ends_the_run_without_using_task_attempts(tmp_path: Path, grid: Grid) -> None:
     with Fake(grid, Store(tmp_path), 2, {"": 4}) as pool:
         assert [outcome.status for outcome in pool.run([task("a")], print)] == ["ok"]
     with (
@@ -133,7 +133,7 @@ def test_workers_that_cannot_start_end_the_run_and_cost_no_task_a_try(tmp_path: 
 
 
 @pytest.mark.parametrize("scheme", ["", "file://"])
-def test_a_cell_that_was_finished_before_its_worker_was_lost_stays_finished(tmp_path: Path, scheme: str) -> None:
+def test_finished_video_survives_the_loss_of_its_worker(tmp_path: Path, scheme: str) -> None:
     spec = plan(find_plugins(), load_profile("mini", ["run.metrics=[]"]), methods="still", prompts="1")
     (cell,) = spec.cells
     store = open_store(f"{scheme}{tmp_path}")
@@ -180,7 +180,7 @@ def test_every_worker_sees_its_own_gpus(gpus: str, per_worker: float, workers: i
 
 
 def test_every_mig_instance_gets_a_worker(monkeypatch: pytest.MonkeyPatch) -> None:
-    """CUDA itself counts one slice, however many there are."""
+    """CUDA reports only one MIG instance, however many exist."""
     monkeypatch.setattr(torch.cuda, "device_count", lambda: 1)
     monkeypatch.setenv(VISIBLE_DEVICES_VARIABLE, "MIG-4f1c,MIG-GPU-8a2b/1/0, MIG-9d3e")
     slices = ["MIG-4f1c", "MIG-GPU-8a2b/1/0", "MIG-9d3e"]

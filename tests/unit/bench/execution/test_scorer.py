@@ -1,4 +1,4 @@
-"""One scoring engine: a metric that fails loses its own score only, and what is cached is not computed again."""
+"""The scorer: a failing metric loses only its own score, and cached features are not recomputed."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ PASSES: list[str] = []
 
 @dataclass(frozen=True)
 class Grey:
-    """Mean grey level of every frame; says so when a pass begins."""
+    """The mean gray level of every frame. Reports the start of each pass."""
 
     def identity(self, prompt: str) -> str:
         return f"grey {prompt}"

@@ -197,7 +197,7 @@ def test_videos_in_several_columns_without_a_known_name_are_rejected(tmp_path: P
     assert "no column is called `path`" in read_error_message(write(tmp_path, text))
 
 
-def test_columns_of_videos_are_seeds_or_prompts_where_rows_say_the_rest(tmp_path: Path) -> None:
+def test_video_columns_can_be_seeds_or_prompts(tmp_path: Path) -> None:
     seeds = read_manifest(write(tmp_path, "prompt,seed 0,seed 7\nrain,a.mp4,b.mp4\nsun,c.mp4,failed\n"))
     assert [(entry.prompt, entry.seed) for entry in seeds] == [("rain", "0"), ("sun", "0"), ("rain", "7")]
     prompts = write(tmp_path, "model,rain at sea,sun\nWan,a.mp4,b.mp4\n")
@@ -207,7 +207,7 @@ def test_columns_of_videos_are_seeds_or_prompts_where_rows_say_the_rest(tmp_path
     )
 
 
-def test_columns_of_videos_may_be_of_a_model_and_a_seed_and_in_its_folder(tmp_path: Path) -> None:
+def test_video_columns_can_name_a_model_a_seed_or_a_folder(tmp_path: Path) -> None:
     for model in ("wan", "pika"):
         (tmp_path / model).mkdir()
         (tmp_path / model / "1.mp4").touch()
@@ -219,7 +219,7 @@ def test_columns_of_videos_may_be_of_a_model_and_a_seed_and_in_its_folder(tmp_pa
     assert [(entry.method, entry.seed) for entry in entries] == [("Wan", "3"), ("Wan", "4")]
 
 
-def test_words_with_links_lead_to_their_videos(tmp_path: Path) -> None:
+def test_hyperlink_cells_resolve_to_their_videos(tmp_path: Path) -> None:
     openpyxl = pytest.importorskip("openpyxl", reason="the extra `xlsx` is not installed")
     book = openpyxl.Workbook()
     for row in (["Prompt", "Wan", "Pika"], ["rain", "play", '=HYPERLINK("pika/1.mp4","play")']):
@@ -230,8 +230,8 @@ def test_words_with_links_lead_to_their_videos(tmp_path: Path) -> None:
     assert read_assignments(tmp_path / "m.xlsx") == {("Wan", "rain", "wan/1.mp4"), ("Pika", "rain", "pika/1.mp4")}
 
 
-def test_a_column_may_name_the_model_of_another_one(tmp_path: Path) -> None:
-    """As sheets for judging two videos do, whose sides are drawn by lot."""
+def test_column_may_give_the_model_of_a_video_column(tmp_path: Path) -> None:
+    """Sheets for pairwise judging do this, because they assign the sides at random."""
     text = "prompt,left,right,left_model,right_model\nrain,a.mp4,b.mp4,Wan,Pika\nsun,c.mp4,d.mp4,Pika,Wan\n"
     expected = {("Wan", "rain", "a.mp4"), ("Pika", "rain", "b.mp4"), ("Pika", "sun", "c.mp4"), ("Wan", "sun", "d.mp4")}
     assert read_assignments(write(tmp_path, text)) == expected
@@ -246,7 +246,7 @@ def test_a_column_may_name_the_model_of_another_one(tmp_path: Path) -> None:
     )
 
 
-# -- manifests from elsewhere ------------------------------------------------------------------------------------------
+# -- manifests written on another machine ------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("root", ["https://a.org/x/", "C:\\Users\\me\\", "/home/me/runs/", "file:///data/", '"runs/'])

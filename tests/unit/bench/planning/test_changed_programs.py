@@ -23,7 +23,7 @@ cwd = "."
 """
 
 
-def test_a_program_that_changed_since_its_videos_is_named(
+def test_program_changed_after_generation_is_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)

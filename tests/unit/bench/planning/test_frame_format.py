@@ -19,7 +19,7 @@ from metrics.errors import VideoError
 
 
 def film(path: Path, width: int, height: int, fps: int, seconds: int = 2) -> Path:
-    """Writes a video without loss whose grey is its time, dark at the left edge."""
+    """Write a lossless video whose gray level encodes time, with a dark left edge."""
     with av.open(str(path), "w") as container:
         stream = container.add_stream("ffv1", rate=fps)
         stream.width, stream.height, stream.pix_fmt = width, height, "bgr0"
@@ -37,7 +37,7 @@ def test_videos_of_different_formats_are_converted_to_one(tmp_path: Path) -> Non
     tall = np.concatenate([*read_frames(film(tmp_path / "b.mkv", 32, 40, fps=8), wanted=wanted)])
     assert wide.shape == tall.shape == (16, 32, 32, 3)
     assert wide[:, 16, 16, 0].tolist() == tall[:, 16, 16, 0].tolist() == [50 + 100 * n // 8 for n in range(16)]
-    assert wide[0, 16, 0, 0] == 50  # cropped at its sides, where the other one is at its ends
+    assert wide[0, 16, 0, 0] == 50  # cropped left and right; the tall video is cropped top and bottom
     assert tall[0, 16, 0, 0] == 0
 
 
@@ -85,7 +85,7 @@ def test_invalid_format_options_are_rejected(
     assert sentence in capsys.readouterr().err
 
 
-def test_a_corrected_rate_picks_other_frames_than_those_in_the_cache(tmp_path: Path) -> None:
+def test_corrected_frame_rate_does_not_reuse_cached_frames(tmp_path: Path) -> None:
     film(tmp_path / "a.mkv", 32, 32, fps=16)
 
     def exposure(out: str, **options: object) -> float:
@@ -95,7 +95,7 @@ def test_a_corrected_rate_picks_other_frames_than_those_in_the_cache(tmp_path: P
     assert exposure("stated") != exposure("corrected", fps=8) == exposure("uncached", fps=8, cache=False)
 
 
-def test_videos_without_a_rate_are_not_given_that_of_all() -> None:
+def test_videos_without_a_frame_rate_do_not_inherit_the_target_rate() -> None:
     said = suggest_format_options([VideoSpec(32, 32, 16.0, 32), VideoSpec(32, 32, 8.0, 16), VideoSpec(32, 32, 0.0, 16)])
     assert said == "--rate 8 (some videos have no frame rate; give it in the fps column of a manifest)"
 

@@ -101,7 +101,10 @@ takes = "nothing"
 
 
 def test_methods_that_ignore_the_first_chunk_do_not_require_it(tmp_path: Path) -> None:
-    """The settings decide, not the class: neither is it drawn, nor are weights asked for that would draw it."""
+    """This depends on the settings, not the class.
+
+    The first chunk is not generated, and its weights are not required.
+    """
     file, methods = tmp_path / "mine.toml", "shown,alone,text,freenoise,freenoise_animatediff"
     file.write_text(SECTIONS)
     settings = ["methods.freenoise_animatediff.shared_start=noised", "methods.freenoise_animatediff.linear_betas=true"]
@@ -129,7 +132,7 @@ def test_settings_that_do_not_affect_frames_keep_the_key(grey: str, prompts: str
     assert keys(grid(grey, prompts)) == keys(grid(grey, prompts, override))
 
 
-def test_length_of_the_video_keeps_the_first_chunk(grey: str, prompts: str) -> None:
+def test_video_length_does_not_change_the_first_chunk_key(grey: str, prompts: str) -> None:
     long, short = grid(grey, prompts), grid(grey, prompts, "video.num_frames=16")
     assert [cell.start_key for cell in long.cells] == [cell.start_key for cell in short.cells]
 
@@ -140,7 +143,7 @@ def test_editing_a_plugin_changes_its_keys(grey: str, prompts: str) -> None:
     assert not set(keys(before)) & set(keys(grid(grey, prompts)))
 
 
-def test_the_same_command_has_the_same_name(grey: str, prompts: str) -> None:
+def test_same_command_gives_the_same_run_name(grey: str, prompts: str) -> None:
     name = run_name(grid(grey, prompts))
     assert (
         name == run_name(grid(grey, prompts, "run.workers=3")) == run_name(grid(grey, prompts, 'run.metrics=["clip"]'))
@@ -159,7 +162,7 @@ def test_videos_that_end_with_the_shared_first_chunk_are_named(methods: str, fra
     assert all("16 frames fit within" in note and "Still would generate nothing" in note for note in notes)
 
 
-def test_groups_and_names_are_chosen(tmp_path: Path) -> None:
+def test_methods_are_selected_by_group_or_name(tmp_path: Path) -> None:
     file = tmp_path / "ablation.py"
     file.write_text(METHOD.format(group="extras"))
     catalog = find_plugins([str(file)])
@@ -180,7 +183,7 @@ def test_groups_and_names_are_chosen(tmp_path: Path) -> None:
         catalog.choose_metrics(["mwae"])
 
 
-def test_groups_of_metrics_stand_for_their_members() -> None:
+def test_metric_groups_expand_to_their_members() -> None:
     catalog = find_plugins()
     assert catalog.choose_metrics(["table1"]) == ["mawe", "scuts", "clip"]
     assert catalog.choose_metrics(["scuts", "table1", "drift"])[:4] == ["scuts", "mawe", "clip", "exposure"]
@@ -190,7 +193,7 @@ def test_groups_of_metrics_stand_for_their_members() -> None:
         assert set(catalog.choose_metrics([group])) == set(GROUPS[group])
 
 
-def test_the_group_of_vbench_long_reads_clips_and_names_no_other_weights() -> None:
+def test_vbench_long_group_uses_clips_and_needs_no_other_weights() -> None:
     members = {*GROUPS["vbench-long"]}
     assert members == {"subject_consistency_long", "background_consistency_long"}
     assert all(members & {*weights.methods} for weights in weights_table() if "vbench-long" in weights.methods)
@@ -207,7 +210,7 @@ def test_settings_come_from_section_then_run_then_default(grey: str) -> None:
         resolve_settings(plugin.cls, {"level": "high"}, {}, "m")
 
 
-def test_classes_that_are_no_dataclass_or_lack_defaults_are_refused() -> None:
+def test_classes_must_be_dataclasses_with_defaults() -> None:
     class Plain:
         pass
 
@@ -253,7 +256,7 @@ def test_cache_keys_omit_settings_that_do_not_affect_results() -> None:
     assert cache_key_settings({"weights": "mini:none_such"}) == {"weights": "mini:none_such#missing"}
 
 
-def test_weights_of_metrics_become_paths_or_say_how_to_get_them() -> None:
+def test_metric_weights_resolve_to_paths_or_give_a_fetch_hint() -> None:
     assert with_local_weights("mawe", {"flow": "dis", "size": 3}, "") == {"flow": "dis", "size": 3}
     with pytest.raises(MissingWeightsError, match="none_such"):
         with_local_weights("mawe", {"weights": "mini:none_such"}, "")
@@ -280,7 +283,7 @@ def test_content_key_depends_on_content_alone(parts: dict[str, Any]) -> None:
         (METHOD.format(group="table").replace("grey", "still"), "the name 'still' is taken by baselines.still"),
     ],
 )
-def test_broken_plugins_say_what_is_wrong(tmp_path: Path, source: str, words: str) -> None:
+def test_broken_plugins_give_clear_errors(tmp_path: Path, source: str, words: str) -> None:
     file = tmp_path / "plugin.py"
     file.write_text(source)
     with pytest.raises(PluginError) as error:
@@ -297,7 +300,7 @@ def test_plugin_files_must_be_python_files(tmp_path: Path) -> None:
         find_plugins([str(tmp_path / "plugin.txt")])
 
 
-def test_a_score_states_opencv_where_dis_decides_it_and_stays_valid_without(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_dis_scores_record_the_opencv_version_and_stay_valid_without_it(monkeypatch: pytest.MonkeyPatch) -> None:
     catalog, settings = find_plugins(), {"flow": "dis", "size": 64}
     for name in ("mawe", "seams", "stillness"):
         stated = score_settings(catalog.metrics[name], settings)
@@ -313,13 +316,13 @@ def test_a_score_states_opencv_where_dis_decides_it_and_stays_valid_without(monk
 @pytest.mark.parametrize(
     ("model", "tag", "fitted"),
     [
-        ("ViT-B-32-quickgelu", "openai", "crop"),  # the default: what is stored stays valid
+        ("ViT-B-32-quickgelu", "openai", "crop"),  # the default, so stored scores stay valid
         ("ViT-B-16-SigLIP", "webli", "squash"),
         ("PE-Core-B-16", "meta", "squash"),
         ("ViT-B-32", "laion2b_s34b_b79k", "crop"),
     ],
 )
-def test_a_score_states_the_preprocessing_of_its_clip(model: str, tag: str, fitted: str) -> None:
+def test_score_records_the_clip_preprocessing(model: str, tag: str, fitted: str) -> None:
     catalog = find_plugins()
     said = score_settings(catalog.metrics["clip"], {"model": model, "pretrained": tag, "preprocess": ""})
     assert said == {"model": model, "pretrained": tag, "preprocess": fitted}
@@ -329,7 +332,7 @@ def test_a_score_states_the_preprocessing_of_its_clip(model: str, tag: str, fitt
     assert chosen["preprocess"] == "pad"
 
 
-def test_a_score_stays_where_the_package_behind_it_is_missing_here() -> None:
+def test_score_is_kept_if_its_package_is_not_installed() -> None:
     wanted = {"rule": "installed", "detector": NOT_INSTALLED}
     assert matches_settings({"rule": "installed", "detector": "1.0"}, wanted)
     assert not matches_settings({"rule": "other", "detector": "1.0"}, wanted)
@@ -341,7 +344,7 @@ def test_a_score_stays_where_the_package_behind_it_is_missing_here() -> None:
     ("profile", "overrides", "methods", "together"),
     [
         ("mini", [], "all", True),
-        ("mini", ['methods.x.class="command"', 'methods.x.argv=["x"]'], "still,x", False),  # who knows what it loads?
+        ("mini", ['methods.x.class="command"', 'methods.x.argv=["x"]'], "still,x", False),  # unknown memory use
         ("paper", [], "still,svd", False),
     ],
 )

@@ -69,7 +69,7 @@ def test_required_gpu_memory_is_reported_without_a_gpu() -> None:
         ("ltx2_19b", 24.0, ""),
     ],
 )
-def test_networks_that_do_not_fit_with_the_settings_of_a_preset_are_named(name: str, gpu: float, sentence: str) -> None:
+def test_networks_incompatible_with_a_preset_are_reported(name: str, gpu: float, sentence: str) -> None:
     said = [reason for reason in reasons(name, "modern", Machine((gpu,), 1e6)) if "the largest GPU" in reason]
     assert len(said) == bool(sentence)
     assert re.search(sentence, " ".join(said))

@@ -58,7 +58,7 @@ def test_a_truncated_file_is_reported(tmp_path: Path) -> None:
         list(read_video(path))
 
 
-def test_picked_frames_are_those_of_the_whole_video(tmp_path: Path) -> None:
+def test_selected_frames_match_the_full_decode(tmp_path: Path) -> None:
     frames, path = noise(9, 16, 24, 3), tmp_path / "a.mkv"
     with VideoWriter(path, 10.0) as video:
         video.write(frames)

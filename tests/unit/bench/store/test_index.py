@@ -1,4 +1,4 @@
-"""The index of a run: a command reads only the records and videos that have changed, and all that have."""
+"""The index of a run: a command reads exactly the records and videos that have changed."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.support.stores import PROMPTS, info, record, run
 
 @pytest.fixture(autouse=True)
 def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keeps an index of few files, which were written just now."""
+    """Enable the index even for a few files that were just written."""
     monkeypatch.setattr(index, "MIN_READS_TO_SAVE", 1)
     monkeypatch.setattr(index, "TIMESTAMP_RESOLUTION", -1.0)
 
@@ -39,7 +39,7 @@ def read(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
 @pytest.fixture
 def folder(tmp_path: Path, read: list[str]) -> Path:
-    """Three external videos, and an index that knows them."""
+    """Three external videos and an index that lists them."""
     store = run(tmp_path / "run", info("a", ["svd"]), {"svd": 4.0}, source="/clips/a.mp4")
     store.save(record("svd", PROMPTS[1], 5.0, source="/clips/b.mp4"))
     store.save(record("svd", PROMPTS[2], 6.0, source="/clips/c.mp4"))
@@ -58,7 +58,7 @@ def test_only_changed_files_are_read(folder: Path, read: list[str]) -> None:
     assert read == ["svd-otter-24"]
 
 
-def test_a_record_that_is_damaged_under_its_old_size_and_time_is_noticed(folder: Path) -> None:
+def test_corrupt_record_with_unchanged_size_and_mtime_is_detected(folder: Path) -> None:
     path = folder / "cells/svd/svd-otter-24.json"
     before = path.stat()
     path.write_bytes(path.read_bytes().replace(b"5.0", b"6.0", 1))
@@ -85,7 +85,7 @@ def test_values_that_the_index_cannot_encode_are_harmless(tmp_path: Path, read: 
     assert len(read) == 2
 
 
-def test_an_index_that_cannot_be_written_costs_nothing(folder: Path) -> None:
+def test_unwritable_index_is_harmless(folder: Path) -> None:
     (folder / ".index").unlink()
     (folder / ".index").mkdir()
     store = Store(folder)

@@ -21,7 +21,7 @@ from bench.store.files import ABANDONED_AFTER_SECONDS, atomic_write, hold_lock, 
 pytestmark = pytest.mark.usefixtures("impatient")
 
 PATIENCE = 120.0
-"""Seconds after which processes that wait for each other give up."""
+"""Timeout in seconds for processes that wait for each other."""
 
 SPAWN = multiprocessing.get_context("spawn")
 
@@ -34,7 +34,7 @@ def path(tmp_path: Path) -> Path:
 def _write_for_ever(folder: Path, ready: Connection) -> None:
     with hold_lock(folder / ".lock-k1"), atomic_write(folder / "a.mkv") as temporary:
         temporary.write_bytes(b"half")
-        if os.fork() == 0:  # what a plugin leaves behind keeps no lock, once it runs
+        if os.fork() == 0:  # a child forked by a plugin holds no lock once it runs
             ready.send(temporary)
             time.sleep(10)
             os._exit(0)
@@ -42,7 +42,7 @@ def _write_for_ever(folder: Path, ready: Connection) -> None:
 
 
 def killed_while_writing(folder: Path) -> Path:
-    """Returns the temporary file of a process that was killed with a lock in its hands."""
+    """Return the temporary file of a process that was killed while holding a lock."""
     here, there = SPAWN.Pipe()
     process = SPAWN.Process(target=_write_for_ever, args=(folder, there))
     process.start()
@@ -79,11 +79,11 @@ def _try(path: Path, together: Barrier, results: multiprocessing.Queue[bool]) ->
     together.wait(PATIENCE)
     with hold_lock(path) as mine:
         results.put(mine)
-        together.wait(PATIENCE)  # it is held until all have tried
+        together.wait(PATIENCE)  # the lock is held until all have tried
 
 
 @pytest.mark.parametrize("stale", [True, False])
-def test_of_many_that_try_at_once_one_succeeds(path: Path, stale: bool) -> None:
+def test_only_one_concurrent_process_gets_the_lock(path: Path, stale: bool) -> None:
     if stale:
         path.write_text("")
     context = multiprocessing.get_context("fork")

@@ -1,4 +1,4 @@
-"""Records and run.json: checked field by field when read and written; means come from the right videos."""
+"""Records and run.json are validated field by field on read and write, and means cover the right videos."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from metrics.api import MetricInfo, mean_or_none
 from tests.support.reports import report_of
 
 OLD = Path(__file__).with_name("record_of_d6e5b39.json")
-"""A record as an earlier version wrote it, every byte of it."""
+"""A record exactly as an earlier version wrote it."""
 
 
 @pytest.fixture
@@ -52,15 +52,15 @@ def test_a_record_round_trips_unchanged(path: Path) -> None:
     record = read_record(path)
     write_record(path, record)
     before, after = json.loads(OLD.read_text()), json.loads(path.read_text())
-    before["prompt"] |= {"changes": [], "score_prompt": "", "style": ""}  # added since, like a traceback
+    before["prompt"] |= {"changes": [], "score_prompt": "", "style": ""}  # fields added since then
     for score in before["scores"].values():
         score |= {"traceback": "", "text": "", "stated_fps": 0.0, "profile": "", "reference": ""}
-    scuts = before["scores"]["scuts"]  # the detector's version stands among the settings, too
+    scuts = before["scores"]["scuts"]  # the detector's version is also stored in the settings
     scuts["settings"]["scenedetect-headless"] = scuts["parts"]["scenedetect"]
     assert {name: after[name] for name in before} == before
 
 
-def test_a_digit_that_flipped_is_found(path: Path) -> None:
+def test_changed_digit_is_detected(path: Path) -> None:
     record = read_record(path)
     write_record(path, record)
     text = path.read_text()
@@ -69,14 +69,14 @@ def test_a_digit_that_flipped_is_found(path: Path) -> None:
         read_record(path)
 
 
-def test_a_record_is_read_without_writing_it_again(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_record_is_read_without_reserializing_it(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     record = read_record(path)
     write_record(path, record)
     monkeypatch.delattr("bench.store.records._compute_checksum")  # takes ten times as long as reading
     assert read_record(path) == record
 
 
-def test_no_flipped_bit_changes_what_a_record_says(path: Path) -> None:
+def test_no_bit_flip_silently_changes_a_record(path: Path) -> None:
     record = replace(read_record(path), scores={})
     write_record(path, record)
     text = path.read_bytes()
@@ -213,14 +213,14 @@ class Mean:
 
 @st.composite
 def commands(draw: st.DrawFn) -> list[tuple[list[str], list[int]]]:
-    """Returns prompts and seeds of several commands in one folder."""
+    """Return the prompts and seeds of several commands that share a folder."""
     texts = st.lists(st.sampled_from(TEXTS), min_size=1, max_size=6, unique=True)
     seeds = st.lists(st.sampled_from([0, 1]), min_size=1, max_size=2, unique=True)
     return draw(st.lists(st.tuples(texts, seeds), min_size=1, max_size=3))
 
 
 def run_tasks(store: Store, commands: list[tuple[list[str], list[int]]], values: Any) -> None:
-    """Does what `run` does with a folder: opens it with a grid and makes the cells that are not there."""
+    """Imitate `run`: open the folder with a grid and create the missing videos."""
     for texts, seeds in commands:
         prompts = [Prompt(f"p{number:03d}", text) for number, text in enumerate(texts, 1)]
         grid = [(m, p, s) for m in METHODS for p in prompts for s in seeds]
@@ -236,7 +236,7 @@ def run_tasks(store: Store, commands: list[tuple[list[str], list[int]]], values:
 
 
 def from_json_alone(folder: Path) -> dict[str, dict[tuple[str, int], float | None]]:
-    """Returns value by (text, seed) of each method, from nothing but the JSON files that the latest grid names."""
+    """Return each method's values by (text, seed), read directly from the JSON files of the latest grid."""
     found: dict[str, dict[tuple[str, int], float | None]] = {method: {} for method in METHODS}
     for cell in json.loads((folder / "run.json").read_text())["cells"]:
         content = json.loads((folder / "cells" / f"{cell}.json").read_text())

@@ -13,7 +13,7 @@ from bench.store.files import retry_transient, storage_error
 
 
 def library(code: int) -> None:
-    """Reads a file of its own, and says in its own words that it could not."""
+    """Read a file and wrap any failure in a custom error, as libraries do."""
     try:
         raise OSError(code, os.strerror(code))
     except OSError as error:
@@ -40,7 +40,7 @@ def test_only_transient_errors_are_retried(monkeypatch: pytest.MonkeyPatch, caps
 
     for code in (errno.EIO, errno.EACCES):
         with pytest.raises(StoreError, match="no"):
-            retry_transient(ask)(code)  # a request within another one is not waited for twice
+            retry_transient(ask)(code)  # nested requests are not retried twice
     assert asked == [errno.EIO] * 7 + [errno.EACCES]
     assert pauses == [0.1, 0.5, 2.0, 5.0, 20.0, 60.0]
     assert capsys.readouterr().err.splitlines() == [f"note: retrying in {pause} s: no" for pause in (5, 20, 60)]

@@ -179,7 +179,7 @@ def test_a_failed_write_leaves_the_old_file(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == [path]
 
 
-def test_a_folder_in_the_place_of_a_file_stays(tmp_path: Path) -> None:
+def test_folder_in_place_of_a_file_is_not_removed(tmp_path: Path) -> None:
     (tmp_path / "videos").mkdir()
     with pytest.raises(StoreError, match="videos: cannot be written"), atomic_write(tmp_path / "videos") as temporary:
         temporary.write_text("new")
@@ -199,7 +199,7 @@ def test_a_folder_in_the_place_of_a_file_stays(tmp_path: Path) -> None:
         ("a.mp4", "must end in .json"),
     ],
 )
-def test_a_name_that_cannot_be_a_file_is_refused_and_nothing_is_left(
+def test_invalid_file_name_is_rejected_and_leaves_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, words: str
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -215,7 +215,7 @@ def test_a_name_that_cannot_be_a_file_is_refused_and_nothing_is_left(
     assert Path("file.json").read_text() == "mine"
 
 
-def test_temporary_files_that_no_process_writes_are_swept(store: Store) -> None:
+def test_orphaned_temporary_files_are_removed(store: Store) -> None:
     with atomic_write(store.prepare_video_path(CELL)) as mine:
         mine.write_bytes(b"x")
         left = mine.with_name(f"{mine.name}2")
@@ -235,7 +235,7 @@ def test_latest_is_the_run_started_last(tmp_path: Path) -> None:
 
 
 def given(store: Store, path: str) -> tuple[Cell, Grid]:
-    """A given video of the row "mine" with a record, as a command sees it that finds the video at `path`."""
+    """A recorded external video of the model "mine", as seen by a command that finds the video at `path`."""
     cell = Cell("g1", "mine", PROMPT, 0, "", external=ExternalVideo(path, "hash"))
     profile = load_profile("mini")
     return cell, Grid(profile, "set", (PROMPT,), (0,), {}, {"mine": "Mine", "still": "Still"}, {}, {}, (), (cell,))
@@ -283,7 +283,7 @@ def test_a_bucket_keeps_results_of_a_concurrent_command(tmp_path: Path) -> None:
 
 
 class Connected(LocalFileSystem):
-    """Stands for a server behind SSH: it makes folders as it needs them, and takes options of the connection only."""
+    """A mock SSH file system: it creates folders on demand and accepts only connection options."""
 
     protocol = "connected"
     cachable = False
@@ -304,7 +304,7 @@ class Connected(LocalFileSystem):
         return {"host": path.partition("://")[2].partition("/")[0]}
 
 
-def test_a_server_that_is_no_object_storage_gets_no_options_of_one(tmp_path: Path) -> None:
+def test_object_storage_options_are_not_passed_to_other_backends(tmp_path: Path) -> None:
     fsspec.register_implementation("connected", Connected, clobber=True)
     store = open_store(f"connected://server{tmp_path}/run")
     store.open(info("still/k1"))
@@ -320,19 +320,19 @@ def test_the_examples_in_docstrings_run(name: str, tmp_path: Path, monkeypatch: 
     assert doctest.testmod(importlib.import_module(f"bench.store.{name}")).failed == 0
 
 
-# -- an error while reading is no damage -------------------------------------------------------------------------------
+# -- read errors are not corruption ------------------------------------------------------------------------------------
 
 
 @pytest.fixture
 def sound(store: Store) -> Store:
-    """A store with a sound cell and a sound first chunk."""
+    """A store with an intact video and an intact first chunk."""
     store.save(dataclasses.replace(RECORD, video_sha256=file_digest(store.prepare_video_path(CELL))))
     frames = np.zeros((4, 16, 16, 3), np.uint8)
     store.save_start("s1", InitialChunk(frames, frames[:, ::2, ::2]), 8.0)
     return store
 
 
-def test_a_first_chunk_that_is_refined_at_its_own_size_comes_back(store: Store) -> None:
+def test_first_chunk_refined_at_its_own_resolution_round_trips(store: Store) -> None:
     frames = np.zeros((4, 16, 16, 3), np.uint8)
     store.save_start("s2", InitialChunk(frames, frames + 1), 8.0)
     (loaded, _) = store.load_start("s2")
