@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import tomllib
 from pathlib import Path
 
 import pytest
@@ -12,6 +11,7 @@ import pytest
 from baselines.adapters.program.command import Command
 from bench.cli import main
 from bench.config.catalog import strip_description
+from bench.config.profile import load_profile
 from tests.support import tiny_modern
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -47,6 +47,8 @@ def test_tutorial_section_generates_videos_and_a_report(
     assert "first text only" not in Path("run/report/table1.md").read_text()  # Still ignores the switch
 
 
-def test_tutorial_program_can_be_constructed() -> None:
-    section = tomllib.loads(PROGRAM)["methods"]["longlive"]
+def test_tutorial_program_can_be_constructed(tmp_path: Path) -> None:
+    file = tmp_path / "program.toml"
+    file.write_text(f'extends = "mini"\n{PROGRAM}')
+    section = load_profile(str(file)).methods["longlive"]
     assert Command(**strip_description(section)).timeout == 3600
