@@ -237,7 +237,7 @@ def _measure_light(frame: NDArray[np.uint8]) -> tuple[float, ...]:
     sums = np.sum([_sum_light(frame[strip], saturation[strip]) for strip in strips], axis=0)
     color = sums[:3] * (1 / saturation.size)
     high, low = sums[3:] / saturation.size
-    return float(np.dot(LUMA_WEIGHTS, color)) / 255, cv2.mean(saturation)[0], high, low
+    return float(np.dot(LUMA_WEIGHTS, color)) / 255, cv2.mean(saturation)[0], float(high), float(low)
 
 
 def _sum_light(strip: NDArray[np.uint8], saturation: NDArray[np.float32]) -> list[float]:
