@@ -1,4 +1,9 @@
-"""`python -m bench.studies.readme results/RUN`: writes the table of a run's report between two marks of `README.md`."""
+"""Update the table of toy results in README.md from the report of a run.
+
+Usage:
+    python -m bench report results/published/mini-50.zip --out page
+    python -m bench.studies.readme page
+"""
 
 from __future__ import annotations
 
@@ -9,50 +14,62 @@ from pathlib import Path
 from bench.errors import ConfigError
 from bench.reporting.tables.formatting import BLOCK_TITLES
 
-BEGIN, END = "<!-- table: begin -->\n", "<!-- end -->\n"
-"""What the table stands between in the README."""
+BEGIN_MARK = "<!-- table: begin -->\n"
+END_MARK = "<!-- end -->\n"
 
-SHOWN = ("Method", "MAWE ↓", "SCuts ↓", "CLIP ↑", "Seams ↓")
-"""Columns of the README's table."""
+COLUMNS = ("MAWE ↓", "SCuts ↓", "CLIP ↑", "Seams ↓")
+"""The metric columns that the README shows."""
 
 
-def short_table(table: str) -> str:
-    """Returns some columns of a report's table, without its floors.
+def short_table(markdown: str) -> str:
+    """Return the README's table: four metric columns, with "(toy)" in the name of every model.
 
     Args:
-        table: `table1.md` of the report.
+        markdown: The content of a report's `table1.md`.
     """
-    lines = takewhile(bool, dropwhile(lambda line: not line.startswith("|"), table.splitlines()))
-    cells = [[cell.strip() for cell in line.strip("|").split(" | ")] for line in lines]
-    columns = [cells[0].index(name) for name in SHOWN]
-    part, kept = "", []
-    for row in ([line[column] for column in columns] for line in cells):
-        part = row[0] if row[0].startswith("*") else part
-        if part != f"*{BLOCK_TITLES['floors']}*" and row[0] != part:
-            kept.append(f"| {' | '.join(row)} |")
-    return "\n".join(kept) + "\n"
+    lines = takewhile(bool, dropwhile(lambda line: not line.startswith("|"), markdown.splitlines()))
+    rows = [[cell.strip() for cell in line.strip("|").split(" | ")] for line in lines]
+    columns = [0, *(rows[0].index(name) for name in COLUMNS)]
+    header, alignment, *body = ([row[column] for column in columns] for row in rows)
+
+    blocks = {f"*{title}*": block for block, title in BLOCK_TITLES.items()}
+    block = "systems"
+    for row in body:
+        if row[0] in blocks:
+            block = blocks[row[0]]
+        elif block == "systems":
+            row[0] = _mark_as_toy(row[0])
+    return "".join(f"| {' | '.join(row)} |\n" for row in (header, alignment, *body))
 
 
-def write_between(readme: Path, table: str) -> None:
-    """Puts the table between the marks of a README.
+def _mark_as_toy(name: str) -> str:
+    """Append "(toy)" to a model's name, before its footnote mark."""
+    title, mark, rest = name.partition(" †")
+    return f"{title} (toy){mark}{rest}"
+
+
+def replace_table(readme: Path, table: str) -> None:
+    """Replace the text between the two marks in a README with `table`.
 
     Raises:
-        ConfigError: the marks are not there.
+        ConfigError: A mark is missing.
     """
-    before, begin, rest = readme.read_text(encoding="utf-8").partition(BEGIN)
-    _, end, after = rest.partition(END)
+    before, begin, rest = readme.read_text(encoding="utf-8").partition(BEGIN_MARK)
+    _, end, after = rest.partition(END_MARK)
     if not begin or not end:
-        raise ConfigError(f"{readme}: lacks the marks {BEGIN.strip()!r} and {END.strip()!r}")
-    readme.write_text(before + begin + "\n" + table + "\n" + end + after, encoding="utf-8")
+        raise ConfigError(f"{readme}: put {BEGIN_MARK.strip()!r} and {END_MARK.strip()!r} around the table")
+    readme.write_text(f"{before}{begin}\n{table}\n{end}{after}", encoding="utf-8")
 
 
 def main() -> None:
-    """Reads the command line."""
-    parser = argparse.ArgumentParser(prog="python -m bench.studies.readme", description=__doc__)
-    parser.add_argument("run", type=Path, help="folder of a run with its report")
+    """Run the command."""
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.studies.readme", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("run", type=Path, help="a report directory, or a results folder that contains report/")
     options = parser.parse_args()
-    table = (options.run / "report" / "table1.md").read_text(encoding="utf-8")
-    write_between(Path("README.md"), short_table(table))
+    report = options.run / "report" if (options.run / "report").is_dir() else options.run
+    replace_table(Path("README.md"), short_table((report / "table1.md").read_text(encoding="utf-8")))
 
 
 if __name__ == "__main__":

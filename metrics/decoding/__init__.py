@@ -1,6 +1,6 @@
 """Decoding of video files, animated images, NumPy files and image folders.
 
-Frames are returned in display order, upright, as 8-bit RGB. See docs/scoring.md for the exact rules.
+Frames are returned in display order, upright, as 8-bit RGB. See docs/background/video-decoding.md for the exact rules.
 """
 
 from metrics.decoding.images import frame_files

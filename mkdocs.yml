@@ -1,0 +1,138 @@
+site_name: longvideo-bench
+site_description: A benchmark for long text-to-video generation
+use_directory_urls: false # so that the built site also opens from disk
+hooks: [docs/hooks.py]
+exclude_docs: |
+  /hooks.py
+  __pycache__/
+
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+
+theme:
+  name: material
+  font: false
+  features: [content.code.copy, navigation.footer, navigation.tabs, search.highlight]
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      toggle: { icon: material/weather-night, name: Switch to dark mode }
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      toggle: { icon: material/weather-sunny, name: Switch to light mode }
+
+extra_css: [assets/site.css]
+extra_javascript: [https://cdn.jsdelivr.net/npm/mathjax@3.2.2/es5/tex-mml-chtml.js]
+
+markdown_extensions:
+  - pymdownx.arithmatex: { generic: true }
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc:
+      permalink: true
+      toc_depth: 3
+      slugify: !!python/object/apply:pymdownx.slugs.slugify { kwds: { case: lower } } # the same anchors as on GitHub
+
+plugins:
+  - search
+  - mkdocstrings:
+      handlers:
+        python:
+          paths: [.]
+          options:
+            docstring_options: { warn_unknown_params: false, warn_missing_types: false }
+            filters: ["!^_"]
+            heading_level: 3
+            members_order: source
+            separate_signature: true
+            show_root_heading: true
+            show_source: false
+
+nav:
+  - Home: index.md
+  - Get started:
+      - getting-started/installation.md
+      - getting-started/quick-start.md
+      - getting-started/concepts.md
+  - Guides:
+      - guides/score-your-videos.md
+      - guides/match-prompts.md
+      - guides/read-the-report.md
+      - guides/published-tables.md
+      - guides/coming-from-vbench.md
+      - guides/regression-gate.md
+      - guides/monitor-training.md
+      - guides/compare-with-reference.md
+      - guides/human-evaluation.md
+      - guides/scaling.md
+      - guides/latency-and-cost.md
+      - guides/troubleshooting.md
+  - Extend:
+      - extend/diffusers-pipeline.md
+      - extend/external-program.md
+      - extend/method.md
+      - extend/metric.md
+      - extend/protocol.md
+  - Reference:
+      - reference/metrics.md
+      - Metric cards:
+          - Overview: metric-cards/README.md
+          - Breaks: metric-cards/breaks.md
+          - Drift: metric-cards/drift.md
+          - Optical flow: metric-cards/flow.md
+          - aesthetic_quality: metric-cards/aesthetic_quality.md
+          - appearance_style: metric-cards/appearance_style.md
+          - background_consistency: metric-cards/background_consistency.md
+          - background_consistency_long: metric-cards/background_consistency_long.md
+          - chunk_discontinuity: metric-cards/chunk_discontinuity.md
+          - clip: metric-cards/clip.md
+          - collapse: metric-cards/collapse.md
+          - color_drift: metric-cards/color_drift.md
+          - degradation: metric-cards/degradation.md
+          - dynamic_degree: metric-cards/dynamic_degree.md
+          - exposure: metric-cards/exposure.md
+          - flickering: metric-cards/flickering.md
+          - imaging_quality: metric-cards/imaging_quality.md
+          - lpips: metric-cards/lpips.md
+          - mawe: metric-cards/mawe.md
+          - motion_drift: metric-cards/motion_drift.md
+          - motion_smoothness: metric-cards/motion_smoothness.md
+          - overall_consistency: metric-cards/overall_consistency.md
+          - psnr: metric-cards/psnr.md
+          - repetition: metric-cards/repetition.md
+          - scuts: metric-cards/scuts.md
+          - seams: metric-cards/seams.md
+          - ssim: metric-cards/ssim.md
+          - stable_time: metric-cards/stable_time.md
+          - stagnation: metric-cards/stagnation.md
+          - stillness: metric-cards/stillness.md
+          - subject_consistency: metric-cards/subject_consistency.md
+          - subject_consistency_long: metric-cards/subject_consistency_long.md
+          - tcuts: metric-cards/tcuts.md
+      - reference/models.md
+      - reference/protocols.md
+      - reference/profiles.md
+      - reference/prompt-sets.md
+      - reference/cli.md
+      - reference/python-api.md
+      - reference/input-formats.md
+      - reference/output-files.md
+      - interface.md
+      - compatibility.md
+  - Background:
+      - background/validation-status.md
+      - background/statistics.md
+      - background/video-decoding.md
+      - background/reliability.md
+  - Studies:
+      - studies/table-1.md
+      - studies/streaming-t2v.md
+      - studies/toy-benchmark.md
+      - studies/ablations.md
+  - Development:
+      - contributing.md
+      - architecture.md
+      - golden-data.md
