@@ -1,7 +1,7 @@
-"""Validates the metrics against ground truth, and writes a page about each.
+"""Validate the metrics against ground truth and write a card for each.
 
-In the miniature world motion is known exactly, and faults have a known strength. So the pages can say which faults each
-metric detects, from which strength on, and which it misses.
+The toy videos have exact motion and corruptions of known severity. The cards can therefore state which corruptions
+each metric detects, from which severity, and which it misses.
 
 Example:
     $ python -m bench validate --quick --out /tmp/cards
@@ -80,14 +80,14 @@ def run_validation(
         ]
     changes = [partial(measure_invariance, create_metrics(), video) for video in range(counts.invariance_videos)]
 
-    doses = measure("faults", scenes)
+    sweep = measure("corruptions", scenes)
     tables = Tables(
-        answers=classify_responses(doses),
+        answers=classify_responses(sweep),
         flow=summarize_flow_errors(measure("optical flow", clips)),
         cuts=summarize_cuts(measure("cuts and pans", cuts)),
         changes=summarize_invariance(measure("harmless changes", changes)),
     )
-    save_severity_figures(doses, tables.answers, out)
+    save_severity_figures(sweep, tables.answers, out)
     write_pages(tables, out, quick=counts.scenes < FULL.scenes)
     versions = {name: installed_version(name) or "missing" for name in RECORDED_PACKAGES}
     return ValidationResults(counts, (), tables.flow, tables.cuts, tables.answers, tables.changes, versions)

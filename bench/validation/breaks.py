@@ -1,4 +1,4 @@
-"""The list of breaks against ground truth: how many faults it finds, how soon, and what it finds where there is none.
+"""Validate break detection against ground truth: detection rate, timing and false alarms.
 
 Example:
     $ python -m bench.validation.breaks --clips FOLDER --runs results/published/mini-50.zip
@@ -48,138 +48,162 @@ EXPECTED_KINDS: Mapping[str, tuple[Kind, ...]] = {
     "noise": ("noise",),
     "identity": ("text", "identity"),
 }
-"""Kinds of breaks that are right for each fault."""
+"""The kinds of break that count as a correct detection of each corruption."""
 
-FAULTS, FAULT_UNITS = {**STRENGTHS, "noise": (1, 2, 4, 8, 16)}, {**STRENGTH_UNITS, "noise": "grey levels at the end"}
-"""Strengths of each fault, and their unit."""
+FAULT_STRENGTHS = {**STRENGTHS, "noise": (1, 2, 4, 8, 16)}
+"""The severities at which each corruption is tested."""
+
+FAULT_UNITS = {**STRENGTH_UNITS, "noise": "gray levels at the end"}
+"""The unit of each corruption's severity."""
 
 TOLERANCE_FRAMES = round(FPS / 2)
-"""Frames by which a found break may be off: half a second."""
+"""The maximum timing error of a correct detection: half a second."""
 
 CLEAN_FRAMES = 240
-"""Frames of a rendering without a fault."""
+"""The length of the videos on which false alarms are counted."""
 
 
 def measure_fault_detection(number: int, fault: str) -> Rows:
-    """Returns for every strength of a fault in one scene whether it is found `soon`, and at all from then on."""
+    """Return one row per severity that tells whether the corruption was `detected` in a scene, and if `on_time`."""
     scene, seed = sample_scene(33, number)
-    sound, rows = Clip(scene, seed).render(0, SWEEP_FRAMES), Rows()
-    for strength in FAULTS[fault]:
+    clean = Clip(scene, seed).render(0, SWEEP_FRAMES)
+    prompt = caption(scene) if fault == "identity" else ""
+    seams = SEAMS if fault == "seam" else ()
+    rows = Rows()
+    for strength in FAULT_STRENGTHS[fault]:
+        jumps: tuple[int, ...] = ()
         if fault == "noise":
-            growing = np.clip((np.arange(SWEEP_FRAMES) - SEAMS[0] + 1) / (SWEEP_FRAMES - SEAMS[0]), 0, 1)
-            frames, jumps = add_noise(sound, strength * growing, seed), tuple[int, ...]()
+            ramp = np.clip((np.arange(SWEEP_FRAMES) - SEAMS[0] + 1) / (SWEEP_FRAMES - SEAMS[0]), 0, 1)
+            frames = add_noise(clean, strength * ramp, seed)
         else:
             clip = FaultyClip(scene, seed, create_fault(fault, strength), SWEEP_FRAMES)
-            frames, jumps = clip.render(0, SWEEP_FRAMES), clip.jumps
-        begin = jumps[0] if jumps else int((frames != sound).any(axis=(1, 2, 3)).argmax())
-        found = detect_toy_breaks(
-            frames, caption(scene) if fault == "identity" else "", SEAMS if fault == "seam" else ()
-        )
-        delays = [one.frame - begin for one in found if one.kind in EXPECTED_KINDS[fault]]
-        soon, at_all = (
-            any(abs(delay) <= TOLERANCE_FRAMES for delay in delays),
-            any(delay >= -TOLERANCE_FRAMES for delay in delays),
-        )
-        rows.append({"fault": fault, "strength": strength, "soon": soon, "at_all": at_all})
+            frames = clip.render(0, SWEEP_FRAMES)
+            jumps = clip.jumps
+        onset = jumps[0] if jumps else int((frames != clean).any(axis=(1, 2, 3)).argmax())
+        breaks = detect_toy_breaks(frames, prompt, seams)
+        delays = [event.frame - onset for event in breaks if event.kind in EXPECTED_KINDS[fault]]
+        on_time = any(abs(delay) <= TOLERANCE_FRAMES for delay in delays)
+        detected = any(delay >= -TOLERANCE_FRAMES for delay in delays)
+        rows.append({"fault": fault, "strength": strength, "on_time": on_time, "detected": detected})
     return rows
 
 
 def count_clean_alarms(number: int) -> Rows:
-    """Returns the false alarms in a scene without a fault."""
+    """Count the false alarms in a toy scene without corruption."""
     scene, seed = sample_scene(33, number)
     alarms = detect_toy_breaks(Clip(scene, seed).render(0, CLEAN_FRAMES), caption(scene))
-    return [{"videos": "renderings without a fault", "minutes": CLEAN_FRAMES / FPS / 60, **_count_by_kind(alarms)}]
+    return [{"videos": "clean toy videos", "minutes": CLEAN_FRAMES / FPS / 60, **_count_by_kind(alarms)}]
 
 
 def _count_by_kind(breaks: Sequence[Break]) -> dict[str, int]:
-    return {kind: sum(one.kind == kind for one in breaks) for kind in KINDS}
+    return {kind: sum(event.kind == kind for event in breaks) for kind in KINDS}
 
 
 @cache
 def _load_metrics() -> dict[str, Metric]:
-    """Returns the metrics, which keep their networks loaded; the subject is looked at as by `bench breaks`."""
-    tools = create_metrics()
-    return tools | {"subject": SubsampledSubjectConsistency(tools["subject"])}
+    """Create the metrics once per process. Subject consistency is subsampled, as in `bench breaks`."""
+    available = create_metrics()
+    return available | {"subject": SubsampledSubjectConsistency(available["subject"])}
 
 
 def detect_toy_breaks(frames: Frames, text: str, seams: Sequence[int] = ()) -> list[Break]:
-    """Return the breaks of a rendering [T, 64, 64, 3], as in a record without `degradation`.
+    """Return the breaks in a toy video [T, 64, 64, 3], using the rules for records without `degradation`.
 
-    That metric has its own validation. An empty `text` skips the networks, which take longest.
+    That metric has its own validation. An empty `text` skips the slow, model-based metrics.
     """
-    tools = _load_metrics()
-    metrics: dict[str, Metric] = {"stillness": Stillness(flow="")} | {name: tools[name] for name in WEIGHT_FREE_METRICS}
-    metrics |= {"seams": tools["seams"]} if seams else {}
-    metrics |= {"clip": tools["clip"], "subject_consistency": tools["subject"]} if text else {}
+    available = _load_metrics()
+    metrics: dict[str, Metric] = {"stillness": Stillness(flow="")} | {
+        name: available[name] for name in WEIGHT_FREE_METRICS
+    }
+    metrics |= {"seams": available["seams"]} if seams else {}
+    metrics |= {"clip": available["clip"], "subject_consistency": available["subject"]} if text else {}
     scorer = VideoScorer(metrics, text, FPS)
     scorer.update(frames)
     return breaks_of({name: score.series for name, score in scorer.compute(seams).items()}, FPS, seams)
 
 
 def measure_real_clip(path: Path, number: int) -> Rows:
-    """Returns what the list says of a real clip: its false `alarms`, its `jumps`, and which of these are `found`.
+    """Count the labelled jumps, the detected jumps and the false alarms of each kind in a real clip.
 
     Raises:
-        ConfigError: the weights of a network are missing.
+        ConfigError: If pretrained weights are missing.
     """
     scored, _ = score_and_find_breaks(path, num_frames=CLEAN_FRAMES)
     if scored.lacking:
         raise ConfigError(f"{path.name}: {scored.scores[scored.lacking[0]].reason}")
     breaks = breaks_of({name: score.series for name, score in scored.scores.items()}, scored.probe.fps)
-    slack, jumps = round(scored.probe.fps / 2), JUMPS.get(path.name, ())
-    cuts = [one.frame for one in breaks if one.kind in ("cut", "seam", "flash")]
-    seen = sum(any(abs(cut - jump) <= slack for cut in cuts) for jump in jumps)
-    alarms = [one for one in breaks if not is_labelled_break(path.name, one.kind, one.frame, slack)]
-    where = "other real clips" if number % 2 else "real clips"  # thresholds were chosen on the first of two
+    tolerance = round(scored.probe.fps / 2)
+    jumps = JUMPS.get(path.name, ())
+    cuts = [event.frame for event in breaks if event.kind in ("cut", "seam", "flash")]
+    num_detected = sum(any(abs(cut - jump) <= tolerance for cut in cuts) for jump in jumps)
+    alarms = [event for event in breaks if not is_labelled_break(path.name, event.kind, event.frame, tolerance)]
+    group = "other real clips" if number % 2 else "real clips"  # Thresholds were chosen on the even clips.
     minutes = scored.num_frames / scored.probe.fps / 60
-    return [{"videos": where, "minutes": minutes, "jumps": len(jumps), "found": seen, **_count_by_kind(alarms)}]
+    return [{"videos": group, "minutes": minutes, "jumps": len(jumps), "found": num_detected, **_count_by_kind(alarms)}]
 
 
 def measure_run_drifts(run: Path) -> Rows:
-    """Returns for every video of a run and kind of drift whether the list agrees with the video's ends.
+    """Compare the drifts reported for each video of a results folder with the change from its start to its end.
 
-    A drift is plain where the first and the last five seconds differ by twice what counts; one that is listed is false
-    where they do not differ its way by half of that.
+    A drift is clear if the first and last five seconds differ by at least twice the detection threshold. A reported
+    drift is a false alarm if they differ by less than half the threshold in the reported direction.
     """
-    rows, store = Rows(), open_records(str(run))
-    for video in store.records():
-        series, end = {name: score.series for name, score in video.scores.items()}, round(5 * video.fps)
-        listed = {one.kind: np.sign(one.size) for one in breaks_of(series, video.fps, video.seams)}
-        ends = []
-        for gauge in (gauge for gauge in GAUGES if gauge.metric in series and gauge.unless not in series[gauge.metric]):
+    rows = Rows()
+    for video in open_records(str(run)).records():
+        series = {name: score.series for name, score in video.scores.items()}
+        window = round(5 * video.fps)
+        reported_signs = {event.kind: np.sign(event.size) for event in breaks_of(series, video.fps, video.seams)}
+        changes = []
+        for gauge in GAUGES:
+            if gauge.metric not in series or gauge.unless in series[gauge.metric]:
+                continue
             values = np.array(series[gauge.metric][gauge.mean or gauge.series], dtype=float)
-            seen = np.log2(values) if gauge.relative else gauge.scale * values
-            ends.append((gauge, (seen[-end:].mean() - seen[:end].mean()) / gauge.least))
-        for kind in {gauge.kind for gauge, _ in ends}:
-            own = [(gauge.worse or np.sign(change), change) for gauge, change in ends if gauge.kind == kind]
-            plain, found = any(worse * change >= 2 for worse, change in own), kind in listed
-            false = found and all(listed[kind] * change < 0.5 for _, change in own)
-            counts = {"plain drifts": plain, "of these listed": plain and found, "all listed": found, "false": false}
-            rows.append({"run": f"`{run.name}`", **counts})
+            scaled = np.log2(values) if gauge.relative else gauge.scale * values
+            changes.append((gauge, (scaled[-window:].mean() - scaled[:window].mean()) / gauge.least))
+        for kind in {gauge.kind for gauge, _ in changes}:
+            signed = [(gauge.worse or np.sign(change), change) for gauge, change in changes if gauge.kind == kind]
+            is_clear = any(worse * change >= 2 for worse, change in signed)
+            is_reported = kind in reported_signs
+            is_false = is_reported and all(reported_signs[kind] * change < 0.5 for _, change in signed)
+            rows.append(
+                {
+                    "run": f"`{run.name}`",
+                    "clear drifts": is_clear,
+                    "clear drifts reported": is_clear and is_reported,
+                    "all reported": is_reported,
+                    "false alarms": is_false,
+                }
+            )
     return rows
 
 
 def render_card(faults: pd.DataFrame, alarms: pd.DataFrame, runs: pd.DataFrame) -> str:
-    """Returns the card from the rows of `measure_fault_detection`, of `count_clean_alarms` and `measure_real_clip`, and of `measure_run_drifts`."""
-    found = {}
-    for fault, own in faults.groupby("fault", sort=False):
-        shares = own.groupby("strength")[["soon", "at_all"]].mean()
-        doses = ", ".join(f"{strength:g}" for strength in shares.index)
-        found[f"{fault} ({doses} {FAULT_UNITS[fault]})"] = {
-            "shown as": ", ".join(EXPECTED_KINDS[fault]),
-            **{f"strength {place}": share for place, share in enumerate(shares.soon, start=1)},
-            "at any time, strength 2": shares.at_all.iloc[1],
+    """Return the card of break detection as Markdown.
+
+    Args:
+        faults: The rows of `measure_fault_detection`.
+        alarms: The rows of `count_clean_alarms` and `measure_real_clip`.
+        runs: The rows of `measure_run_drifts`. May be empty.
+    """
+    detection_rates = {}
+    for fault, fault_rows in faults.groupby("fault", sort=False):
+        rates = fault_rows.groupby("strength")[["on_time", "detected"]].mean()
+        strengths = ", ".join(f"{strength:g}" for strength in rates.index)
+        detection_rates[f"{fault} ({strengths} {FAULT_UNITS[fault]})"] = {
+            "reported as": ", ".join(EXPECTED_KINDS[fault]),
+            **{f"severity {level}": rate for level, rate in enumerate(rates.on_time, start=1)},
+            "at any time, severity 2": rates.detected.iloc[1],
         }
     sums = alarms.groupby("videos", sort=False).sum()
-    kinds = [kind for kind in KINDS if kind not in ("structure", "stagnation")]  # only the new metrics report these
-    often = sums[kinds].div(sums.minutes, axis=0).T.rename(lambda kind: f"{kind}: {KINDS[kind]}")
+    kinds = [kind for kind in KINDS if kind not in ("structure", "stagnation")]  # These have their own cards.
+    alarms_per_minute = sums[kinds].div(sums.minutes, axis=0).T.rename(lambda kind: f"{kind}: {KINDS[kind]}")
     return render_page(
         "breaks",
         scenes=faults.groupby(["fault", "strength"]).size().max(),
         frames=SWEEP_FRAMES,
-        found=pd.DataFrame(found).T.rename_axis("fault"),
+        found=pd.DataFrame(detection_rates).T.rename_axis("corruption"),
         sums=sums,
-        alarms=often.rename_axis("kind"),
+        alarms=alarms_per_minute.rename_axis("kind"),
         runs=runs if runs.empty else runs.groupby("run", sort=False).sum(),
         rule=rule,
         earlier=drift_rules,
@@ -190,23 +214,25 @@ def render_card(faults: pd.DataFrame, alarms: pd.DataFrame, runs: pd.DataFrame) 
 
 
 def main() -> None:
-    """Writes the card."""
+    """Run the measurements and write the card."""
     parser = argparse.ArgumentParser(prog="python -m bench.validation.breaks", description=__doc__)
     parser.add_argument("--out", type=Path, default=Path("docs/metric-cards/breaks.md"))
     parser.add_argument("--clips", type=Path, help="folder of real clips")
-    parser.add_argument("--runs", type=Path, nargs="*", default=[], help="folders or bundles with real drifts")
-    parser.add_argument("--scenes", type=int, default=12)
-    parser.add_argument("--workers", type=int, default=0, help="processes; 0 for one per core")
+    parser.add_argument(
+        "--runs", type=Path, nargs="*", default=[], help="results folders or bundles whose videos drift"
+    )
+    parser.add_argument("--scenes", type=int, default=12, help="number of toy scenes")
+    parser.add_argument("--workers", type=int, default=0, help="number of processes; 0 for one per core")
     options = parser.parse_args()
     paths = sorted(options.clips.iterdir()) if options.clips else []
     videos = [path for path in paths if path.suffix in (".mp4", ".gif", ".mkv")]
-    scenes = range(1, 2 * options.scenes, 2)  # thresholds were chosen on the even ones
+    scenes = range(1, 2 * options.scenes, 2)  # Thresholds were chosen on the even scenes.
     faults = [partial(measure_fault_detection, number, fault) for fault in EXPECTED_KINDS for number in scenes]
-    sound = [partial(count_clean_alarms, number) for number in scenes]
-    sound += [partial(measure_real_clip, path, number) for number, path in enumerate(videos)]
+    clean = [partial(count_clean_alarms, number) for number in scenes]
+    clean += [partial(measure_real_clip, path, number) for number, path in enumerate(videos)]
     runs = [partial(measure_run_drifts, run) for run in options.runs]
-    parts = {"faults": faults, "false alarms": sound, "runs": runs}
-    text = render_card(*(collect_rows(title, tasks, options.workers) for title, tasks in parts.items()))
+    stages = {"faults": faults, "false alarms": clean, "runs": runs}
+    text = render_card(*(collect_rows(title, tasks, options.workers) for title, tasks in stages.items()))
     options.out.write_text(text, encoding="utf-8")
 
 

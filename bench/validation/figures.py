@@ -1,7 +1,8 @@
-"""Draws the answers of a metric to doses: the same results give the same bytes."""
+"""Plot each metric's response to corruption severity. The same results give byte-identical files."""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -15,46 +16,48 @@ from bench.validation.severity_sweep import STRENGTHS
 from generators.mini.faults import STRENGTH_UNITS
 
 PLOTTED_MEASUREMENTS = {"mawe": ("mawe", "mawe_mini"), "stillness": ("stillness",)}
-"""Readings that share the axes of a metric's figure, where that is not all of them: those in the same unit."""
+"""The measurements to plot for metrics whose measurements do not all share a unit."""
 
 PANELS_PER_ROW = 4
-"""Panels side by side in the figure of a metric; one for every fault."""
+"""The number of columns in a figure, which has one panel per corruption."""
 
 
-def save_severity_figures(doses: pd.DataFrame, answers: pd.DataFrame, folder: Path) -> None:
-    """Writes `METRIC-doses.png` for every metric that was measured into an existing folder."""
+def save_severity_figures(sweep: pd.DataFrame, responses: pd.DataFrame, folder: Path) -> None:
+    """Write `METRIC-doses.png` into an existing folder for each measured metric."""
     with report_style():
-        for metric in dict.fromkeys(reading.metric for reading in MEASUREMENTS):
-            if names := select_plotted_measurements(answers, metric):
-                figure = _create_severity_figure(doses, answers, names)
-                figure.savefig(folder / f"{metric}-doses.png", dpi=90, metadata={"Software": None})
+        for metric in dict.fromkeys(measurement.metric for measurement in MEASUREMENTS):
+            if names := select_plotted_measurements(responses, metric):
+                figure = _create_severity_figure(sweep, responses, names)
+                figure.savefig(folder / f"{metric}-sweep.png", dpi=90, metadata={"Software": None})
 
 
-def select_plotted_measurements(answers: pd.DataFrame, metric: str) -> list[str]:
-    """Returns the readings of a metric that its figure shows."""
-    names = PLOTTED_MEASUREMENTS.get(metric, [reading.name for reading in MEASUREMENTS if reading.card == metric])
-    return [name for name in names if name in set(answers.reading)]
-
-
-def _create_severity_figure(doses: pd.DataFrame, answers: pd.DataFrame, names: Sequence[str]) -> Figure:
-    """Draws one panel per fault: median and quartiles over scenes against the dose."""
-    rows = -(-len(STRENGTHS) // PANELS_PER_ROW)
-    figure = create_figure(11.0, 2.8 * rows)
-    grid = figure.add_gridspec(
-        rows, PANELS_PER_ROW, left=0.06, right=0.99, top=0.96, bottom=0.1, wspace=0.26, hspace=0.62
+def select_plotted_measurements(responses: pd.DataFrame, metric: str) -> list[str]:
+    """Return the names of the measurements in a metric's figure."""
+    names = PLOTTED_MEASUREMENTS.get(
+        metric, [measurement.name for measurement in MEASUREMENTS if measurement.card == metric]
     )
-    verdicts = answers[answers.reading == names[0]].set_index("fault").verdict
-    for place, fault in enumerate(STRENGTHS):
-        axes = figure.add_subplot(grid[divmod(place, PANELS_PER_ROW)])
+    return [name for name in names if name in set(responses.reading)]
+
+
+def _create_severity_figure(sweep: pd.DataFrame, responses: pd.DataFrame, names: Sequence[str]) -> Figure:
+    """Plot the median and quartiles over scenes against severity, with one panel per corruption."""
+    num_rows = math.ceil(len(STRENGTHS) / PANELS_PER_ROW)
+    figure = create_figure(11.0, 2.8 * num_rows)
+    grid = figure.add_gridspec(
+        num_rows, PANELS_PER_ROW, left=0.06, right=0.99, top=0.96, bottom=0.1, wspace=0.26, hspace=0.62
+    )
+    verdicts = responses[responses.reading == names[0]].set_index("fault").verdict
+    for position, fault in enumerate(STRENGTHS):
+        axes = figure.add_subplot(grid[divmod(position, PANELS_PER_ROW)])
         axes.grid(visible=True)
         for index, name in enumerate(names):
             _plot_response(
-                axes, doses[(doses.reading == name) & (doses.fault == fault)], MEASUREMENTS_BY_NAME[name].title, index
+                axes, sweep[(sweep.reading == name) & (sweep.fault == fault)], MEASUREMENTS_BY_NAME[name].title, index
             )
         axes.set_title(f"{fault}: {verdicts[fault]}")
         axes.set_xlabel(STRENGTH_UNITS[fault].replace(" that ", "\nthat ").replace(" (", "\n("), fontsize=8)
-        axes.set_xticks(range(1 + len(STRENGTHS[fault])), ["0", *(f"{dose:g}" for dose in STRENGTHS[fault])])
-        if place % PANELS_PER_ROW == 0:
+        axes.set_xticks(range(1 + len(STRENGTHS[fault])), ["0", *(f"{strength:g}" for strength in STRENGTHS[fault])])
+        if position % PANELS_PER_ROW == 0:
             axes.set_ylabel(MEASUREMENTS_BY_NAME[names[0]].title if len(names) == 1 else names[0])
     if len(names) > 1:
         figure.legend(*figure.axes[0].get_legend_handles_labels(), loc="lower right", frameon=False)
@@ -62,9 +65,9 @@ def _create_severity_figure(doses: pd.DataFrame, answers: pd.DataFrame, names: S
 
 
 def _plot_response(axes: Axes, rows: pd.DataFrame, title: str, index: int) -> None:
-    low, middle, high = (rows.groupby("dose").value.quantile(part) for part in (0.25, 0.5, 0.75))
-    x = range(len(middle))
-    axes.plot(x, middle, marker=MARKERS[index], markersize=4, color=COLORS[index], label=title)
+    low, median, high = (rows.groupby("dose").value.quantile(quantile) for quantile in (0.25, 0.5, 0.75))
+    x = range(len(median))
+    axes.plot(x, median, marker=MARKERS[index], markersize=4, color=COLORS[index], label=title)
     axes.fill_between(x, low, high, color=COLORS[index], alpha=0.15, linewidth=0)
-    if 0 < LOG_SCALE_RATIO * middle.min() < middle.max():
+    if 0 < LOG_SCALE_RATIO * median.min() < median.max():
         axes.set_yscale("log")

@@ -1,7 +1,7 @@
-"""Optical flow against the exact one: the end-point error of every estimator, and what MAWE's warp makes of its flow.
+"""Compare optical flow estimators with the exact flow, by end-point error and by MAWE's warp error.
 
 Example:
-    >>> (errors,) = flow_rows("dis", "", clip=0)
+    >>> (errors,) = measure_flow_error("dis", "", clip=0)
     >>> errors["visible"] < 4.0
     True
 """
@@ -21,41 +21,48 @@ from metrics.flow.resizing import resize_frames
 from metrics.flow.warping import pair_numbers
 
 PAIRS_PER_CLIP = 4
-"""Consecutive frame pairs per clip."""
+"""The number of consecutive frame pairs per clip."""
 
 WARP_COLUMNS = ("its flow", "true flow", "no flow")
-"""Columns with the warp error along a flow, grey levels squared."""
+"""The columns with the warp error, in squared gray levels, for the estimated, the true and zero flow."""
 
 
 def measure_flow_error(estimator: str, weights: str, clip: int) -> Rows:
-    """Returns the errors of an estimator, means over consecutive pairs of a clip.
+    """Return an estimator's mean errors on one clip at `FLOW_SIZE`.
 
-    These are the end-point error over all pixels at `FLOW_SIZE`, over those that are `visible` in both frames and over
-    the `occluded` others, the error of saying that `nothing moves`, and `WARP_COLUMNS`.
+    The row has the end-point error over `all`, `visible` and `occluded` pixels, the end-point error of zero flow
+    (`nothing moves`), and the `WARP_COLUMNS`.
 
     Args:
-        estimator: its name.
-        weights: its file or folder.
-        clip: number of the clip, which is the seed of everything in it.
+        estimator: The name of the flow estimator.
+        weights: The file or folder with its weights.
+        clip: The index of the clip, which seeds its content.
     """
     rng = np.random.default_rng([128, clip])
-    world, start = Clip(random_scene(rng, two_things=0.4), int(rng.integers(2**31))), int(rng.integers(0, 200))
-    frames = resize_frames(world.render(start, start + PAIRS_PER_CLIP + 1), FLOW_SIZE)
-    truth = [world.flow(start + pair, size=FLOW_SIZE) for pair in range(PAIRS_PER_CLIP)]
-    true, hidden = (torch.from_numpy(np.stack(part)) for part in zip(*truth, strict=True))
+    video = Clip(random_scene(rng, two_things=0.4), int(rng.integers(2**31)))
+    start = int(rng.integers(0, 200))
+    frames = resize_frames(video.render(start, start + PAIRS_PER_CLIP + 1), FLOW_SIZE)
+    truth = [video.flow(start + pair, size=FLOW_SIZE) for pair in range(PAIRS_PER_CLIP)]
+    true_flow, occluded = (torch.from_numpy(np.stack(part)) for part in zip(*truth, strict=True))
     stream = load_estimator(estimator, weights).stream()
-    found = torch.cat([pair.flow for pair in (*stream.push(frames), *stream.flush())])
-    error = (found - true).norm(dim=1)
-    errors = {"all": error, "visible": error[~hidden], "occluded": error[hidden], "nothing moves": true.norm(dim=1)}
-    seen = torch.where(hidden[:, None], torch.nan, true)  # hidden pixels go nowhere, so that they claim no cell
-    for name, flow in zip(WARP_COLUMNS, (found, seen, torch.zeros_like(true)), strict=True):
+    estimated_flow = torch.cat([pair.flow for pair in (*stream.push(frames), *stream.flush())])
+    error = (estimated_flow - true_flow).norm(dim=1)
+    errors = {
+        "all": error,
+        "visible": error[~occluded],
+        "occluded": error[occluded],
+        "nothing moves": true_flow.norm(dim=1),
+    }
+    # NaN keeps occluded pixels from overwriting visible ones in the forward warp.
+    visible_flow = torch.where(occluded[:, None], torch.nan, true_flow)
+    for name, flow in zip(WARP_COLUMNS, (estimated_flow, visible_flow, torch.zeros_like(true_flow)), strict=True):
         errors[name] = pair_numbers(frames[:-1], frames[1:], flow).warp_error
     means = {name: float(values.mean()) for name, values in errors.items()}
-    return [{"estimator": estimator, "background": world.scene.background, **means}]
+    return [{"estimator": estimator, "background": video.scene.background, **means}]
 
 
 def summarize_flow_errors(rows: pd.DataFrame) -> pd.DataFrame:
-    """Returns the means of every estimator, and its error in the median clip, the worst one, and on each background."""
+    """Return each estimator's mean errors, and its error on the median clip, the worst clip and each background."""
     clips = rows.groupby("estimator", sort=False)
     spread = clips["all"].agg(["size", "median", "max"]).set_axis(["clips", "median clip", "worst clip"], axis=1)
     backgrounds = rows.pivot_table("all", "estimator", "background", sort=False)

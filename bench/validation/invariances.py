@@ -1,7 +1,7 @@
-"""Harmless changes: scores must hardly move with resolution and lossy coding.
+"""Check that scores barely change with resolution and lossy compression.
 
 Example:
-    >>> {row["change"] for row in change_rows(instruments(), video=0)}   # doctest: +SKIP
+    >>> {row["change"] for row in measure_invariance(create_metrics(), video=0)}   # doctest: +SKIP
     {'2 times larger', '4 times larger', 'H.264 at CRF 10', …}
 """
 
@@ -28,13 +28,13 @@ from metrics.api import Metric
 from metrics.scoring import VideoScorer
 
 SCALES = (2, 4)
-"""Factors by which frames are enlarged."""
+"""The upscaling factors."""
 
 CRFS = (10, 18, 23, 28, 35)
-"""Constant rate factors of H.264, from hardly visible to poor; 23 is the encoder's default."""
+"""The H.264 constant rate factors, from nearly lossless to poor. The encoder's default is 23."""
 
 ENCODING_SCALE = 4
-"""Factor by which frames are enlarged before coding: at 64 pixels, a codec's blocks are half as large as an object."""
+"""The upscaling factor before encoding. At 64 pixels, a codec block would be half the size of an object."""
 
 TOLERANCES = {
     "scuts": 0.0,
@@ -50,10 +50,13 @@ TOLERANCES = {
     "subject": 0.02,
     "background": 0.02,
 }
-"""Largest harmless move of readings that may be zero or lie near one, in their unit."""
+"""The absolute tolerances of measurements whose value can be near zero."""
 
-UPSCALING_TOLERANCE, ENCODING_TOLERANCE = 0.1, 0.25
-"""The same for all others, as a share of their value."""
+UPSCALING_TOLERANCE = 0.1
+"""The relative tolerance of all other measurements under upscaling."""
+
+ENCODING_TOLERANCE = 0.25
+"""The relative tolerance of all other measurements under compression."""
 
 VIDEO_FAULTS = (
     Fault("freeze", 0.0),
@@ -61,11 +64,11 @@ VIDEO_FAULTS = (
     Fault("freeze", 12, CHUNK_FRAMES),
     Fault("seam", 8, CHUNK_FRAMES, CHUNK_FRAMES),
 )
-"""Faults of the videos, in turn: none, a cut, a frozen span, seams. So no metric is constant."""
+"""The corruptions that the videos cycle through so that every metric varies: none, a cut, a freeze and seams."""
 
 
 def measure_invariance(metrics: Mapping[str, Metric], video: int) -> Rows:
-    """Returns the readings of one video before and after every change, and the share by which they may move."""
+    """Return each measurement of one video before and after each change, with its relative tolerance (`share`)."""
     scene, seed = sample_scene(256, video)
     frames = FaultyClip(scene, seed, VIDEO_FAULTS[video % len(VIDEO_FAULTS)], SWEEP_FRAMES).render(0, SWEEP_FRAMES)
     changes = [(f"{scale} times larger", UPSCALING_TOLERANCE, upscale(frames, scale)) for scale in SCALES]
@@ -74,19 +77,22 @@ def measure_invariance(metrics: Mapping[str, Metric], video: int) -> Rows:
     ]
     before = _measure(metrics, caption(scene), frames)
     return [
-        {"change": change, "reading": name, "share": share, "before": before[name], "after": after}
-        for change, share, changed in changes
+        {"change": change, "reading": name, "share": tolerance, "before": before[name], "after": after}
+        for change, tolerance, changed in changes
         for name, after in _measure(metrics, caption(scene), changed).items()
     ]
 
 
 def summarize_invariance(rows: pd.DataFrame) -> pd.DataFrame:
-    """Returns how far readings move, and whether the median move is tolerated; none may flip to or from undefined."""
-    relative = ~rows.reading.isin(TOLERANCES)
+    """Summarize the effect of each change on each measurement.
+
+    The invariance `holds` if the median effect is within tolerance and no value becomes defined or undefined (`flips`).
+    """
+    is_relative = ~rows.reading.isin(TOLERANCES)
     moves = rows.assign(
-        move=(rows.after - rows.before).abs() / rows.before.abs().clip(lower=1e-12).where(relative, 1.0),
+        move=(rows.after - rows.before).abs() / rows.before.abs().clip(lower=1e-12).where(is_relative, 1.0),
         flip=rows.after.isna() != rows.before.isna(),
-        relative=relative,
+        relative=is_relative,
         tolerance=rows.reading.map(TOLERANCES).fillna(rows.share),
     )
     table = moves.groupby(["change", "reading", "relative", "tolerance"], sort=False, as_index=False).agg(
@@ -96,13 +102,13 @@ def summarize_invariance(rows: pd.DataFrame) -> pd.DataFrame:
 
 
 def upscale(frames: Frames, scale: int) -> Frames:
-    """Returns frames [T, scale * H, scale * W, 3], bicubic."""
+    """Upscale frames bicubically to [T, scale * H, scale * W, 3]."""
     size = (scale * frames.shape[2], scale * frames.shape[1])
     return np.stack([np.asarray(cv2.resize(f, size, interpolation=cv2.INTER_CUBIC), np.uint8) for f in frames])
 
 
 def reencode(frames: Frames, crf: int) -> Frames:
-    """Returns the frames after H.264 in the usual colour format (4:2:0), decoded as any file is."""
+    """Encode frames as H.264 with 4:2:0 chroma subsampling, and decode them with the regular video reader."""
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / "coded.mp4"
         write_h264(path, frames, crf)
@@ -110,10 +116,11 @@ def reencode(frames: Frames, crf: int) -> Frames:
 
 
 def write_h264(path: Path, frames: Frames, crf: int = 23) -> None:
-    """Writes frames as most generators do: H.264, 4:2:0."""
+    """Write frames as H.264 with 4:2:0 chroma subsampling, as most generators do."""
     with av.open(str(path), "w") as container:
         stream = container.add_stream("libx264", rate=round(FPS))
-        stream.height, stream.width, stream.pix_fmt = frames.shape[1], frames.shape[2], "yuv420p"
+        stream.height, stream.width = frames.shape[1:3]
+        stream.pix_fmt = "yuv420p"
         stream.codec_context.thread_count = 1
         stream.options = {"crf": str(crf), "preset": "medium"}
         for frame in frames:
@@ -125,6 +132,6 @@ def _measure(metrics: Mapping[str, Metric], text: str, frames: Frames) -> dict[s
     scorer = VideoScorer(metrics, text, FPS)
     scorer.update(frames)
     scores = scorer.compute(SEAMS)
-    # Every definition of drift reads the series that `exposure` stands for.
-    readings = [reading for reading in MEASUREMENTS if reading.tool in scores and not reading.drift]
-    return {reading.name: reading.of(scores) for reading in readings}
+    # The drift definitions are skipped, because they use the same series as `exposure`.
+    measurements = [measurement for measurement in MEASUREMENTS if measurement.tool in scores and not measurement.drift]
+    return {measurement.name: measurement.extract(scores) for measurement in measurements}

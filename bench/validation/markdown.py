@@ -1,4 +1,4 @@
-"""Markdown for the cards and the studies: tables of pandas, and pages from the texts in `templates/`."""
+"""Render DataFrames and the templates in `templates/` as Markdown."""
 
 from __future__ import annotations
 
@@ -9,7 +9,9 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 
 
 def markdown_table(table: pd.DataFrame, form: str = "g") -> str:
-    """Returns a table with its index as the first column; `form` formats fractions, and what is missing stays empty.
+    """Format a DataFrame as a Markdown table, with its index as the first column.
+
+    `form` is the format specification for floats. Missing values are left empty.
 
     Example:
         >>> print(markdown_table(pd.DataFrame({"cuts": [2], "recall": [0.5]}, ["pan"]).rename_axis("video"), ".0%"))
@@ -19,14 +21,14 @@ def markdown_table(table: pd.DataFrame, form: str = "g") -> str:
     """
     cells = table.map(lambda cell: format(cell, form if isinstance(cell, float) else ""), na_action="ignore").fillna("")
     rows = [(table.index.name or "", *table.columns), *cells.itertuples()]
-    head, *body = (f"| {' | '.join(map(str, row))} |" for row in rows)
-    return "\n".join([head, "|---" * len(rows[0]) + "|", *body])
+    header, *body = (f"| {' | '.join(map(str, row))} |" for row in rows)
+    return "\n".join([header, "|---" * len(rows[0]) + "|", *body])
 
 
 def render_page(template: str, **values: object) -> str:
-    """Returns the text of a template, with one empty line between its parts where it leaves some out."""
+    """Render a template and collapse consecutive blank lines."""
     templates = Environment(
-        autoescape=False,  # noqa: S701 - Markdown of our own texts
+        autoescape=False,  # noqa: S701 - the output is Markdown, built from trusted text
         loader=PackageLoader("bench.validation", "templates"),
         undefined=StrictUndefined,
         trim_blocks=True,

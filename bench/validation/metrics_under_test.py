@@ -1,9 +1,9 @@
 """The metrics and flow estimators under validation, derived from the metric cards in `metrics.cards`.
 
 Example:
-    >>> sorted({*instruments(network=True)} - {*instruments()})[:3]
+    >>> sorted({*create_metrics(network=True)} - {*create_metrics()})[:3]
     ['dynamic', 'jumps', 'mawe_mini']
-    >>> [reading.name for reading in MEASUREMENTS if reading.metric == "stillness"]
+    >>> [measurement.name for measurement in MEASUREMENTS if measurement.metric == "stillness"]
     ['stillness', 'repeated']
 """
 
@@ -23,25 +23,31 @@ from metrics.api import Metric, Score, mean_or_none
 from metrics.cards import load_cards
 
 FLOW_SIZE = 128
-"""Side in pixels that frames are resized to for optical flow, as in the mini profile."""
+"""The side length in pixels at which optical flow is computed, as in the `mini` profile."""
 
-RAFT, CLIP, ENCODER = "mini:raft", "mini:clip_score", "mini:svd/image_encoder"
-"""Miniature networks: of flow; of CLIP scores, which also stands in for ViT-B/32; and in place of DINO and DINOv2."""
+RAFT = "mini:raft"
+"""The toy optical flow model."""
+
+CLIP = "mini:clip_score"
+"""The toy model that replaces CLIP ViT-B/32."""
+
+ENCODER = "mini:svd/image_encoder"
+"""The toy model that replaces DINO and DINOv2."""
 
 
 @dataclass(frozen=True)
 class Measurement:
-    """One number of a score.
+    """A number that is extracted from a metric's score and validated.
 
     Attributes:
-        name: identifier in tables and JSON.
-        metric: the metric it belongs to.
-        title: for people.
-        better: which way is good.
-        part: entry of `Score.parts`; empty for the value.
-        tool: which of the `create_metrics` gives the score.
-        least: smallest change that matters, in its unit; 0 to measure by the spread of videos without a fault alone.
-        drift: name in `metrics.aggregation.drift.DRIFTS`, applied to the mean luma of the frames; empty for none.
+        name: The identifier in tables and in `numbers.json`.
+        metric: The name of the metric.
+        title: The label in tables and figures.
+        better: The good direction.
+        part: The key in `Score.parts`, or empty for the score's value.
+        tool: The key in `create_metrics()` of the metric instance that computes the score.
+        least: The smallest change that matters, in the number's unit. If 0, only the spread among clean videos counts.
+        drift: A key of `metrics.aggregation.drift.DRIFTS` to apply to the frames' mean luma, or empty.
     """
 
     name: str
@@ -55,11 +61,11 @@ class Measurement:
 
     @property
     def card(self) -> str:
-        """Name of its page."""
+        """The name of the page that shows this measurement."""
         return "drift" if self.drift else self.metric
 
-    def of(self, scores: Mapping[str, Score]) -> float:
-        """Returns the number, NaN where it is undefined."""
+    def extract(self, scores: Mapping[str, Score]) -> float:
+        """Return this measurement from a video's scores, or NaN if it is undefined."""
         score = scores[self.tool]
         value = score.parts.get(self.part) if self.part else score.value
         value = _compute_luma_drift(score, self.drift) if self.drift else value
@@ -83,11 +89,11 @@ def _list_measurements() -> tuple[Measurement, ...]:
 MEASUREMENTS = _list_measurements()
 """The rows of the table that shows how each metric responds to each corruption."""
 
-MEASUREMENTS_BY_NAME = {reading.name: reading for reading in MEASUREMENTS}
+MEASUREMENTS_BY_NAME = {measurement.name: measurement for measurement in MEASUREMENTS}
 
 
 def _compute_luma_drift(score: Score, name: str) -> float | None:
-    """Returns the size of a drift of the mean luma, in percent of the range, or relative where the definition is."""
+    """Return the absolute drift of the mean luma, in percent of the range unless the definition is relative."""
     luma = [100 * (value or 0.0) for value in score.series["luma"]]
     drift = DRIFTS[name].read(lambda start, stop: mean_or_none(luma[start:stop]), len(luma), FPS)
     return None if drift is None else abs(drift)
@@ -121,9 +127,9 @@ def create_metrics(network: bool = False) -> dict[str, Metric]:
 
 
 def find_flow_estimators() -> dict[str, str]:
-    """Returns the flow estimators whose weights are on this machine, with these weights."""
-    found = {"dis": "", "mini": str(resolve_weights(RAFT))}
+    """Return the weights path of each flow estimator that is available locally."""
+    weights = {"dis": "", "mini": str(resolve_weights(RAFT))}
     for entry in weights_table():
         if entry.repository.startswith("Raft_Large") and (file := find_weights(entry)):
-            found["raft_large"] = str(file)
-    return found
+            weights["raft_large"] = str(file)
+    return weights

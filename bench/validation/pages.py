@@ -1,6 +1,6 @@
-"""Writes the validation: an index, a card for every metric, pages on drift and optical flow, and all numbers.
+"""Write the metric cards, their index and `numbers.json` from the results of a validation.
 
-The texts are templates in `templates/`; here are their tables.
+This module builds the tables. The text is in `templates/` and `metrics/cards.toml`.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from metrics.cards import load_cards
 from metrics.continuity.scuts import MIN_SCENE_LEN
 
 RECORDED_PACKAGES = ("numpy", "opencv-python-headless", "scenedetect-headless", "torch", "open_clip_torch", "av")
-"""Packages that the numbers depend on."""
+"""The packages whose versions affect the results."""
 
 VERDICT_SYMBOLS = {
     "sees": "●",
@@ -36,22 +36,39 @@ VERDICT_SYMBOLS = {
     "rewards": "▼",
     "undefined": "–",
 }
-"""Signs of the verdicts in the index."""
+"""The symbol of each verdict in the index."""
 
 VERDICT_PHRASES = {
-    "sees": "It sees",
-    "detects": "It detects, from the given dose on but not in proportion,",
-    "faint": "It answers faintly (a change too small to matter) to",
-    "in part": "It answers in part to",
-    "blind": "It is **blind** to",
-    "rewards": "It **rewards** (the stronger the fault, the better the score)",
-    "undefined": "It has no value under",
+    "sees": "Tracks the severity of",
+    "detects": "Detects, but does not track the severity of",
+    "faint": "Responds negligibly to",
+    "in part": "Responds inconsistently to",
+    "blind": "Does not detect",
+    "rewards": "Wrongly improves with",
+    "undefined": "Undefined for",
 }
-"""Beginnings of the sentences of a card, by verdict."""
+"""The label that introduces the corruptions with each verdict on a card."""
+
+COLUMN_LABELS = {
+    "its flow": "estimated flow",
+    "no flow": "zero flow",
+    "nothing moves": "zero flow",
+    "true": "true cuts",
+    "found": "detected",
+    "right": "correct",
+}
+"""Table headings for keys of `numbers.json` that do not explain themselves."""
 
 
 class Tables(NamedTuple):
-    """All results: those of `answers`, `flow_table`, `cut_table` and `change_table`."""
+    """The results of a validation. The field names are keys of `numbers.json`.
+
+    Attributes:
+        answers: The result of `classify_responses`.
+        flow: The result of `summarize_flow_errors`.
+        cuts: The result of `summarize_cuts`.
+        changes: The result of `summarize_invariance`.
+    """
 
     answers: pd.DataFrame
     flow: pd.DataFrame
@@ -60,80 +77,87 @@ class Tables(NamedTuple):
 
 
 def write_pages(tables: Tables, out: Path, *, quick: bool = False) -> None:
-    """Writes pages and `numbers.json` into an existing folder; `quick` says in the index that numbers are too few."""
+    """Write the pages and `numbers.json` into an existing folder. `quick` adds a warning about the small sample."""
     versions = {name: installed_version(name) or "missing" for name in RECORDED_PACKAGES}
     numbers = {"versions": versions} | {name: _to_records(table) for name, table in tables._asdict().items()}
-    sentences = {name: _describe_responses(own) for name, own in tables.answers.groupby("reading", sort=False)}
+    (out / "numbers.json").write_text(json.dumps(numbers, indent=0, ensure_ascii=False) + "\n", encoding="utf-8")
+    write_markdown(tables, versions, out, quick=quick)
+
+
+def write_markdown(tables: Tables, versions: dict[str, str], out: Path, *, quick: bool) -> None:
+    """Write the index, the metric cards, and the pages on drift and optical flow into an existing folder."""
+    descriptions = {name: _describe_responses(rows) for name, rows in tables.answers.groupby("reading", sort=False)}
     texts = {
-        "numbers.json": json.dumps(numbers, indent=0, ensure_ascii=False) + "\n",
         "README.md": _render_index(tables, versions, quick),
-        "drift.md": render_page("drift", drifts=DRIFTS, sentences=sentences),
+        "drift.md": render_page("drift", drifts=DRIFTS, descriptions=descriptions),
         "flow.md": _render_flow_page(tables.flow),
     }
     for metric, card in load_cards().items():
-        drawn = select_plotted_measurements(tables.answers, metric)
+        plotted = select_plotted_measurements(tables.answers, metric)
         texts[f"{metric}.md"] = render_page(
             "card",
             metric=metric,
             card=card,
-            sentences={
+            descriptions={
                 MEASUREMENTS_BY_NAME[name].title: text
-                for name, text in sentences.items()
+                for name, text in descriptions.items()
                 if MEASUREMENTS_BY_NAME[name].card == metric
             },
-            drawn=[MEASUREMENTS_BY_NAME[name].title for name in drawn],
-            scenes=tables.answers.scenes[tables.answers.reading.isin(drawn)].unique(),
-            more=_render_cuts_section(tables.cuts) if metric == "scuts" else "",
+            plotted=[MEASUREMENTS_BY_NAME[name].title for name in plotted],
+            scenes=tables.answers.scenes[tables.answers.reading.isin(plotted)].unique(),
+            extra_section=_render_cuts_section(tables.cuts) if metric == "scuts" else "",
         )
     for name, text in texts.items():
         (out / name).write_text(text, encoding="utf-8")
 
 
 def _to_records(table: pd.DataFrame) -> list[dict[str, Any]]:
-    """Returns a table for JSON, numbers rounded to five digits: more would differ from machine to machine."""
-    short = table.map(lambda value: float(f"{value:.5g}") if isinstance(value, float) else value)
-    return list(json.loads(short.to_json(orient="records", double_precision=15)))
+    """Convert a table to JSON records with five significant digits. Further digits differ between machines."""
+    rounded = table.map(lambda value: float(f"{value:.5g}") if isinstance(value, float) else value)
+    return list(json.loads(rounded.to_json(orient="records", double_precision=15)))
 
 
-def _describe_responses(answers: pd.DataFrame) -> str:
-    """Returns the answers of one reading in words; what it detects has the weakest dose at which it does."""
+def _describe_responses(responses: pd.DataFrame) -> str:
+    """Return a Markdown list of the corruptions with each verdict, for one measurement."""
     faults: dict[str, list[str]] = {verdict: [] for verdict in VERDICT_PHRASES}
-    for row in answers.itertuples():
-        start = f" (from {STRENGTHS[row.fault][row.threshold]:g})" if row.verdict == "detects" else ""
-        faults[row.verdict].append(row.fault + start)
-    return " ".join(f"{VERDICT_PHRASES[verdict]} {', '.join(own)}." for verdict, own in faults.items() if own)
+    for row in responses.itertuples():
+        threshold = f" (from {STRENGTHS[row.fault][row.threshold]:g})" if row.verdict == "detects" else ""
+        faults[row.verdict].append(row.fault + threshold)
+    return "\n".join(f"- {VERDICT_PHRASES[verdict]}: {', '.join(names)}" for verdict, names in faults.items() if names)
 
 
 def _render_index(tables: Tables, versions: dict[str, str], quick: bool) -> str:
-    answers, changes = tables.answers, tables.changes
-    signs = {}
-    for (name, scenes), own in answers.groupby(["reading", "scenes"], sort=False):
-        few = f" ({scenes} scenes)" if scenes < answers.scenes.max() else ""
-        signs[f"[{MEASUREMENTS_BY_NAME[name].title}]({MEASUREMENTS_BY_NAME[name].card}.md){few}"] = own.set_index(
-            "fault"
-        ).verdict.map(VERDICT_SYMBOLS)
-    measured = {MEASUREMENTS_BY_NAME[name].card for name in answers.reading}
-    far = changes[~changes.holds].pivot_table("median", "reading", "change", sort=False, dropna=False)
+    responses = tables.answers
+    changes = tables.changes
+    symbols = {}
+    for (name, scenes), rows in responses.groupby(["reading", "scenes"], sort=False):
+        measurement = MEASUREMENTS_BY_NAME[name]
+        sample_note = f" ({scenes} scenes)" if scenes < responses.scenes.max() else ""
+        label = f"[{measurement.title}]({measurement.card}.md){sample_note}"
+        symbols[label] = rows.set_index("fault").verdict.map(VERDICT_SYMBOLS)
+    measured = {MEASUREMENTS_BY_NAME[name].card for name in responses.reading}
+    violations = changes[~changes.holds].pivot_table("median", "reading", "change", sort=False, dropna=False)
     return render_page(
         "index",
         quick=quick,
-        scenes=answers.scenes.max(),
+        scenes=responses.scenes.max(),
         frames=SWEEP_FRAMES,
         strengths=STRENGTHS,
         units=STRENGTH_UNITS,
-        signs=pd.DataFrame(signs, index=[*STRENGTHS]).T,
+        symbols=pd.DataFrame(symbols, index=[*STRENGTHS]).T,
         unmeasured={name: card for name, card in load_cards().items() if name not in measured},
         rule=verdicts,
-        readings=MEASUREMENTS_BY_NAME.values(),
+        measurements=MEASUREMENTS_BY_NAME.values(),
         changes=changes,
-        outside=far.rename(lambda name: MEASUREMENTS_BY_NAME[name].title).rename_axis(None),
+        violations=violations.rename(lambda name: MEASUREMENTS_BY_NAME[name].title).rename_axis(None),
         versions=versions,
     )
 
 
 def _render_flow_page(flow: pd.DataFrame) -> str:
     table = flow.set_index("estimator")
-    errors, warps = table.drop(columns=["clips", *WARP_COLUMNS]), table[[*WARP_COLUMNS]]
+    errors = table.drop(columns=["clips", *WARP_COLUMNS]).rename(columns=COLUMN_LABELS)
+    warps = table[[*WARP_COLUMNS]].rename(columns=COLUMN_LABELS)
     return render_page(
         "flow", clips=table.clips.max(), pairs=PAIRS_PER_CLIP, size=FLOW_SIZE, errors=errors, warps=warps
     )
@@ -141,14 +165,15 @@ def _render_flow_page(flow: pd.DataFrame) -> str:
 
 def _render_cuts_section(cuts: pd.DataFrame) -> str:
     table = cuts.set_index("kind").rename(VIDEO_KINDS)
-    hard, pans = table[table.true > 0], table[table.true == 0]
+    hard_cuts = table[table.true > 0]
+    pans = table[table.true == 0]
     alarms = pans.pivot(columns="speed", values="found").rename(columns="{:g} ×".format)
     return render_page(
         "cuts",
         frames=CUT_FRAMES,
-        most=MAX_CUTS,
-        shortest=MIN_SCENE_LEN,
-        hard=hard.drop(columns="speed").rename_axis("cuts"),
+        max_cuts=MAX_CUTS,
+        min_scene_length=MIN_SCENE_LEN,
+        hard_cuts=hard_cuts.drop(columns="speed").rename(columns=COLUMN_LABELS).rename_axis("cuts"),
         alarms=alarms.rename_axis("camera"),
         pans=pans.videos.max(),
     )

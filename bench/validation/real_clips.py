@@ -1,10 +1,12 @@
-"""What breaks in the real and generated clips of `bench.validation.breaks`, as seen by eye.
+"""Labels, from visual inspection, of the breaks in the clips that `bench.validation.breaks` uses.
 
-Clips go by their file names. Those that are not named here show no break in their first 240 frames.
+Clips are identified by file name. Unlisted clips have no break in their first 240 frames.
 
 Example:
-    >>> is_known("bikes_cuts_250f.mp4", "cut", frame=77, slack=12), is_known("bikes_cuts_250f.mp4", "colour", 77, 12)
-    (True, False)
+    >>> is_labelled_break("bikes_cuts_250f.mp4", "cut", frame=77, tolerance=12)
+    True
+    >>> is_labelled_break("bikes_cuts_250f.mp4", "colour", frame=77, tolerance=12)
+    False
 """
 
 from __future__ import annotations
@@ -23,7 +25,7 @@ JUMPS: Mapping[str, tuple[int, ...]] = MappingProxyType(
         "seine_long_panda_swing_100f.mp4": (30, 44, 58, 72, 86),
     }
 )
-"""First frames of other pictures."""
+"""The first frame after each jump, by clip."""
 
 DRIFTS: Mapping[str, frozenset[Kind]] = MappingProxyType(
     {
@@ -31,11 +33,11 @@ DRIFTS: Mapping[str, frozenset[Kind]] = MappingProxyType(
         "seine_long_beach_58f.mp4": frozenset({"colour"}),
     }
 )
-"""Kinds of slow changes, whose first frame no eye can tell."""
+"""The kinds of gradual drift in each clip. Their onsets are not labelled."""
 
 
-def is_labelled_break(clip: str, kind: Kind, frame: int, slack: int) -> bool:
-    """Returns whether a clip breaks in this way, jumps no more than some frames away."""
+def is_labelled_break(clip: str, kind: Kind, frame: int, tolerance: int) -> bool:
+    """Return whether a detected break matches a label. Jumps must match within `tolerance` frames."""
     if kind in DRIFTS.get(clip, ()):
         return True
-    return kind in ("cut", "seam", "flash") and any(abs(frame - jump) <= slack for jump in JUMPS.get(clip, ()))
+    return kind in ("cut", "seam", "flash") and any(abs(frame - jump) <= tolerance for jump in JUMPS.get(clip, ()))

@@ -15,7 +15,7 @@ class Counts:
     Attributes:
         scenes: Scenes that receive every corruption.
         network_scenes: How many of these scenes are also scored by metrics that need a model.
-        cut_videos: Videos with cuts to another place. A quarter as many have cuts to any scene.
+        cut_videos: Videos with cuts to another background. A quarter as many have cuts to any scene.
         pan_videos: Videos per kind and speed of camera pan.
         flow_clips: Clips per optical flow estimator.
         floor_clips: Ignored. Every flow clip now also measures the error of zero flow.

@@ -1,10 +1,10 @@
-"""Every fault at rising strength in the same scenes, scored by every metric.
+"""Score the same scenes with every corruption at increasing severity.
 
-The videos of a scene differ in the fault alone, so a change of the score is the response to it.
+The videos of a scene differ only in the corruption, so any change of a score is a response to it.
 
 Example:
     >>> from metrics.motion.stillness import Stillness
-    >>> rows = dose_rows({"stillness": Stillness(flow="")}, scene=0, kinds=("flicker",))
+    >>> rows = sweep_severities({"stillness": Stillness(flow="")}, scene=0, kinds=("flicker",))
     >>> [row["dose"] for row in rows if row["reading"] == "stillness"]
     [0.0, 2, 4, 8, 16, 32]
 """
@@ -26,10 +26,10 @@ from metrics.api import Metric, Score
 from metrics.scoring import VideoScorer
 
 SWEEP_FRAMES = 64
-"""Frames of a video: four chunks of 16."""
+"""The video length: four chunks."""
 
 CHUNK_FRAMES = 16
-"""Frames to a chunk; its joins are declared to the seam metric in all videos, faulty there or not."""
+"""The chunk length. Chunk boundaries are passed to the seam metric for every video, corrupted or not."""
 
 SEAMS = tuple(range(CHUNK_FRAMES, SWEEP_FRAMES, CHUNK_FRAMES))
 
@@ -49,55 +49,65 @@ STRENGTHS: Mapping[str, tuple[float, ...]] = MappingProxyType(
         "stop": (8, 16, 32, 48, 64),
     }
 )
-"""Doses by kind of fault, in its unit (`generators.mini.faults.STRENGTH_UNITS`). The longest seam skips half of the
-shortest
-period of motion: a longer one would bring the object back."""
+"""The severities of each corruption, in the units of `generators.mini.faults.STRENGTH_UNITS`.
+
+The largest seam skips half of the shortest motion period. A larger one would move the object back toward its start.
+"""
 
 STOP_FRAMES = 128
-"""Frames of a video that stops: its first five seconds have to move, and its last five to stand."""
+"""The video length for the `stop` corruption, which needs five moving and five static seconds."""
 
 
 def sweep_severities(metrics: Mapping[str, Metric], scene: int, kinds: Sequence[str] = tuple(STRENGTHS)) -> Rows:
-    """Returns the readings of one scene: by fault, without it (dose 0) and at every strength.
+    """Return each measurement of one scene, for each corruption at severity 0 and at each of its `STRENGTHS`.
 
     Args:
-        metrics: by the name of their tool.
-        scene: its number, which is the seed of everything in it.
-        kinds: which faults.
+        metrics: The metrics by `Measurement.tool`.
+        scene: The index of the scene, which seeds its content.
+        kinds: The corruptions to apply.
     """
-    sound, rows = _score(metrics, scene, Fault("freeze", 0.0)), Rows()
+    clean_scores = _score(metrics, scene, Fault("freeze", 0.0))
+    rows = Rows()
     for kind in kinds:
-        scores = {0.0: _score(metrics, scene, Fault(kind, 0.0)) if kind == "stop" else sound}
-        scores |= {dosed: _score(metrics, scene, create_fault(kind, dosed)) for dosed in STRENGTHS[kind]}
+        scores = {0.0: _score(metrics, scene, Fault(kind, 0.0)) if kind == "stop" else clean_scores}
+        scores |= {strength: _score(metrics, scene, create_fault(kind, strength)) for strength in STRENGTHS[kind]}
         rows += [
-            {"reading": reading.name, "fault": kind, "scene": scene, "dose": dosed, "value": reading.of(score)}
-            for reading in MEASUREMENTS
-            if reading.tool in metrics
-            for dosed, score in scores.items()
+            {
+                "reading": measurement.name,
+                "fault": kind,
+                "scene": scene,
+                "dose": strength,
+                "value": measurement.extract(score),
+            }
+            for measurement in MEASUREMENTS
+            if measurement.tool in metrics
+            for strength, score in scores.items()
         ]
     return rows
 
 
 def create_fault(kind: str, strength: float) -> Fault:
-    """Returns a fault at its place in the video: the second chunk, all seams, or the middle."""
+    """Create a corruption at its standard position: the second chunk, every seam, or the middle of the video."""
     if kind == "seam":
         return Fault(kind, strength, at=CHUNK_FRAMES, every=CHUNK_FRAMES)
     return Fault(kind, strength, at=SWEEP_FRAMES // 2 if kind in ("cut", "return") else CHUNK_FRAMES)
 
 
-def sample_scene(measurement: int, number: int) -> tuple[Scene, int]:
-    """Returns one scene of a measurement, and its seed; every measurement has scenes of its own."""
-    rng = np.random.default_rng([measurement, number])
+def sample_scene(stream: int, number: int) -> tuple[Scene, int]:
+    """Return a random scene and its rendering seed. Each experiment uses its own `stream` of scenes."""
+    rng = np.random.default_rng([stream, number])
     return random_scene(rng, two_things=0.4), int(rng.integers(2**31))
 
 
 def _score(metrics: Mapping[str, Metric], number: int, fault: Fault) -> dict[str, Score]:
     scene, seed = sample_scene(64, number)
     num_frames = SWEEP_FRAMES
-    if fault.kind == "stop":  # many scenes hardly move, so that nothing could stop
-        num_frames, camera = STOP_FRAMES, "pans left"
+    if fault.kind == "stop":  # Force motion, because many scenes barely move.
+        num_frames = STOP_FRAMES
         scene = replace(
-            scene, things=tuple(replace(one, motion="bouncing up and down") for one in scene.things), camera=camera
+            scene,
+            things=tuple(replace(thing, motion="bouncing up and down") for thing in scene.things),
+            camera="pans left",
         )
     scorer = VideoScorer(metrics, caption(scene), FPS)
     for frames in FaultyClip(scene, seed, fault, num_frames).stream():

@@ -1,9 +1,11 @@
-"""Says in a word how a reading answers to rising doses of a fault.
+"""Classify how a measurement responds to increasing severity of a corruption.
 
-Example: three scenes, each without the fault and at three doses.
+Example: three scenes, each clean and at three severities.
     >>> curves = pd.DataFrame([[0, 1, 2, 3], [3, 4, 6, 8], [5, 6, 7, 9]])
-    >>> answer(curves, READINGS["mawe"]).verdict, answer(curves, READINGS["clip"]).verdict
-    ('sees', 'rewards')
+    >>> classify_response(curves, MEASUREMENTS_BY_NAME["mawe"]).verdict
+    'sees'
+    >>> classify_response(curves, MEASUREMENTS_BY_NAME["clip"]).verdict
+    'rewards'
 """
 
 from __future__ import annotations
@@ -17,30 +19,30 @@ import pandas as pd
 from bench.validation.metrics_under_test import MEASUREMENTS_BY_NAME, Measurement
 
 MONOTONE_CORRELATION = 0.8
-"""Median Spearman correlation from which on an answer counts as monotone: one swap of neighbours in six gives 0.94."""
+"""The minimum median Spearman correlation of a monotone response. Swapping two neighbors out of six gives 0.94."""
 
 WEAK_CORRELATION = 0.5
-"""Median correlation below which a metric does not respond."""
+"""The median correlation below which a metric does not respond."""
 
 MIN_WORSE_FRACTION = 0.9
-"""Share of scenes in which the strongest dose must score worse than the clip without a fault."""
+"""The fraction of scenes in which the highest severity must score worse than the clean video."""
 
 MIN_EFFECT_SIZE = 0.1
-"""Change at the strongest dose, in quartile ranges of the clips without a fault, below which a response is faint."""
+"""The change at the highest severity, in interquartile ranges of the clean scores, below which a response is faint."""
 
 
 class Response(NamedTuple):
-    """The answer of a reading to a fault.
+    """The response of a measurement to a corruption. The field names are keys of `numbers.json`.
 
     Attributes:
-        scenes: how many were measured.
-        verdict: the answer in a word.
-        rho: median over scenes of Spearman's correlation between dose and badness.
-        worse: share of scenes in which the strongest dose scores worse than no fault, ties half.
-        change: median over scenes of what the strongest dose does to the value.
-        size: the same as badness, in quartile ranges of the scenes without a fault.
-        threshold: place of the weakest dose from which on most scenes are scored worse; -1 if there is none.
-        undefined: share of scenes without a value at the strongest dose.
+        scenes: The number of scenes.
+        verdict: The class of the response, as defined in the index of the metric cards.
+        rho: The median Spearman correlation with severity, signed so that positive means a worse score.
+        worse: The fraction of scenes that score worse at the highest severity than when clean. Ties count half.
+        change: The median change of the value at the highest severity.
+        size: That change in interquartile ranges of the clean scores, signed like `rho`.
+        threshold: The index of the lowest severity from which most scenes score worse, or -1.
+        undefined: The fraction of scenes without a value at the highest severity.
     """
 
     scenes: int
@@ -53,37 +55,35 @@ class Response(NamedTuple):
     undefined: float
 
 
-def classify_responses(doses: pd.DataFrame) -> pd.DataFrame:
-    """Returns the `Response` of every reading to every fault, from the rows of `dose_rows`."""
+def classify_responses(sweep: pd.DataFrame) -> pd.DataFrame:
+    """Return the `Response` of each measurement to each corruption, from the rows of `sweep_severities`."""
     rows = []
-    for name in (name for name in MEASUREMENTS_BY_NAME if name in set(doses.reading)):
-        for fault, own in doses[doses.reading == name].groupby("fault", sort=False):
-            curves = own.pivot(index="scene", columns="dose", values="value")
-            rows.append(
-                {"reading": name, "fault": fault, **classify_response(curves, MEASUREMENTS_BY_NAME[name])._asdict()}
-            )
+    for name, measurement in MEASUREMENTS_BY_NAME.items():
+        for fault, fault_rows in sweep[sweep.reading == name].groupby("fault", sort=False):
+            curves = fault_rows.pivot(index="scene", columns="dose", values="value")
+            rows.append({"reading": name, "fault": fault, **classify_response(curves, measurement)._asdict()})
     return pd.DataFrame(rows)
 
 
-def classify_response(curves: pd.DataFrame, reading: Measurement) -> Response:
-    """Returns the answer in a row per scene and a column per dose, the first without the fault."""
-    sign = 1 if reading.better == "lower" else -1
-    badness = sign * curves.astype(float)
-    sound = badness.iloc[:, 0]
-    rises = badness.iloc[:, 1:].sub(sound, axis=0)
-    shares = np.heaviside(rises.fillna(0), 0.5).mean().tolist()
-    threshold = next((place for place in range(len(shares)) if min(shares[place:]) >= MIN_WORSE_FRACTION), -1)
-    rho, worse, rise = (
-        badness.apply(_rank_correlation, axis=1).median(),
-        shares[-1],
-        rises.iloc[:, -1].dropna().median(),
+def classify_response(curves: pd.DataFrame, measurement: Measurement) -> Response:
+    """Classify a response from a table with one row per scene and one column per severity, starting with 0."""
+    sign = 1 if measurement.better == "lower" else -1
+    losses = sign * curves.astype(float)
+    clean = losses.iloc[:, 0]
+    rises = losses.iloc[:, 1:].sub(clean, axis=0)
+    worse_fractions = np.heaviside(rises.fillna(0), 0.5).mean().tolist()
+    threshold = next(
+        (level for level in range(len(worse_fractions)) if min(worse_fractions[level:]) >= MIN_WORSE_FRACTION), -1
     )
-    spread = sound.quantile(0.75) - sound.quantile(0.25)
+    rho = losses.apply(_rank_correlation, axis=1).median()
+    worse = worse_fractions[-1]
+    rise = rises.iloc[:, -1].dropna().median()
+    spread = clean.quantile(0.75) - clean.quantile(0.25)
     size = rise / spread if spread > 0 else math.nan
-    undefined = badness.iloc[:, -1].isna().mean()
+    undefined = losses.iloc[:, -1].isna().mean()
 
     monotone = rho >= MONOTONE_CORRELATION and worse >= MIN_WORSE_FRACTION
-    small = abs(rise) < reading.least or abs(size) < MIN_EFFECT_SIZE
+    small = abs(rise) < measurement.least or abs(size) < MIN_EFFECT_SIZE
     rules = {
         "undefined": undefined > 0.5,
         "faint": monotone and small,
@@ -92,12 +92,12 @@ def classify_response(curves: pd.DataFrame, reading: Measurement) -> Response:
         "detects": threshold >= 0 and rho >= WEAK_CORRELATION,
         "rewards": rho <= -MONOTONE_CORRELATION and 1 - worse >= MIN_WORSE_FRACTION,
     }
-    verdict = next((word for word, holds in rules.items() if holds), "in part")
+    verdict = next((name for name, holds in rules.items() if holds), "in part")
     return Response(len(curves), verdict, rho, worse, sign * rise, size, threshold, undefined)
 
 
 def _rank_correlation(curve: pd.Series[float]) -> float:
-    """Returns Spearman's correlation of the defined values with their places; 0 where they do not vary.
+    """Return the Spearman correlation between the defined values and their positions, or 0 if they are constant.
 
     Source: Spearman, The proof and measurement of association between two things, Am. J. Psychol. 15 (1904).
     """

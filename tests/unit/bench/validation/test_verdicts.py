@@ -1,4 +1,4 @@
-"""Verdicts on dose-response curves."""
+"""Classification of a measurement's response to corruption severity."""
 
 import numpy as np
 import pandas as pd
@@ -8,33 +8,33 @@ from bench.validation.metrics_under_test import MEASUREMENTS_BY_NAME
 from bench.validation.verdicts import classify_response
 
 LOWER, HIGHER = "mawe", "background"
-"""Readings of either direction without a smallest change that matters."""
+"""A lower-is-better and a higher-is-better measurement, both without a minimum change."""
 
 
-def answer_of(curves, reading=LOWER):
-    """Returns the answer to a fault from one curve per scene, without a fault first."""
-    return classify_response(pd.DataFrame(curves), MEASUREMENTS_BY_NAME[reading])
+def classify_curves(curves, measurement=LOWER):
+    """Classify one curve per scene. Each curve starts with the clean video's value."""
+    return classify_response(pd.DataFrame(curves), MEASUREMENTS_BY_NAME[measurement])
 
 
-def test_any_increasing_answer_has_the_rank_correlation_one():
+def test_monotone_response_has_rank_correlation_one():
     rising = np.sort(np.random.default_rng(0).normal(size=(20, 6))).tolist()
-    assert answer_of(rising).rho == pytest.approx(1)
-    assert answer_of(rising, HIGHER).rho == pytest.approx(-1)
+    assert classify_curves(rising).rho == pytest.approx(1)
+    assert classify_curves(rising, HIGHER).rho == pytest.approx(-1)
 
 
-def test_equal_values_share_their_rank():
-    assert answer_of([[3, 3, 5, 9, 1]]).rho == pytest.approx(np.corrcoef(range(5), [1.5, 1.5, 3, 4, 0])[0, 1])
+def test_ties_get_their_mean_rank():
+    assert classify_curves([[3, 3, 5, 9, 1]]).rho == pytest.approx(np.corrcoef(range(5), [1.5, 1.5, 3, 4, 0])[0, 1])
 
 
-UP = [[0, 1, 2, 3, 4, 5], [3, 4, 6, 8, 9, 11], [5, 6, 7, 9, 12, 14]]
+RISING = [[0, 1, 2, 3, 4, 5], [3, 4, 6, 8, 9, 11], [5, 6, 7, 9, 12, 14]]
 
 
 @pytest.mark.parametrize(
-    ("curves", "reading", "verdict"),
+    ("curves", "measurement", "verdict"),
     [
-        (UP, LOWER, "sees"),
-        (UP, HIGHER, "rewards"),
-        ([[-v for v in curve] for curve in UP], HIGHER, "sees"),
+        (RISING, LOWER, "sees"),
+        (RISING, HIGHER, "rewards"),
+        ([[-v for v in curve] for curve in RISING], HIGHER, "sees"),
         ([[v, v, v, v, v, v] for v in (0, 3, 5)], LOWER, "blind"),
         ([[100 * start + 0.01 * dose for dose in range(6)] for start in range(4)], LOWER, "faint"),
         ([[0, 1, 2, None, None, None]] * 3, LOWER, "undefined"),
@@ -43,24 +43,24 @@ UP = [[0, 1, 2, 3, 4, 5], [3, 4, 6, 8, 9, 11], [5, 6, 7, 9, 12, 14]]
         ([[0, 1, 1, 1, 1, 1]] * 3, LOWER, "detects"),
     ],
 )
-def test_verdicts(curves, reading, verdict):
-    assert answer_of(curves, reading).verdict == verdict
+def test_verdicts(curves, measurement, verdict):
+    assert classify_curves(curves, measurement).verdict == verdict
 
 
-def test_the_change_keeps_its_sign_and_the_threshold_is_the_first_dose_of_an_unbroken_run():
+def test_change_keeps_its_sign_and_threshold_is_first_consistently_worse_severity():
     curves = [[10, 10, 9, 8, 7, 6], [20, 21, 18, 17, 15, 13]]
-    found = answer_of(curves, HIGHER)
-    assert found.change == pytest.approx(-5.5)
-    assert found.threshold == 1
-    assert found.worse == 1.0
+    response = classify_curves(curves, HIGHER)
+    assert response.change == pytest.approx(-5.5)
+    assert response.threshold == 1
+    assert response.worse == 1.0
 
 
 def test_undefined_scenes_are_counted_and_left_out_of_the_change():
-    found = answer_of([[0, 1, 2, 3], [0, 1, 2, None], [1, 2, 4, 8]])
-    assert found.undefined == pytest.approx(1 / 3)
-    assert found.change == pytest.approx(5)
+    response = classify_curves([[0, 1, 2, 3], [0, 1, 2, None], [1, 2, 4, 8]])
+    assert response.undefined == pytest.approx(1 / 3)
+    assert response.change == pytest.approx(5)
 
 
-@pytest.mark.parametrize(("reading", "verdict"), [("seams", "faint"), ("flickering", "blind")])
-def test_a_change_too_small_to_matter_is_neither_seen_nor_rewarded(reading, verdict):
-    assert answer_of((0.0001 * np.array(UP)).tolist(), reading).verdict == verdict
+@pytest.mark.parametrize(("measurement", "verdict"), [("seams", "faint"), ("flickering", "blind")])
+def test_negligible_change_is_faint_or_blind(measurement, verdict):
+    assert classify_curves((0.0001 * np.array(RISING)).tolist(), measurement).verdict == verdict
