@@ -28,7 +28,7 @@ def save_severity_figures(sweep: pd.DataFrame, responses: pd.DataFrame, folder: 
         for metric in dict.fromkeys(measurement.metric for measurement in MEASUREMENTS):
             if names := select_plotted_measurements(responses, metric):
                 figure = _create_severity_figure(sweep, responses, names)
-                figure.savefig(folder / f"{metric}-sweep.png", dpi=90, metadata={"Software": None})
+                figure.savefig(folder / f"{metric}-doses.png", dpi=90, metadata={"Software": None})
 
 
 def select_plotted_measurements(responses: pd.DataFrame, metric: str) -> list[str]:
