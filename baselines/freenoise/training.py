@@ -20,7 +20,8 @@ CONFIG = {
     "attention_levels": (True, False),
     "layers_per_block": 1,
     "cross_attention_dim": 96,
-    "head_channels": 8,  # Half the image model's: 2 % worse, but it makes the first temporal block affordable.
+    # Half the image model's head size. This is 2 % worse, but makes the first temporal block fast enough.
+    "head_channels": 8,
     "norm_num_groups": 8,
 }
 

@@ -30,7 +30,8 @@ from generators.mini.tasks.text_to_video import zero_temporal_layers
 from generators.training import StepRandom
 
 CONFIG = TEXT_TO_VIDEO | {
-    "attention_head_dim": 8,  # Half the image model's: 2 % worse, but it makes the first temporal block affordable.
+    # Half the image model's head size. This is 2 % worse, but makes the first temporal block fast enough.
+    "attention_head_dim": 8,
 }
 
 TRAINING_FPS = 10

@@ -2,7 +2,7 @@
 
 Frames with mask 0 are conditioning frames: their latents stay fixed, and the model is told which frames they are.
 Frames with mask 1 are generated. A frame with a value in between (the "edit ratio") starts from its given latent and is
-noised when the timestep first falls below that fraction. A frame is *active* while it is being denoised.
+noised when the timestep first falls below that fraction of its range. A frame is *active* while it is being denoised.
 
 Source: Open-Sora branch opensora/v1.2, opensora/schedulers/rf/__init__.py and rectified_flow.py; golden data
 `opensora12_rflow_loop`.

@@ -148,7 +148,10 @@ class STDiT3Config(JsonConfig):
 
 
 class STDiTBlock(nn.Module):
-    """Self-attention, text cross-attention and an MLP. The timestep shifts, scales and gates the first and the last."""
+    """Self-attention, text cross-attention and an MLP.
+
+    The timestep embedding shifts, scales and gates the self-attention and the MLP.
+    """
 
     def __init__(self, config: STDiT3Config) -> None:
         super().__init__()

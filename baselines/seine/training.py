@@ -84,6 +84,6 @@ class SeineTask(DenoisingTask):
 
 
 def sample_conditioning_counts(rng: np.random.Generator, size: int) -> np.ndarray[tuple[int], np.dtype[np.int64]]:
-    """Sample the number of conditioning frames of `size` clips: 1 with probability 0.6, otherwise uniform from 2."""
+    """Sample the number of conditioning frames of `size` clips: 1 with probability 0.6, otherwise 2 or more."""
     larger_counts = rng.integers(2, MAX_CONDITIONING_FRAMES + 1, size=size)
     return np.where(rng.random(size) < 0.6, 1, larger_counts)

@@ -93,7 +93,7 @@ class StreamingOpenSora(OpenSora):
 
         settings = PipelineSettings(device=self.device, weights_dir=self.weights_dir)
         folder = resolve_weights(self.image_weights, self.weights_dir)
-        if not (folder / "image_encoder" / "config.json").is_file():  # Extract it from the official checkpoint.
+        if not (folder / "image_encoder" / "config.json").is_file():  # Use the official checkpoint's encoder.
             folder = streaming_folder(self.image_weights, self.weights_dir)
         return load_image_encoder([folder], settings)
 

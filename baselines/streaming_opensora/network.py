@@ -10,7 +10,7 @@ The appearance preservation module (APM) is the long-term memory. It mixes the i
 text of each cross-attention layer (eq. 6).
 
 As in OpenSora, masked rectified flow keeps the conditioning latents fixed. If they are fewer than one autoencoder
-segment, the whole window is decoded and the conditioning frames are dropped, so that the seam lies inside a segment.
+segment, the whole window is decoded and the conditioning frames are dropped, so that the seam is inside a segment.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ class MemoryConfig:
         pairs: Number of final block pairs that attend to the memory, and of initial pairs that are copied.
         known_latents: Number of fixed latents at the start of a window; they cover the end of the memory. With
             OpenSora's 5 (17 frames), the new frames start a new autoencoder segment, which is decoded independently.
-            With 3 (9 frames), the seam lies inside a segment.
+            With 3 (9 frames), the seam is inside a segment.
         memory_latents: Number of latents that CAM reads. One segment is the shortest input that is encoded as in
             training.
         rotary: Apply the rotary embedding to CAM's queries and keys, as in the temporal blocks. It is STDiT3's only

@@ -176,7 +176,7 @@ class Command:
         loop_request = request if split_at_changes else replace(request, changes=())
         size = self.height or request.height, self.width or request.width
 
-        # `continue_video` passes on frames only, so the timing of the latest batch travels through this list.
+        # `continue_video` passes on frames only, so the timing of the latest batch is passed in this list.
         part_infos: list[PartInfo] = []
         generate_parts = partial(self._generate_parts, request, part_infos)
         parts = continue_video(generate_parts, loop_request, given, size, keep=keep, pad=self.pad, unpad=self.unpad)

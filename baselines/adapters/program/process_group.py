@@ -62,7 +62,8 @@ class ProcessGroup:
         if self._ended:
             return self.process.wait()
         if self.is_running():
-            self._send_signal(signal.SIGTERM)  # Launchers such as torchrun forward it to their own process groups.
+            # Launchers such as torchrun forward the signal to their own process groups.
+            self._send_signal(signal.SIGTERM)
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self.process.wait(GRACE_SECONDS)
         self._send_signal(signal.SIGKILL)
