@@ -255,8 +255,8 @@ class MethodClassInfo:
     Attributes:
         name: the value of `class` that selects it.
         continues_start: function of a section's settings that returns `MethodInfo.continues_start`.
-        follows_prompts: the same for `MethodInfo.follows_prompts`, or a constant. True applies to the methods that
-            continue the first chunk.
+        follows_prompts: the same for `MethodInfo.follows_prompts`, or a constant. The constant True applies only to
+            methods that continue the first chunk.
         draws_start: True if the class has `draw(request) -> InitialChunk` and can therefore be used in [first_chunk].
     """
 

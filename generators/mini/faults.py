@@ -138,7 +138,8 @@ def splice_clips(clips: Sequence[Clip], cuts: Sequence[int], num_frames: int, ch
     """Yield a video that cuts from each clip to the next, in chunks.
 
     Args:
-        clips: one more clip than there are cuts. All clips use the video's clock, so later clips start in mid-motion.
+        clips: one more clip than there are cuts. All clips are rendered at the video's frame times, so later clips
+            start in mid-motion.
         cuts: the first frame of every clip except the first, ascending, with 0 < cut < num_frames.
     """
     edges = [0, *cuts, num_frames]

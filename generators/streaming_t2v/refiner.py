@@ -227,7 +227,7 @@ class Refiner:
             clip = latents[None].to(context.device, context.dtype, non_blocking=True)
             timestep_tensor = torch.full((), timestep, device=context.device)
             branches = decode(self.unet, encode(self.unet, clip, timestep_tensor, context), context).float()
-            return branches[0], branches[-1]  # without guidance, both are the same branch
+            return branches[0], branches[-1]  # without guidance, there is only one branch
 
         return velocity
 
