@@ -71,7 +71,8 @@ class VideoScorer:
         """Add the metrics whose weights are available, and return an undefined score for each of the others.
 
         Args:
-            metrics: Metrics by name. A `WeightsError` stands for a metric whose weights are known to be missing.
+            metrics: Metrics by name. A `WeightsError` takes the place of a metric whose weights are known to be
+                missing.
 
         Raises:
             WeightsError: If the weights of all metrics are missing.

@@ -1,4 +1,4 @@
-"""Keeps the names of earlier releases working, for all packages of the benchmark.
+"""Keep the names of earlier releases working, for all packages of the benchmark.
 
 `names.toml` maps every deprecated name to its replacement. `install` adds one import hook that applies this table, so
 no other module contains code for an old name. Every use of an old name emits a `DeprecationWarning`.

@@ -1,4 +1,4 @@
-"""Forwards reads, writes and deletions of deprecated module attributes to their current location."""
+"""Forward reads, writes and deletions of deprecated module attributes to their current location."""
 
 from __future__ import annotations
 

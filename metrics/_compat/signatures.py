@@ -1,4 +1,4 @@
-"""Adds deprecated members to classes, and deprecated arguments to functions and constructors."""
+"""Add deprecated members to classes, and deprecated arguments to functions and constructors."""
 
 from __future__ import annotations
 

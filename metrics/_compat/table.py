@@ -1,4 +1,4 @@
-"""The table of deprecated names, and lookups in it that import nothing."""
+"""The table of deprecated names. Looking up a name does not import its module."""
 
 from __future__ import annotations
 

@@ -32,7 +32,7 @@ HELD_RATIO = 1.75
 """A frame is held if its delay is at least this multiple of the base delay."""
 
 COMMON_RATES = (24, 16, 8, 12, 30, 15, 6, 7, 14, 60, 48)
-"""Frame rates whose delays animated images have to round, the most likely first."""
+"""Common frame rates whose frame delays an animated image cannot store exactly, the most likely first."""
 
 RARE_FRACTION = 0.05
 """A short delay is an outlier, not the base delay, if it occurs in less than this fraction of the frames."""
@@ -43,7 +43,7 @@ class Timeline:
     """The display timing of the frames stored in an animated image.
 
     Attributes:
-        repeats: Number of video frames that each stored frame stands for.
+        repeats: Number of video frames that each stored frame represents.
         fps: Frame rate of the base delay, or None if no frame has a delay.
         seconds: Sum of all delays.
         is_gif: Whether the file is a GIF.
@@ -56,7 +56,7 @@ class Timeline:
 
     @property
     def repeated(self) -> int:
-        """Number of frames that expanding the held frames adds."""
+        """Number of frames added by repeating held frames."""
         return sum(self.repeats) - len(self.repeats)
 
 
@@ -112,7 +112,7 @@ def _shortest_usual_delay(delays: Sequence[float]) -> float:
 
 
 def _unrounded_delay(base: float, held: set[float], step: float) -> float:
-    """Return the delay of one frame before the writer rounded it, as far as the held frames reveal it.
+    """Estimate the unrounded delay of one frame from the delays of the held frames.
 
     Pillow adds up exact delays and then rounds. At 8 fps, a GIF has 120 ms for one frame but 2120 ms for 17 frames.
     """

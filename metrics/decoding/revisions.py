@@ -22,7 +22,7 @@ READER_REVISION = 1
 
 
 def change_since_first_revision(path: Path, wanted: FrameFormat | None) -> str:
-    """Return a clause that says how revision 0 read this video differently, or "" if it read the same frames.
+    """Return a clause that explains how revision 0 read this video differently, or "" if it read the same frames.
 
     Raises:
         VideoError: If the video cannot be opened.

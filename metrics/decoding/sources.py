@@ -56,7 +56,7 @@ class Condition:
         rate: The nominal frame rate, or None if the file specifies none.
         lossy: Whether the format is lossy, like H.264, JPEG and GIF.
         seconds: The timestamp of the latest frame relative to the first, or None if the file has no timestamps.
-        repeated: Number of frames that expanding the held frames of an animated image adds.
+        repeated: Number of frames added by repeating the held frames of an animated image.
         pause: Seconds for which a variable-rate video holds one frame, if that is unusually long; otherwise 0.
         irregular: The video's frame rate and the rate it is resampled to, if the first is not a multiple of the second.
     """

@@ -47,7 +47,7 @@ LOOKUP_RADIUS, PYRAMID_LEVELS = 3, 4
 SMALLEST_SIDE = 113
 """Minimum frame side in pixels, which is padded to 128.
 
-For smaller frames, the coarsest correlation map is one cell wide, and the official code divides by zero.
+For smaller frames, the coarsest correlation map is one pixel wide, and the official code divides by zero.
 """
 
 
@@ -131,7 +131,7 @@ class AmtS(nn.Module):
         )
 
     def forward(self, before: Tensor, after: Tensor) -> Tensor:
-        """Return the frame halfway between, 0..1."""
+        """Return the frame halfway between the two inputs, in 0..1."""
         mean = torch.stack([before, after]).mean(dim=(0, 2, 3, 4)).view(-1, 1, 1, 1)
         before = before - mean
         after = after - mean
@@ -158,8 +158,8 @@ class Correlation:
     """All-pairs correlation pyramids between the feature maps [N, C, h, w] of two frames.
 
     Attributes:
-        forward: by level, [N * cells of the frame before, 1, h, w of the frame after].
-        backward: by level, [N * cells of the frame after, 1, h, w of the frame before].
+        forward: by level, [N * positions in the earlier frame, 1, h, w of the later frame].
+        backward: by level, [N * positions in the later frame, 1, h, w of the earlier frame].
     """
 
     def __init__(self, before: Tensor, after: Tensor) -> None:
@@ -190,7 +190,7 @@ def _build_pyramid(finest: Tensor, queries: Tensor, keys: Tensor) -> list[Tensor
 
 
 def _correlate_all_pairs(queries: Tensor, keys: Tensor) -> Tensor:
-    """Compute the scaled dot product of every query with every key, [N, query cells, key cells]."""
+    """Compute the scaled dot product of every query with every key, [N, query positions, key positions]."""
     products: Tensor = (queries / queries.shape[1] ** 0.5).flatten(2).transpose(1, 2) @ keys.flatten(2)
     return products
 
@@ -214,7 +214,7 @@ class CandidateInputs(NamedTuple):
         before: flows to the frame before [N, 6, H, W], x and y of each candidate.
         after: flows to the frame after, likewise.
         masks: blending weight of the frame before in each candidate [N, 3, H, W], 0..1.
-        residuals: colors that are added to each [N, 9, H, W].
+        residuals: RGB residuals that are added to the candidates, [N, 9, H, W].
     """
 
     before: Tensor
@@ -277,9 +277,9 @@ class _Decoder(nn.Module):
     """A decoder stage that doubles the resolution of the flows and features.
 
     Args:
-        width: channels of features in the input, and of the layers inside.
-        others: further channels of the input.
-        features: channels of features in the output.
+        width: number of feature channels in the input and in the hidden layers.
+        others: number of additional input channels.
+        features: number of feature channels in the output.
     """
 
     def __init__(self, width: int, others: int, features: int) -> None:

@@ -35,7 +35,7 @@ def downscale_area(image: Gray, short_side: int) -> Gray:
     if image.shape[axis] % block == 0:
         return _resize_blocks(image, scale)
 
-    # The longer side ends in a partial block, whose last pixel has other weights. OpenCV resizes that end.
+    # The longer side ends in a partial block, whose last pixel has different weights. OpenCV resizes that block.
     end = (image.shape[axis] // block - 1) * block
     if end == 0:
         return _resize_with_opencv(image, scale)

@@ -136,7 +136,7 @@ class FeatureCache:
         return folder / (hashlib.sha256(f"{content}\n{identity}".encode(errors="surrogateescape")).hexdigest() + ".npz")
 
     def _evict(self, folder: Path) -> None:
-        """Delete the least recently used entries until the limit holds."""
+        """Delete the least recently used entries until the cache is within its size limit."""
         entries = []
         for path in folder.glob("*.npz"):
             with contextlib.suppress(FileNotFoundError):  # another process may have evicted the entry

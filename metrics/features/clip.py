@@ -111,7 +111,8 @@ class ClipFeatures(ClipSettings):
 
             cached_path = try_to_load_from_cache(self.model.removeprefix(OPEN_CLIP_HUB_PREFIX), "open_clip_config.json")
             config = _read_preprocess_config(Path(cached_path)) if isinstance(cached_path, str) else {}
-        elif self.pretrained != "openai" and not Path(self.pretrained).is_file():  # these two are always cropped
+        # OpenAI's weights and local weights files always use "crop", so only other tags are looked up.
+        elif self.pretrained != "openai" and not Path(self.pretrained).is_file():
             import open_clip
 
             config = open_clip.get_pretrained_cfg(self.model, self.pretrained)

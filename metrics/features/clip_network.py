@@ -65,7 +65,7 @@ class ClipNetwork(ABC):
 
     @abstractmethod
     def encode(self, prepared: Any) -> Tensor:
-        """Return the features of prepared frames."""
+        """Return the embeddings of preprocessed frames."""
 
     @abstractmethod
     def _encode_text(self, prompt: str) -> tuple[Tensor, bool]: ...
@@ -201,8 +201,8 @@ class ClipFeaturesPass(FramePass):
     """The image and text embeddings of one video.
 
     Arrays:
-        image: float32 [T, D], raw image features.
-        text: float32 [D], raw text features of the prompt; [K, D] for a schedule of K prompts.
+        image: float32 [T, D], unnormalized image embeddings.
+        text: float32 [D], unnormalized embedding of the prompt; [K, D] for a schedule of K prompts.
         truncated: bool [1], whether the prompt was truncated.
         max_tokens: int [1], the token limit. Only present if the prompt was truncated.
         activation, scale, bias: [1], see `ClipNetwork`. `bias` is only present for sigmoid models.

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from metrics.flow.api import FlowEstimator, FlowPairs
 
 FRAMES_PER_BATCH = 8
-"""Frames resized together: enough to keep a device busy, few enough for 720p frames to stay small in memory."""
+"""Number of frames resized at once. It keeps a device busy while limiting the memory that 720p frames need."""
 
 
 @dataclass(kw_only=True)
@@ -95,7 +95,7 @@ class FlowStatisticsPass(PreparingPass):
         motion: float32, mean length of the flow, pixels of the resized frame.
         motion_squared: float64, mean squared length.
         known: int64, the number of pixels that the warped frame covers.
-        flow_change: float32, mean length of the difference to the flow of the pair before; nan for pair 0.
+        flow_change: float32, mean endpoint distance to the previous pair's flow; NaN for pair 0.
         cells: int64 [1], the number of pixels per frame.
     """
 

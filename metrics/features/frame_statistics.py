@@ -61,7 +61,7 @@ STRIP_ROWS = 64
 """Number of rows converted to luma at a time, chosen to fit in the CPU cache."""
 
 STRIP_PIXELS = 100_000
-"""Pixels whose saturation and clipping are measured at once."""
+"""Number of pixels whose saturation and clipping are measured at once."""
 
 EXPOSURE_COLUMNS = ("luma", "saturation", "clipped_high", "clipped_low", "contrast")
 """Outputs of `measure_exposure`: mean luma, mean saturation, clipped fractions, standard deviation of luma."""
@@ -88,7 +88,7 @@ class FrameStatistics:
 
     Attributes:
         column: the key of `FRAME_COLUMNS` to compute; empty for all.
-        anchors: how many first frames every frame is compared with, 1 to `MAX_ANCHORS`.
+        anchors: the number of initial frames that every frame is compared with, 1 to `MAX_ANCHORS`.
     """
 
     column: str = ""
@@ -241,7 +241,7 @@ def _measure_light(frame: NDArray[np.uint8]) -> tuple[float, ...]:
 
 
 def _sum_light(strip: NDArray[np.uint8], saturation: NDArray[np.float32]) -> list[float]:
-    """Fill `saturation`, and returns the sums of red, green and blue and the counts of pixels clipped high and low."""
+    """Fill `saturation`, and return the sums of R, G and B and the counts of clipped highlights and shadows."""
     import cv2
 
     planes = list(np.empty((3, *strip.shape[:2]), np.uint8))
@@ -304,7 +304,7 @@ def estimate_noise(levels: NDArray[np.float32]) -> float:
 
     The estimate is the lower quartile over blocks, so that textured regions are not mistaken for noise.
 
-    Example: noise of ten gray levels in each channel, which is less in their weighted sum.
+    Example: noise of ten gray levels per RGB channel is weaker after the conversion to grayscale.
         >>> grain = np.random.default_rng(0).normal(120, 10, (64, 64, 3)).astype(np.uint8)
         >>> round(estimate_noise(to_small_gray(grain))), estimate_noise(np.full((64, 64), 120, np.float32))
         (6, 0.0)

@@ -54,7 +54,7 @@ def needs_lowercase(folder: Path) -> bool:
 
 
 def _read_config(path: Path) -> Mapping[str, object]:
-    """Return a JSON configuration, or nothing if it is unreadable. Loading the model reports that error."""
+    """Return a JSON configuration, which is empty if it is unreadable. Loading the model reports that error."""
     try:
         config = json.loads(path.read_text("utf-8"))
     except (OSError, ValueError):

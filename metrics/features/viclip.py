@@ -90,7 +90,7 @@ class ViClip(nn.Module):
     def crops(self, frames: Frames) -> Tensor:
         """Resize and center-crop frames [T, H, W, 3] to uint8 [T, 224, 224, 3] on the model's device."""
         crops = []
-        for index in range(len(frames)):  # one by one: as floats, frames are large
+        for index in range(len(frames)):  # one at a time, because float frames are large
             pixels = frames_to_tensor(frames[index : index + 1], self.temp.device).float()
             scaled = resize(pixels, [CROP_SIDE], InterpolationMode.BICUBIC, antialias=False)
             crops.append(center_crop(scaled, [CROP_SIDE]).clamp(0, 255).round().to(torch.uint8))
@@ -132,7 +132,7 @@ class VideoTower(nn.Module):
         self.proj = nn.Parameter(torch.zeros(width, sizes.features))
 
     def forward(self, images: Tensor) -> Tensor:
-        """Return the features; not normalized."""
+        """Return the unnormalized embeddings."""
         patches = self.conv1(images.transpose(1, 2)).flatten(3).permute(0, 3, 2, 1)  # [N, patches, frames, width]
         spatial = self.positional_embedding
         temporal = self.temporal_positional_embedding
@@ -150,8 +150,8 @@ class ViClipPass:
     therefore kept: on the device for short videos, and in a temporary file (150 kB per frame) for long ones.
 
     Arrays:
-        video: float32 [D], raw.
-        text: float32 [D], raw.
+        video: float32 [D], the unnormalized video embedding.
+        text: float32 [D], the unnormalized prompt embedding.
         truncated: bool [1], whether the prompt was truncated.
     """
 

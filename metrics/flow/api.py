@@ -21,8 +21,8 @@ class FlowPairs:
 
     Attributes:
         left: uint8 [N, 3, H, W].
-        right: the frames that follow, likewise.
-        flow: float32 [N, 2, H, W] in pixels (x, y), from left to right, on left's pixels.
+        right: the next frame of each pair, in the same format.
+        flow: float32 [N, 2, H, W] in pixels (x, y), from `left` to `right`, defined on the pixels of `left`.
     """
 
     left: Tensor
@@ -38,7 +38,7 @@ class FlowStream(Protocol):
         ...
 
     def flush(self) -> Iterator[FlowPairs]:
-        """Yield the pairs still held back at the end of the video."""
+        """Yield the pairs that are still buffered at the end of the video."""
         ...
 
 

@@ -38,7 +38,7 @@ Source: pytorch/pytorch issue 88380.
 """
 
 CELL_SIDE = 8
-"""Side of the square of pixels that one cell of RAFT's feature maps covers."""
+"""Side in pixels of the image square that one cell (spatial position) of RAFT's feature maps covers."""
 
 MAX_CPU_BATCHED_PIXELS = 128 * 128
 """Largest frame, in pixels, that is batched on a CPU. Up to this size, operator overhead dominates."""
@@ -68,12 +68,12 @@ class RaftFlow:
         return _RaftStream(self, self._precision)
 
     def encode(self, frames: Tensor) -> Tensor:
-        """Return the features [N, C, H/8, W/8] that are correlated, of frames [N, 3, H, W] in -1..1."""
+        """Encode frames [N, 3, H, W] in -1..1 to the features [N, C, H/8, W/8] for the correlation volume."""
         features: Tensor = self._model.feature_encoder(frames)
         return features
 
     def flow(self, frames: Tensor, features: Tensor, next_features: Tensor) -> Tensor:
-        """Return the flow float32 [N, 2, H, W] from frames [N, 3, H, W] in -1..1 to those that follow them."""
+        """Return the flow, float32 [N, 2, H, W], from each of the frames [N, 3, H, W] in -1..1 to its next frame."""
         model = self._model
         self._correlate(features, next_features)
         hidden, context = self._context(frames)
@@ -89,14 +89,14 @@ class RaftFlow:
             coordinates = coordinates + model.update_block.flow_head(hidden)
         model.corr_block.corr_pyramid = []  # a third of a gigabyte at 720 x 720
         mask = None if model.mask_predictor is None else model.mask_predictor(hidden)
-        with torch.autocast(frames.device.type, enabled=False):  # half precision is for the network, not for the flow
+        with torch.autocast(frames.device.type, enabled=False):  # only the network runs in half precision
             return upsample(coordinates - start, mask)
 
     def _correlate(self, features: Tensor, next_features: Tensor) -> None:
         """Build the correlation pyramid. Scaling the features is cheaper than scaling the correlation volume."""
         n, channels, height, width = features.shape
         scaled = (features.float() * channels**-0.5).flatten(2).transpose(1, 2)
-        with torch.autocast(features.device.type, enabled=False):  # half precision is for the network alone
+        with torch.autocast(features.device.type, enabled=False):  # only the network runs in half precision
             volume = torch.matmul(scaled, next_features.float().flatten(2)).view(n * height * width, 1, height, width)
         pyramid = [volume]
         for _ in range(self._model.corr_block.num_levels - 1):
@@ -209,14 +209,14 @@ def upsample(flow: Tensor, mask: Tensor | None) -> Tensor:
 
 
 class _RaftStream:
-    """Flow of one video: every frame is encoded once, pairs go through the network in fixed batches."""
+    """The flow computation for one video. Every frame is encoded once, and pairs are processed in fixed batches."""
 
     def __init__(self, network: RaftFlow, precision: str) -> None:
         self._network = network
         self._precision = precision
         self._batch = 0  # pairs per batch; set when the first frame arrives
         self._frames: list[Tensor] = []
-        self._features: Tensor | None = None  # of the last frame that was encoded
+        self._features: Tensor | None = None  # features of the last encoded frame
 
     def push(self, frames: Tensor) -> Iterator[FlowPairs]:
         if not self._batch:
@@ -270,7 +270,7 @@ class _RaftStream:
             yield from self._estimate_pairs(frame_batch[first : first + size + 1])
 
     def _estimate_flow(self, frame_batch: Tensor) -> tuple[Tensor, Tensor]:
-        """Return the flow of every pair of the held frames, and the features of the last frame."""
+        """Return the flow of every pair of the buffered frames, and the features of the last frame."""
         images = frame_batch.float().div_(127.5).sub_(1)
         new_images = images if self._features is None else images[1:]
         encoded = self._network.encode(new_images)

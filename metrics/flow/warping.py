@@ -50,7 +50,7 @@ def forward_warp(image: Tensor, flow: Tensor) -> tuple[Tensor, Tensor]:
 
 
 def _compute_warp_indices(flow: Tensor) -> tuple[Tensor, Tensor]:
-    """Return the flat index of every source pixel [1, H*W] and of its target cell [N, H*W]; H*W means none."""
+    """Return the flat index of every source pixel [1, H*W] and of its target pixel [N, H*W]; H*W means no target."""
     n, _, height, width = flow.shape
     x = torch.arange(width, device=flow.device, dtype=flow.dtype)
     y = torch.arange(height, device=flow.device, dtype=flow.dtype)[:, None]
@@ -72,7 +72,7 @@ class PairNumbers:
     Attributes:
         warp_error: float64, mean squared difference per channel between the right frame and the warped left frame over
             covered pixels, on the 0..255 scale. It is 0 if no pixel is covered, as in the official script.
-        motion: float64, mean length of the flow vectors, pixels; not finite where a vector is not.
+        motion: float64, mean length of the flow vectors in pixels; not finite if any vector is not finite.
         motion_squared: float64, mean squared length, pixels squared.
         known: int64, number of covered pixels.
     """

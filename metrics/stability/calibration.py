@@ -49,13 +49,13 @@ def load_calibration() -> Calibration:
 def compute_distance(signals: Mapping[str, Curve], scales: Mapping[str, float]) -> Curve:
     """Return the root mean square of the scaled signals.
 
-    Equal weights ranked the videos of left-out sources better than weights that were regressed on the labels.
+    On videos from held-out sources, equal weights gave a better ranking than weights fitted to the labels.
     """
     return np.asarray(np.sqrt(np.mean([(curve / scales[name]) ** 2 for name, curve in signals.items()], axis=0)))
 
 
 def combine_distances(pixels: Curve, siglip: Curve) -> Curve:
-    """Return the distance of the SigLIP variant."""
+    """Return the distance that the SigLIP variant uses: the mean of the pixel and the SigLIP distance."""
     return (pixels + siglip) / 2
 
 

@@ -74,7 +74,7 @@ class VideoChanges:
         return cls(statistics["frame"].tolist(), pixels, siglip)
 
     def distance(self, variant: str, scales: Mapping[str, float]) -> Curve:
-        """Return how far each sample is from the beginning, according to a variant."""
+        """Return the distance of each sampled frame from the beginning of the video, as measured by a variant."""
         pixels = compute_distance(self.pixels.signals, scales)
         return pixels if variant == PIXELS else combine_distances(pixels, compute_distance(self.siglip, scales))
 

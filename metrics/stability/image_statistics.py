@@ -102,7 +102,7 @@ def measure_image(image: Image) -> tuple[dict[str, float], NDArray[np.float32]]:
     lightness, green_red, blue_yellow = cv2.split(lab)
     means, deviations = (column.ravel() for column in cv2.meanStdDev(lab))
 
-    # The finest level of a Laplacian pyramid. Its busiest tiles hold the edges, and its calmest tiles show grain.
+    # The finest level of a Laplacian pyramid. Its high-energy tiles contain edges, and its low-energy tiles show grain.
     half = cv2.pyrDown(lab)
     detail = cv2.absdiff(lab, cv2.pyrUp(half))
     tiles = cv2.resize(detail, (TILES_PER_SIDE, TILES_PER_SIDE), interpolation=cv2.INTER_AREA)

@@ -44,7 +44,7 @@ def weigh_kinds(change: Mapping[str, float], layout_change: float) -> dict[str, 
     vivid = (change["more_chroma"] + change["more_color_spread"]) / 2
     burnt = (change["more_contrast"] + change["more_clipping"]) / 2
     faded = (change["less_chroma"] + change["less_contrast"]) / 2
-    # A loss of contrast also weakens edges, and burnt colors also shift the mean and add color detail.
+    # A loss of contrast also weakens edges, and oversaturated colors also shift the mean and add color detail.
     blur = max(change["less_sharpness"], change["softer_edges"] - change["less_contrast"] / 2)
     noise = max(change["more_grain"], change["more_color_detail"] - change["more_color_spread"] / 2)
     return {

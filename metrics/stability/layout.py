@@ -1,4 +1,4 @@
-"""Describe where things are in a frame, regardless of exposure, color and fine texture.
+"""Describe the spatial layout of a frame, regardless of exposure, color and fine texture.
 
 Example:
     >>> thumbnail = np.random.default_rng(0).uniform(0, 100, (28, 28)).astype(np.float32)

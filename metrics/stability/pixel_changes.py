@@ -24,7 +24,7 @@ REFERENCE_SAMPLES = 2
 """Number of samples that represent the beginning of the video."""
 
 MOTION_DISCOUNT = 0.7
-"""Changes are divided by 1 + this value where the layout no longer resembles the beginning."""
+"""The discount for motion. Changes are divided by 1 + this value once the layout no longer resembles the beginning."""
 
 BLANK_CONTRAST = 1.4
 """Value of `contrast` below which a frame is blank: the standard deviation of its lightness is about 2 of 100."""

@@ -32,20 +32,26 @@ ORDINARY_RANGES = MappingProxyType(
 """The range of each statistic in videos that do not degrade. A cut to a frame outside a range is a failure."""
 
 BEGINNING_TOLERANCE = 3.0
-"""A value within this many `CONTENT_VARIATION` of the beginning is ordinary too: a video may be foggy throughout."""
+"""Tolerance around the statistics of the video's beginning, in units of `CONTENT_VARIATION`.
+
+Values within it also count as ordinary, because a video may be foggy throughout.
+"""
 
 MIN_EDGES_OVER_GRAIN = 0.9
-"""Noise has the same amount of detail everywhere. In a scene, the log ratio of busy to calm tiles is above this."""
+"""Minimum log ratio of the detail in the most and the least detailed tiles of a real scene.
+
+Pure noise has the same amount of detail everywhere.
+"""
 
 MAX_SIMILARITY = 0.4
 """Layouts that correlate less than this belong to different scenes."""
 
 MIN_STEP_RATIO = 2.0
-"""At a scene change, the statistics change this many times more than in the second before it and the second after."""
+"""Factor by which the change of the statistics at a cut exceeds their change in the adjacent seconds."""
 
 
 def find_scene_changes(statistics: Arrays, layouts: NDArray[np.float64], reference: int) -> NDArray[np.bool_]:
-    """Return, for each of two or more samples, whether a cut to a new scene lies between it and the previous sample.
+    """Return, for each of two or more samples, whether a cut to a new scene occurs between it and the previous sample.
 
     A cut is an isolated jump in both layout and statistics, between two ordinary-looking frames. Dissolves are not
     recognized, because a video that melts within a few seconds looks the same in these statistics.

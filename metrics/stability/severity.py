@@ -17,10 +17,10 @@ from metrics.api import Series
 from metrics.stability.sampling import window_values
 
 CLEAR = 1.5
-"""Severity from which degradation is clear: halfway between the labels 1 (slight) and 2 (clear)."""
+"""Minimum severity of clear degradation: halfway between the labels 1 (slight) and 2 (clear)."""
 
 VISIBLE = 1.2
-"""Severity at which degradation is plain enough to be noticed. The onset is traced back to this level."""
+"""Severity at which degradation becomes noticeable. The onset is traced back to this level."""
 
 COLLAPSE = 3.0
 """The top of the scale."""

@@ -38,7 +38,10 @@ EMBEDDINGS_FILE = "description_embeddings.npy"
 """float32 [5, 768]: for each entry of `DESCRIPTIONS`, the mean of the normalized text embeddings."""
 
 ORDINARY_RESEMBLANCE = -0.01
-"""Most frames of clean videos resemble the degraded descriptions less than this, relative to the clean ones."""
+"""Threshold on a frame's similarity to the degraded descriptions, relative to the clean descriptions.
+
+Most frames of clean videos are below it.
+"""
 
 REFERENCE_EMBEDDINGS = 2
 """Number of embeddings, a second apart, that represent the beginning of the video."""

@@ -29,7 +29,7 @@ from metrics.stability.sampling import SAMPLES_PER_SECOND, running_median, windo
 __all__ = ["Stagnation"]
 
 HORIZON_SECONDS = 5
-"""Each sample is compared with the samples up to this long before it and after it."""
+"""Maximum time in seconds between two samples that are compared."""
 
 STAGNANT = 0.5
 """A sampled frame counts as stagnant if its value in the series `stagnant` is at least this."""
@@ -38,7 +38,10 @@ MIN_STAGNANT_FRACTION = 0.9
 """Fraction of the samples in a stagnant segment that must be stagnant. A blink or a flash does not end the segment."""
 
 END_SAMPLES = 2 * SAMPLES_PER_SECOND
-"""A segment ends the video if it reaches into this many final samples. The last chunk often has artifacts."""
+"""Number of final samples that a stagnant segment must overlap to count as lasting until the end.
+
+It need not include the very last sample, because the last chunk often has artifacts.
+"""
 
 UNKNOWN_RATE = "stagnation is measured over seconds, but the video states no frame rate; pass one with --fps"
 TOO_SHORT = "stagnation compares frames with each other, which needs at least two frames"
@@ -97,7 +100,7 @@ class Stagnation(FeatureReader):
 def measure_similarity(statistics: Arrays, fps: float) -> Curve:
     """Return, for each sample, the layout similarity to the samples a few seconds away.
 
-    The comparison is made both backward and forward in time, and the more similar side counts. A stagnant segment is
+    Each sample is compared both backward and forward in time, and the higher similarity counts. A stagnant segment is
     therefore recognized from its first sample to its last. The horizon is at most a third of the video.
     """
     layouts = layout_vectors(statistics["thumbnail"])

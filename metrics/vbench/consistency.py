@@ -150,7 +150,9 @@ def similarities(features: NDArray[np.floating]) -> dict[str, NDArray[np.float64
 
 
 def consistency(previous: NDArray[np.float64], first: NDArray[np.float64]) -> float | None:
-    """Return the mean over frames of (max(0, previous) + max(0, first)) / 2, None without frames or with a NaN.
+    """Return the mean over frames of (max(0, previous) + max(0, first)) / 2.
+
+    Return None if there are no frames or a value is NaN.
 
     Example:
         >>> consistency(np.array([1.0, 0.5]), np.array([1.0, -0.5]))
@@ -162,7 +164,9 @@ def consistency(previous: NDArray[np.float64], first: NDArray[np.float64]) -> fl
 
 
 def lag_curve(features: NDArray[np.floating], lags: Sequence[int] = LAGS) -> dict[int, float | None]:
-    """Return the mean cosine of frames `lag` apart, by lag; None where the video is too short or a cosine undefined.
+    """Return the mean cosine similarity of frames `lag` apart, by lag.
+
+    It is None if the video is too short or a similarity is undefined.
 
     Example:
         >>> curve = lag_curve(np.array([[1.0, 0.0], [0.0, 1.0], [1.0, 0.0]]))

@@ -1,6 +1,6 @@
 """VBench's dynamic degree, which measures motion. It complements the consistency metrics, which favor static videos.
 
-Example: three pairs at 256 pixels, where 6 pixels are the threshold.
+Example: three frame pairs at a resolution of 256 pixels, where the threshold is 6 pixels.
     >>> is_dynamic([6.5, 2.0, 7.0], num_frames=4, limit=threshold(256, 320))
     True
     >>> DynamicDegree().window({"top5": [6.0, 3.0], "frame": [0, 1], "step": [1], "threshold": [6.0]}, 0, 3)
@@ -131,7 +131,7 @@ class FastestFlow:
 def mean_top_magnitudes(flows: Tensor, share: float) -> Tensor:
     """Return the mean magnitude [N] of the largest `share` of the vectors in each flow [N, 2, H, W].
 
-    Example: of two vectors, (3, 4) is the longer half.
+    Example: the largest 50% of two vectors is the single vector (3, 4).
         >>> import torch
         >>> mean_top_magnitudes(torch.tensor([[[[3.0, 0.0]], [[4.0, 0.0]]]]), share=0.5).tolist()
         [5.0]
@@ -166,7 +166,7 @@ class DynamicDegree(VBenchFlow):
         return _SampledFlow(self, self.network, None if isinstance(fps, AssumedFps) else sampling_step(fps))
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
-        """Return the value of the sampled pairs inside of frames start <= i < stop, None without any."""
+        """Return the score of the sampled pairs within frames start <= i < stop, or None if there are none."""
         step = series["step"][0] or 1.0
         inside = [
             top
@@ -245,7 +245,7 @@ def sampling_step(fps: float) -> int:
 
 
 def threshold(height: int, width: int, pixels: float = 6.0) -> float:
-    """Return the length of flow above which a pair counts as moving, pixels * min(height, width) / 256.
+    """Return the flow magnitude above which a pair counts as moving, pixels * min(height, width) / 256.
 
     Example:
         >>> threshold(512, 640)
@@ -261,7 +261,7 @@ def is_dynamic(tops: Sequence[float], num_frames: int, limit: float) -> bool:
 
     Args:
         tops: the mean of the largest flow magnitudes of each pair. NaN counts as not moving.
-        num_frames: frames after sampling.
+        num_frames: the number of frames after subsampling.
     """
     return len(tops) > 0 and sum(top > limit for top in tops) >= round(4 * num_frames / 16)
 
@@ -290,8 +290,8 @@ class StaticPairsPass:
     """The static filter's flow measurements for one video.
 
     Arrays:
-        pairs: float64 [T - 1], mean length of the longest 2 % of the flow of consecutive pairs, pixels; empty if the
-            frames are too small for the network.
+        pairs: float64 [T - 1], mean magnitude in pixels of the largest 2 % of the flow vectors of each pair; empty if
+            the frames are too small for the network.
         wrap: float64 [2], the same from the first frame to the last one, and back; empty in the same case.
         size: int64 [2], height and width of the frames.
     """
@@ -326,7 +326,7 @@ def is_static(tops: Sequence[float], wrap: Sequence[float], num_frames: int, lim
     directions.
 
     Args:
-        tops: of all consecutive pairs, the mean of the longest 2 % of the flow.
+        tops: the mean magnitude of the largest 2 % of the flow vectors, for each pair of consecutive frames.
         wrap: the same from the first frame to the last one, and back.
         limit: `threshold(height, width, 3)`.
 

@@ -52,14 +52,14 @@ Source: `configs/slow_fast_params.yaml`, read with `--dev_flag`.
 
 
 class _LongConsistency(FeatureReader):
-    """Base of both long consistencies, which differ in features and in the table that remaps clip-to-clip scores."""
+    """Base class of the two VBench-Long consistency metrics, which differ in their features and remapping tables."""
 
     table: ClassVar[tuple[float, ...]]
     published_zero: bool
 
     @abstractmethod
     def _within(self) -> DinoFeatures | ClipFeatures:
-        """Return the feature compared inside of clips."""
+        """Return the feature that is compared within clips."""
 
     def _between(self) -> DinoFeatures | ClipFeatures:
         """Return the feature compared between clips."""
@@ -69,7 +69,7 @@ class _LongConsistency(FeatureReader):
         return tuple(dict.fromkeys((self._within(), self._between())))
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
-        """Return the value of the clips that lie in frames start <= i < stop, None if there are none.
+        """Return the score of the clips within frames start <= i < stop, or None if there are none.
 
         Clips are compared with the first clip of the video, so a window measures how much of the opening is preserved.
         A window that contains only the first clip has no value unless it is the whole video. Its in-clip score would be
@@ -131,11 +131,11 @@ class _LongConsistency(FeatureReader):
 )
 @dataclass
 class SubjectConsistencyLong(_LongConsistency):
-    """VBench-Long's subject consistency: DINO inside of clips, DINOv2 between their first frames, fused half and half.
+    """VBench-Long's subject consistency: DINO within clips and DINOv2 between their first frames, equally weighted.
 
     As in the official code, a video with only one clip gets its in-clip score.
 
-    Series, one entry per clip: `clip_start`, `clip_stop` (frames), `in_clip`; one per clip but the first:
+    Series, one entry per clip: `clip_start`, `clip_stop` (frames), `in_clip`; one entry per clip after the first:
     `clip_previous`, `clip_first` (cosines of first frames).
 
     Attributes:
@@ -179,7 +179,7 @@ class SubjectConsistencyLong(_LongConsistency):
 )
 @dataclass
 class BackgroundConsistencyLong(ClipSettings, _LongConsistency):
-    """VBench-Long's background consistency, by CLIP inside of clips and between them.
+    """VBench-Long's background consistency, measured with CLIP both within and between clips.
 
     With `--dev_flag` the published code compares clips by DreamSim, which is not offered here.
 
@@ -220,7 +220,7 @@ def count_dynamic_clips(series: Series, num_frames: int, fps: float) -> tuple[in
     between two sampled frames is judged by the pairs that it contains.
 
     Args:
-        series: of `metrics.vbench.dynamic_degree.DynamicDegree`.
+        series: the series of `metrics.vbench.dynamic_degree.DynamicDegree`.
 
     Example: one of two clips of 20 frames moves.
         >>> series = {"top5": [9.0] * 20 + [1.0] * 19, "frame": list(range(39)), "step": [1], "threshold": [6.0]}

@@ -33,7 +33,7 @@ __all__ = ["AppearanceStyle", "OverallConsistency"]
 class OverallConsistency(FeatureReader):
     """VBench's overall consistency, -1..1. VBench's temporal style is the same score on different prompts.
 
-    Series: `cosine` and `frames`, the length of the video; one value each.
+    Series, one value each: `cosine`, and `frames` (the length of the video).
 
     Attributes:
         weights: the checkpoint file `ViClip-InternVid-10M-FLT.pth`.
