@@ -1,6 +1,6 @@
 """The errors of `bench`, and the conversion of third-party exceptions into them.
 
-Every message says what is wrong, where, and what to do. The error's class determines the command's exit code.
+Every message states what is wrong, where, and what to do. The error's class determines the command's exit code.
 
 Example:
     >>> try:

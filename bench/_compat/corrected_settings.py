@@ -1,4 +1,4 @@
-"""Settings of packaged methods that release 0.3.0 corrected, and what becomes of the videos generated before.
+"""Settings of packaged methods that release 0.3.0 corrected, and the handling of videos generated before that.
 
 A video's key depends on its method's settings, so a corrected setting changes the key. If the correction does not
 affect the frames, the finished video is kept. Otherwise it is generated again, and a note names the settings.

@@ -46,7 +46,7 @@ WHOLE_IMAGE_KINDS: frozenset[Kind] = frozenset({"colour", "exposure", "sharpness
 """Drifts of the whole image. They also change the features of the subject, so no subject change is reported."""
 
 MIN_ONE_WAY = 0.4
-"""The fraction of all change in the subject's features that must go in one direction."""
+"""The fraction of the change in the subject's features that must be in one direction to count as a drift."""
 
 
 def find_drifts(series: SeriesByMetric, fps: float, jumps: Sequence[int]) -> Iterator[Finding]:
@@ -64,7 +64,10 @@ def find_drifts(series: SeriesByMetric, fps: float, jumps: Sequence[int]) -> Ite
 
 
 def find_one_way_change(series: SeriesByMetric, jumps: Sequence[int]) -> Iterator[Finding]:
-    """Yield where the features of the subject start to move in one direction, or the color palette if it is earlier."""
+    """Yield the onset of a steady change in the subject's features.
+
+    If the color palette starts to change earlier, its onset is used.
+    """
     stored = read_series(series, "subject_consistency", "one_way")
     if stored is None or len(stored) < MIN_FRAMES or not np.isfinite(stored).all():
         return

@@ -29,7 +29,7 @@ def count_usable_cores(root: Path = Path("/")) -> int:
     """
     cores: float = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
     for folder in _list_control_groups(root, ""):
-        with suppress(OSError, ValueError):  # There is no limit if the file is missing or says "max".
+        with suppress(OSError, ValueError):  # There is no limit if the file is missing or contains "max".
             quota, period = map(int, (folder / "cpu.max").read_text().split())
             cores = min(cores, quota / period)
     for folder in _list_control_groups(root, "cpu"):
@@ -51,7 +51,7 @@ def available_memory(root: Path = Path("/")) -> int:
     available = int(psutil.virtual_memory().available)
     for controller, (limit_file, usage_file, cache_key) in MEMORY_FILES.items():
         for folder in _list_control_groups(root, controller):
-            with suppress(OSError, ValueError):  # There is no limit if the file is missing or says "max".
+            with suppress(OSError, ValueError):  # There is no limit if the file is missing or contains "max".
                 free = int((folder / limit_file).read_text()) - int((folder / usage_file).read_text())
                 available = min(available, free + _read_reclaimable_bytes(folder, cache_key))
     return max(0, available)

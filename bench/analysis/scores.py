@@ -141,7 +141,7 @@ def _seam_blocks(records: Sequence[Record]) -> Iterator[_Block]:
 def _window_blocks(
     records: Sequence[Record], metric: str, cls: type[Any], shared: Callable[[Record], int]
 ) -> Iterator[_Block]:
-    """Yield all readings of the videos whose series the current version of the metric can read."""
+    """Yield the scores on all windows, for the videos whose series are compatible with the current metric version."""
     groups: dict[tuple[str, Layout, float, tuple[int, ...], bool], list[int]] = {}
     for number, record in enumerate(records):
         score = record.scores.get(metric)

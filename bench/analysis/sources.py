@@ -380,7 +380,7 @@ def _merge_run_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) ->
 
 
 def _merge_prompts(first: Sequence[Prompt], other: Sequence[Prompt]) -> tuple[Prompt, ...]:
-    """Return the union of two prompt lists. Unknown prompts are all kept, because each stands for one video."""
+    """Return the union of two prompt lists. Unknown prompts are all kept, because each represents one video."""
     known = {prompt.text_hash for prompt in first if prompt.text}
     return (*first, *(prompt for prompt in other if prompt.text_hash not in known))
 

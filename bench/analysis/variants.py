@@ -49,7 +49,7 @@ def _variant_of(record: Record, metric: str) -> str:
 
 def _add_label(metric: MetricInfo, variant: str) -> MetricInfo:
     title = metric.title
-    for label in LABELS.values():  # a bundle stores the titles of the report that it was made from
+    for label in LABELS.values():  # a bundle stores the titles of the report that it was created from
         title = title.removesuffix(f" ({label})")
     return replace(metric, title=f"{title} ({LABELS[variant]})")
 

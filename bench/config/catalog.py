@@ -264,7 +264,7 @@ def load_plugin_file(file: str) -> tuple[list[Plugin[MethodInfo]], list[Plugin[M
         raise PluginError(f"plugin {file}: cannot be read ({cause.strerror}); check the path") from cause
     digest = hashlib.sha256(source).hexdigest()
     if (marker := _trust_marker_path(path, digest)) is not None:
-        with contextlib.suppress(OSError):  # Without the marker, `report` asks for the file again.
+        with contextlib.suppress(OSError):  # Without the marker, the user must pass the file to `report`.
             marker.parent.mkdir(parents=True, exist_ok=True)
             marker.touch()
     name = f"bench_plugin_{digest[:16]}"

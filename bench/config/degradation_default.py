@@ -1,4 +1,4 @@
-"""The per-user record that `fetch degradation` was run, which makes SigLIP the default variant of `score`.
+"""Record per user that `fetch degradation` was run. This makes SigLIP the default variant of `score`.
 
 The presence of the weights is deliberately not enough. They may be in the hub cache for another purpose, and that must
 not change anybody's scores.

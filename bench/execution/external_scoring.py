@@ -116,7 +116,7 @@ def _read_and_score(
         num_frames=count,
         height=(target.height if target is not None else 0) or properties.height,
         width=(target.width if target is not None else 0) or properties.width,
-        fps=float(rate),  # Records store an assumed rate as a plain number too.
+        fps=float(rate),  # Records store even an assumed frame rate as a plain float.
         seams=seams,
         video_sha256=hashed.sha256,
         video_bytes=size_on_disk(path),

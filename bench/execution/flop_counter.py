@@ -102,7 +102,8 @@ def _make_counting_kernel(operation: Any, formula: Callable[..., int], counts: l
     key = torch._C._parse_dispatch_key(DISPATCH_KEY)
     assert key is not None
     key_set = torch._C.DispatchKeySet(key)
-    exclude_keys = torch._C._ExcludeDispatchKeyGuard  # Looked up now, so that its absence cannot fail an operation.
+    # Look up this private class now. If it is missing, that must not raise an error in the middle of an operation.
+    exclude_keys = torch._C._ExcludeDispatchKeyGuard
     flops_by_shapes: dict[tuple[Any, ...], int] = {}  # Evaluating a formula takes longer than most operations.
 
     def compute_flops(args: tuple[Any, ...], kwargs: dict[str, Any], result: Any) -> int:

@@ -109,7 +109,8 @@ def _is_current(name: str, record: Record, reference: Record, planner: TaskPlann
     if score is None or score.status != "ok":
         return False
     if score.value is None and record.fps != reference.fps:
-        return False  # Earlier releases rejected rounded and assumed frame rates. Checking again reads one chunk.
+        # Earlier releases rejected rounded and assumed frame rates. Retrying is cheap, because it reads only one chunk.
+        return False
     return score.reference == reference_identity(reference) and planner.is_current(name, score)
 
 

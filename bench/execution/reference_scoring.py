@@ -31,7 +31,7 @@ from metrics.errors import explain_missing_packages
 from metrics.reference.fidelity import Fidelity, Reference
 
 NO_PARTNER = "none"
-"""`StoredScore.reference` of a video for which the reference model has no finished partner."""
+"""The value of `StoredScore.reference` if the reference model has no finished video to compare with."""
 
 
 class PairScorer:

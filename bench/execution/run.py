@@ -34,7 +34,10 @@ from bench.store.store import Store
 
 
 class Progress:
-    """A listener for the progress of a run that displays nothing. `bench.cli.progress` has the command line's."""
+    """A progress listener that displays nothing.
+
+    The command line uses the listener in `bench.cli.progress`.
+    """
 
     def phase(self, name: str, tasks: Sequence[Task], workers: int) -> AbstractContextManager[None]:
         """Return a context that spans one phase, "first chunks" or "videos", whose tasks run on `workers` workers."""
@@ -115,7 +118,7 @@ def _first_chunk_tasks(tasks: Sequence[Task], store: Store) -> list[Task]:
 def _drop_tasks_without_first_chunk(
     tasks: Sequence[Task], starts: Sequence[Outcome], grid: Grid, store: Store
 ) -> list[Task]:
-    """Return the tasks that can run. For the others, store a record that says why the first chunk is missing."""
+    """Return the tasks that can run. For the others, store a record that explains why the first chunk is missing."""
     failed_starts = {start.task.cell.start_key: start for start in starts if start.status != "ok"}
     ready = []
     for task in tasks:

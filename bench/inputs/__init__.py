@@ -1,1 +1,1 @@
-"""Finds and reads user input: external videos, manifests and prompt lists."""
+"""Find and read user input: external videos, manifests and prompt lists."""

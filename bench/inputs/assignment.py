@@ -1,4 +1,4 @@
-"""Assigns a model, a prompt and a seed to each external video.
+"""Assign a model, a prompt and a seed to each external video.
 
 Prompts and seeds come from a manifest or a prompt list. The model comes from the manifest, `--method` or the folder.
 """

@@ -1,4 +1,4 @@
-"""Collects the videos that a command names, together with their prompts.
+"""Collect the videos that a command names, together with their prompts.
 
 `folders` resolves files, folders and globs, and `manifest` reads tables of videos. Prompts come from the manifest, from
 files next to the videos, from the videos' metadata, or from a prompt list that `pairing` matches to the file names.
@@ -200,7 +200,7 @@ def _check_ids_against_names(videos: Sequence[VideoEntry], matched: Sequence[Lis
     if [prompt.id for prompt in matched] not in row_numberings:
         return
     by_name = None
-    with suppress(ConfigError):  # Ambiguous names are no evidence against the ids.
+    with suppress(ConfigError):  # Ambiguous names are not evidence against the ids.
         by_name = pair_videos(VideoNames("", tuple(Path(video.path).stem for video in videos)), PromptList("", texts))
     if by_name is not None and by_name.rule != IN_ORDER and by_name.texts != tuple(prompt.text for prompt in matched):
         raise ConfigError(

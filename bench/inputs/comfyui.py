@@ -1,4 +1,4 @@
-"""Reads the prompt and the seed from the node graph that ComfyUI stores in its output files.
+"""Read the prompt and the seed from the node graph that ComfyUI stores in its output files.
 
 The graph maps node ids to nodes. Each node has `inputs`, which are constants or links `[node id, output index]`.
 

@@ -1,4 +1,4 @@
-"""Uses the prompts and seeds that videos carry in their own metadata and names."""
+"""Read the prompts and seeds that are stored in the videos' metadata and file names."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Splits video file names into words and numbers, and finds the prompts that they contain.
+"""Split video file names into words and numbers, and find the prompts that they contain.
 
 Example:
     >>> tokenize_name("rank1-3-0_ema")
@@ -26,7 +26,7 @@ from typing import NamedTuple
 from urllib.parse import unquote
 
 MIN_TRUNCATED_BYTES = 6
-"""Minimum size of the letters and digits of a truncated prompt in a file name."""
+"""Minimum length in bytes of a truncated prompt in a file name, counting only its letters and digits."""
 
 MIN_WHOLE_PROMPT_BYTES = 3
 """Minimum size of a name that is exactly a prompt: `a.mp4` is not a video of the prompt "a"."""

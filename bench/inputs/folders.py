@@ -1,4 +1,4 @@
-"""Resolves a path argument (a file, a folder or a glob) to videos, and finds the tables next to them.
+"""Resolve a path argument (a file, a folder or a glob) to videos, and find the tables next to them.
 
 Example:
     >>> import tempfile

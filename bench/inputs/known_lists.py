@@ -1,4 +1,4 @@
-"""Recognizes the prompt lists of published benchmarks, which this package may not redistribute.
+"""Recognize the prompt lists of published benchmarks, which this package may not redistribute.
 
 `known_lists.json` stores the `prompts_fingerprint` of each list. If the prompts were available, it also stores a short
 hash of each prompt (`marks`), which identifies a reordered list or its first prompts.

@@ -1,4 +1,4 @@
-r"""Reads manifests: tables that list videos with their prompts, models and seeds.
+r"""Read manifests: tables that list videos with their prompts, models and seeds.
 
 Example:
     >>> import tempfile
@@ -273,7 +273,10 @@ def _find_companion_model(row: Row, title: str) -> dict[str, str]:
 
 
 def _interpret_title(title: str, video_titles: Collection[str], present: Collection[str]) -> dict[str, str]:
-    """Return the values that a video column's title implies: a seed, or the model or prompt that the rows lack."""
+    """Return the values that a video column's title implies.
+
+    The title is a seed, or else the model or the prompt if the table has no column for it.
+    """
     match = _SEED_TITLE.fullmatch(title)
     if match and all(map(_SEED_TITLE.fullmatch, video_titles)):
         return {column: match[column] for column in ("seed", "method") if match[column]}

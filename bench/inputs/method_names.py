@@ -1,4 +1,4 @@
-"""Names the models of external videos, after the manifest, `--method`, or their folder.
+"""Name the models of external videos after the manifest, `--method`, or their folder.
 
 A model has a title, which reports show, and a method name, which is used on the command line and on disk.
 

@@ -1,4 +1,4 @@
-"""Reads prompts from packaged sets, files, folders and strings.
+"""Read prompts from packaged sets, files, folders and strings.
 
 The prompt lists of published benchmarks are not packaged. A file that contains one is recognized by its content.
 

@@ -1,4 +1,4 @@
-"""Parses prompt schedules (prompts that change during a video), frame rates and resolutions.
+"""Parse prompt schedules (prompts that change during a video), frame rates and resolutions.
 
 Example:
     >>> schedule = parse_schedule({"prompt": [{"at": 0, "text": "rain"}, {"at": "2s", "text": "sun"}]}, "line 1")

@@ -1,4 +1,4 @@
-"""Resolves `--reference` if it names videos: a folder, a glob or a single file."""
+"""Resolve `--reference` if it names videos: a folder, a glob or a single file."""
 
 from __future__ import annotations
 

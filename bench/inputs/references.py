@@ -1,9 +1,9 @@
-"""Matches videos with the reference videos that they are compared with, frame by frame.
+"""Match videos with the reference videos that they are compared with, frame by frame.
 
 Two videos are a pair only if something identifies them as the same sample:
 
 - the same prompt and the same stated seed;
-- the same prompt and the same name, if the seeds were only counted;
+- the same prompt and the same name, if the seeds were assigned by file order;
 - the same prompt, if both models have one video per prompt;
 - the same name, if a prompt is unknown.
 
@@ -50,7 +50,8 @@ class VideoIdentity:
         row: the method name of its model.
         prompt: the hash of its prompt; empty if the prompt is unknown.
         path: the absolute path of an external video; empty for a generated video.
-        by_position: which of prompt and seed follow from its position only; None if an earlier release stored it.
+        by_position: the fields ("prompt", "seed") that were inferred only from file order; None in records of earlier
+            releases.
     """
 
     key: str
@@ -135,7 +136,10 @@ class _Matcher:
 
     @staticmethod
     def _match_with_generated(videos: Sequence[VideoIdentity], references: Sequence[VideoIdentity]) -> dict[str, str]:
-        """Match by seed, because generated videos have no names. A counted seed identifies only a single sample."""
+        """Match by seed, because generated videos have no names.
+
+        Seeds that were assigned by file order are used only if the prompt has a single sample.
+        """
         counted = any("seed" in (video.by_position or ()) for video in (*videos, *references))
         if counted and max(len(videos), len(references)) > 1:
             return {}
@@ -156,9 +160,10 @@ class _Matcher:
 
 
 def _has_counted_seeds(samples: Sequence[VideoIdentity], names_agree: bool) -> bool:
-    """Return whether the seeds of one prompt's videos only count them.
+    """Return whether the seeds of one prompt's videos were assigned by file order.
 
-    Earlier releases did not store this. Their seeds count as positions if they are 0, 1, ... and names offer a match.
+    Earlier releases did not store this. Their seeds are taken as assigned by order if they are 0, 1, ... and the videos
+    can be matched by name.
     """
     if any(video.by_position is None for video in samples):
         return names_agree and sorted(video.seed for video in samples) == list(range(len(samples)))
@@ -200,7 +205,10 @@ def _split_path(path: str) -> Name:
 def _match_by(
     videos: Iterable[VideoIdentity], references: Iterable[VideoIdentity], get_value: Callable[[VideoIdentity], Hashable]
 ) -> dict[str, str]:
-    """Match the videos and references that are the only ones on their side with a value. None matches nothing."""
+    """Match each video with the reference that has the same value, if the value is unique on both sides.
+
+    A value of None matches nothing.
+    """
     candidates = _group(references, get_value)
     return {
         group[0].key: candidates[value][0].key

@@ -1,4 +1,4 @@
-r"""Reads the times at which the chunks of external videos were ready, and matches them to the videos.
+r"""Read the times at which the chunks of external videos were ready, and match them to the videos.
 
 Example:
     >>> import tempfile

@@ -1,4 +1,4 @@
-"""Detects manifest columns that may tell models apart, but that are not read as `method`."""
+"""Detect manifest columns that may tell models apart, but that are not read as `method`."""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ from bench.config.environment import OUR_PACKAGES, PACKAGE_ROOT, find_shadowing_
 from bench.monitoring.request import Reply, Request, end_video, write_array
 
 FRAMES_PER_ARRAY = 16
-"""Frames that are sent at a time, so that neither process copies a whole video."""
+"""Number of frames that are sent at a time, so that neither process copies a whole video."""
 
 _BOOTSTRAP = f"""
 import sys
@@ -38,7 +38,11 @@ sys.path += [folder for folder in training_path if folder not in sys.path]
 from bench.monitoring.scoring import serve
 serve(reply)
 """
-"""Imports our packages first. The search path of the training process follows, for classes that a profile names."""
+"""The startup code of the child process.
+
+It imports our packages first, and then appends the search path of the training process, so that classes named in a
+profile can be imported.
+"""
 
 
 def score_in_child(request: Request, videos: Sequence[Iterable[object]]) -> dict[str, float]:
@@ -56,7 +60,7 @@ def score_in_child(request: Request, videos: Sequence[Iterable[object]]) -> dict
             child = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=output, stderr=output)  # noqa: S603
         assert child.stdin is not None
         try:
-            with suppress(BrokenPipeError):  # The child stopped reading; its reply says why.
+            with suppress(BrokenPipeError):  # The child stopped reading; its reply contains the reason.
                 _send(child.stdin, request, videos)
             child.wait()
         finally:

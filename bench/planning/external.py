@@ -65,7 +65,10 @@ def video_paths_by_method(store: Store, videos: Sequence[VideoEntry]) -> dict[st
 
 
 def note_replaced_videos(store: Store, grid: Grid) -> list[str]:
-    """Return notes on stored videos that this command scores again for release reasons, or drops from the report."""
+    """Return notes on stored videos that this command scores again or drops from the report.
+
+    A video is scored again if an earlier release scored it without recording its settings.
+    """
     keys, paths = {cell.key for cell in grid.cells}, {cell.external.path for cell in grid.cells if cell.external}
     superseded = [
         record for record in store.records_without_series() if record.source in paths and record.key not in keys

@@ -126,7 +126,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     chose_executor = is_set_by_user("run.executor", profile, options.overrides)
     scale_workers = not (chose_executor and settings.run.executor == "serial")
     if settings.run.executor == "serial" and not is_set_by_user("run.workers", profile, options.overrides):
-        settings = settings.with_workers(0)  # The folder's number was chosen for an earlier command.
+        settings = settings.with_workers(0)  # Ignore the worker count that an earlier command stored.
     absent: list[str] = []
     if not metrics and profile is None:
         settings, absent = without_absent_metrics(settings, catalog)
@@ -143,7 +143,10 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
 
 
 def _is_result(record: Record) -> bool:
-    """Return whether a record has a generated video or a score. If no record does, stored settings may be wrong."""
+    """Return whether a record has a generated video or a score.
+
+    If no record of a run has either, the run's stored settings are untested and may be wrong.
+    """
     return record.status == "ok" and (
         not record.source or any(score.status == "ok" for score in record.scores.values())
     )

@@ -76,7 +76,7 @@ def _profile_model(profile: Profile, names: Sequence[str]) -> object:
 
 
 def _requested_model(profile: Profile, names: Sequence[str], overrides: Overrides) -> object:
-    """Return the model that takes precedence over the folder's, or an empty string."""
+    """Return the `model` setting that overrides the variant stored in the results folder, or an empty string."""
     keys = merge_overrides(overrides).keys()
     overridden = [name for name in names if keys & {f"metrics.{name}.model", f"metrics.{name}"}]
     if len({str(_profile_model(profile, [name])) for name in overridden} - {""}) > 1:
@@ -88,7 +88,7 @@ def _requested_model(profile: Profile, names: Sequence[str], overrides: Override
 
 
 def _folder_model(run: RunInfo | None, names: Sequence[str]) -> object:
-    """Return the model that a folder was scored with, or an empty string."""
+    """Return the `model` setting that a results folder was scored with, or an empty string."""
     if run is None:
         return ""
     sections = run.settings.get("metrics", {})

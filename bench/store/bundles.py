@@ -23,7 +23,7 @@ MAX_UNPACKED_BYTES = 4 * 2**30
 """The largest allowed unpacked size. A report with hundreds of previews needs about a tenth of it."""
 
 ALWAYS_ALLOWED_BYTES = 128 * 2**20
-"""The unpacked size that is allowed for a bundle of any size.
+"""The unpacked size that is always allowed, however small the bundle is.
 
 Beyond it, a bundle may unpack to `MAX_COMPRESSION_RATIO` times its size. Real reports compress by about five.
 """
@@ -65,7 +65,7 @@ def open_records(run: str) -> Store:
 
 
 def _is_bundle(run: str) -> bool:
-    return run.endswith(".zip") or Path(run).is_file()  # A run is never a single file.
+    return run.endswith(".zip") or Path(run).is_file()  # A results folder is never a file.
 
 
 def unpack(bundle: Path, into: Path, records_only: bool = False) -> Store:

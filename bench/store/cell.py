@@ -28,7 +28,7 @@ class ExternalVideo:
         max_damaged: The maximum number of corrupt frames, or None to count them without a limit.
         fps: The frame rate that the user specified, or 0 to use the file's.
         wanted: The resolution and frame rate to convert to while reading, or None for no conversion.
-        by_position: Which of its prompt and seed were inferred from its position, and so do not identify it.
+        by_position: The fields ("prompt", "seed") that were inferred from file order, and so do not identify the video.
     """
 
     path: str

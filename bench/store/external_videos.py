@@ -107,7 +107,7 @@ def video_digest(path: Path) -> str:
 
 
 TIMESTAMP_RESOLUTION = 2.0
-"""The age in seconds after which any change alters a file's timestamp. Some file systems store whole seconds."""
+"""The file age in seconds after which any change gives a new timestamp. Some file systems store whole seconds."""
 
 
 def hash_video(path: Path, num_frames: int | None) -> HashedFiles:

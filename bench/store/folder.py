@@ -27,7 +27,7 @@ from bench.errors import ConfigError, StoreError, TransientStorageError, wrap_er
 from bench.store.files import find_file, hold_lock, is_visible, remove_unlocked, retry_transient
 
 LOCAL_FOLDER_PREFIX = "longvideo-bench-run-"
-"""The name prefix of temporary folders. Each has a lock file next to it, which its process holds while it lives."""
+"""The name prefix of temporary folders. Each has a lock file next to it, which the running process holds."""
 
 DOWNLOAD_BATCH_SIZE = 128
 """The number of objects per download request. If one fails, the batch is retried."""

@@ -58,7 +58,7 @@ RECORD_FORMAT = 1
 """The current value of the `format` field. Records without this field have format 1."""
 
 UNNAMED_RELEASES = ("0.1.0 (d6e5b39)", "0.1.0 (56d0f12)")
-"""The releases that did not write their name into records. Only the second of them wrote a checksum."""
+"""The releases that did not write their name into records. Only the second release wrote a checksum."""
 
 LOADING_IN_TIMES = "0.2.0 (3d66d7f"
 """The name prefix of the release that included weight loading in the times of a method's first video."""
@@ -272,12 +272,13 @@ def write_record(path: Path, record: Record) -> None:
 
 
 def with_finished_scores(record: Record, earlier: Record) -> Record:
-    """Return the record with the earlier scores and chunk times of the same video wherever it lacks its own."""
+    """Return the record, with missing scores and chunk times filled in from an earlier record of the same video."""
     if record.video_sha256 != earlier.video_sha256:
         return record
     if not record.chunks:
         record = replace(record, chunks=earlier.chunks, timed_on=earlier.timed_on)
-    if record.reader_revision != earlier.reader_revision:  # The earlier scores may be of other frames.
+    # The earlier scores may have been computed on different frames.
+    if record.reader_revision != earlier.reader_revision:
         return record
     failed = [name for name, score in record.scores.items() if score.status != "ok"]
     kept = {name: earlier.scores[name] for name in failed if name in earlier.scores}

@@ -57,7 +57,7 @@ class Store:
     they omit per-frame values.
 
     Methods raise CorruptFileError for a file that is certainly corrupt and must be regenerated. They raise StoreError
-    if a file could not be read or written, which says nothing about its content.
+    if a file could not be read or written, in which case the file may still be valid.
     """
 
     def __init__(self, path: Path | str, files: Folder | None = None) -> None:

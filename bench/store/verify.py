@@ -30,7 +30,7 @@ class Verification:
     Attributes:
         records: The number of valid records, including those that run.json no longer lists.
         unfinished: The number of videos in run.json without a valid record.
-        damage: A message for each corrupt file, which says how to repair it.
+        damage: A message for each corrupt file, which explains how to repair it.
         unread: A message for each file that could not be read, and that may still be valid.
         away: A message for each external video that has moved since it was scored. This is not corruption.
     """

@@ -19,7 +19,7 @@ from statistics import fmean
 from bench.store.records import ChunkTime
 
 STALL_TOLERANCE_SECONDS = 0.001
-"""Shorter waits are not stalls. They are invisible, and rounding causes some."""
+"""The shortest wait that counts as a stall. Shorter waits are invisible, and may be rounding errors."""
 
 
 @dataclass(frozen=True)

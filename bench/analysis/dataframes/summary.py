@@ -28,7 +28,7 @@ STATISTIC_COLUMNS = [field.name for field in dataclasses.fields(Summary)]
 """The columns that hold the statistics."""
 
 WITHOUT_INTERVALS = ("sliding", "second")
-"""Readings with so many windows that their confidence intervals would dominate the run time."""
+"""Kinds of window (readings) with so many windows that their confidence intervals would dominate the run time."""
 
 
 def summarize_scores(scores: pd.DataFrame, metrics: Sequence[MetricInfo], *, intervals: bool = True) -> pd.DataFrame:

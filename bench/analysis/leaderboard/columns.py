@@ -15,7 +15,7 @@ from metrics.vbench.scale import RANGES
 STABLE_TIME, DEGRADATION, STAGNATION = "stable_time", "degradation", "stagnation"
 
 STABILITY_METRICS = (STABLE_TIME, DEGRADATION, STAGNATION)
-"""The metrics that say how long a model lasts, in the order in which tables show them."""
+"""The metrics that measure how long a model's videos stay stable, in the order in which tables show them."""
 
 GUARD_METRICS = frozenset({"stillness", STAGNATION, "motion_drift"})
 """Metrics that only expose a failure. A video that dissolves into noise scores perfectly, so no winner is named."""
@@ -41,7 +41,7 @@ DISPLAY_TITLES = {
     ("background_consistency_long", "Background (long)"): "Background consistency (long)",
     ("overall_consistency", "Overall"): "Overall consistency",
 }
-"""Titles that say what is measured, by metric name and stored title. A title chosen by the user is not in here."""
+"""Descriptive column titles, by metric name and stored title. Titles that the user chose are never replaced."""
 
 
 def is_stable_time(column: MetricInfo) -> bool:

@@ -43,7 +43,7 @@ def describe_fidelity(results: Results) -> Iterator[str]:
 
 
 def _describe_divergence(results: Results, method: str, seconds: pd.DataFrame, reference_title: str) -> str:
-    """Return a clause that says when a model's PSNR to the reference first drops below `MIN_MATCHING_PSNR`."""
+    """Return a clause that states when a model's PSNR to the reference first drops below `MIN_MATCHING_PSNR`."""
     records = [r for r in results.finished(method) if "psnr" in r.scores and r.scores["psnr"].value is not None]
     if all(record.scores["psnr"].value == IDENTICAL_PSNR for record in records):
         return f"is identical to {reference_title}"

@@ -1,7 +1,8 @@
 """Flags: warnings about a model's videos, some of which exclude the model from comparisons or from the ranking.
 
-If the videos of one prompt and seed differ in a property such as the resolution, the value that most models have is the
-norm. A tie goes to the value that is most common in the whole run, and then to the first model.
+If the videos of one prompt and seed differ in a property such as the resolution, the value that most models have is
+taken as the standard, and the other models are flagged. A tie goes to the value that is most common in the whole run,
+and then to the first model.
 
 Example:
     >>> settings_label(StoredScore(1.0, version="2", settings={"size": 720, "device": "cpu"}))
@@ -79,7 +80,7 @@ class FlagKind(Enum):
     REMARK = auto()
 
 
-# -- Differences between videos of one prompt and seed------------------------------------------------------------------
+# -- Differences between videos of one prompt and seed -----------------------------------------------------------------
 
 
 def _is_same_length(first: tuple[int, float], second: tuple[int, float]) -> bool:
@@ -135,7 +136,7 @@ def _find_minority(
     return frozenset(minority)
 
 
-# -- Differences between scores of one metric---------------------------------------------------------------------------
+# -- Differences between scores of one metric --------------------------------------------------------------------------
 
 
 def uses_optical_flow(records: Sequence[Record], metric: str) -> bool:
@@ -212,7 +213,7 @@ class Flag:
     Attributes:
         word: Short label for tables. It is also stored in the `flags` column of `table1.csv`.
         sentence: The explanation, without the model's name.
-        unranked: A clause that says why the model is excluded from rankings and tests. Empty if it is not.
+        unranked: A clause that explains why the model is excluded from rankings and tests. Empty if it is not.
         compared: False if the model's scores cannot be compared with the others at all. Such a model is not ranked.
         kind: What the flag is about.
     """
@@ -439,7 +440,8 @@ def _coverage_flags(keys: Set[PairingKey], majority: Set[PairingKey], shared: Se
 def _method_flags(info: MethodInfo | None, has_prompt_changes: bool) -> FlagFields:
     """Yield flags for a model that ignores prompt changes, or that has a remark in the profile.
 
-    Trivial baselines use no prompt, and it is unknown how external videos were generated. Neither gets the first flag.
+    Trivial baselines use no prompt, and it is unknown how external videos were generated. Neither is flagged for
+    ignoring prompt changes.
     """
     if info is not None and has_prompt_changes and not info.follows_prompts and info.group not in ("floor", EXTERNAL):
         yield FlagKind.FIRST_PROMPT_ONLY, {}

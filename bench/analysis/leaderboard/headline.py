@@ -20,7 +20,7 @@ from metrics.api import MetricInfo
 from metrics.stability.kinds import KINDS
 
 MAX_NAMED = 4
-"""Models that one clause lists by name. It counts the others."""
+"""Maximum number of models that one clause lists by name. Any further models are only counted."""
 
 VERBS = {
     "oversaturation": "oversaturates",
@@ -40,7 +40,7 @@ def write_headline(
     """Return up to three sentences: the models that hold up, those that fail, and the certainty of the differences.
 
     Args:
-        models: The stability of every row, longest-lasting first. Trivial baselines and upper bounds are ignored.
+        models: The stability of every model, longest-lasting first. Trivial baselines and upper bounds are ignored.
         columns: The columns of the table.
         comparisons: The paired tests on these columns.
     """
@@ -129,7 +129,7 @@ def _name_models(models: Sequence[ModelStability]) -> str:
 
 
 def _describe_lasting(lasting: Sequence[ModelStability], total: int) -> str:
-    """Name the models without a degraded video or, if there are none, those with few."""
+    """Name the models that have no degraded video or, if there are none, the models with few degraded videos."""
     flawless = [model for model in lasting if model.outcome is Outcome.HOLDS]
     named = flawless or lasting
     subject = _name_models(named)
@@ -146,7 +146,7 @@ def _describe_lasting(lasting: Sequence[ModelStability], total: int) -> str:
 
 
 def _describe_stagnation(models: Sequence[ModelStability]) -> str:
-    """Return a clause about the well-rated models of which half of the videos or more stagnate."""
+    """Return a clause about the models that hold up, but that stagnate in at least half of their videos."""
     stagnating = [model for model in models if model.mostly_stagnates]
     if not stagnating:
         return ""
@@ -162,7 +162,10 @@ def _describe_stagnation(models: Sequence[ModelStability]) -> str:
 
 
 def _describe_longest(failing: Sequence[ModelStability], total: int) -> str:
-    """Say that no model holds up, and which one lasts longest if they can be compared."""
+    """Return a sentence stating that no model holds up.
+
+    It names the longest-lasting model if the models are comparable.
+    """
     if not failing:
         return ""
     opening = "No model holds up" if len(failing) == total else "No ranked model holds up"
@@ -179,7 +182,7 @@ def _choose_verb(model: ModelStability) -> str:
 
 
 def _describe_failing(failing: Sequence[ModelStability]) -> str:
-    """Say how and when models fail, the earliest first."""
+    """Describe how and when models fail, starting with the earliest failure."""
     if not failing:
         return ""
     medians = {model.row.method: model.median_seconds or 0.0 for model in failing}
@@ -197,7 +200,7 @@ def _describe_failing(failing: Sequence[ModelStability]) -> str:
 def _describe_certainty(
     models: Sequence[ModelStability], columns: Sequence[MetricInfo], comparisons: pd.DataFrame
 ) -> str:
-    """Say which differences in stable time are significant or, if none is, which differences in degradation are."""
+    """Describe the significant differences in stable time or, if there are none, in degradation."""
     tested = comparisons[comparisons["metric"].isin([STABLE_TIME, DEGRADATION]) & (comparisons["prompts"] > 0)]
     if not tested["difference"].any():
         return ""
@@ -208,7 +211,7 @@ def _describe_certainty(
         if len(significant := significant_pairs(pairs)):
             return _describe_significant_pairs(significant, len(pairs), by_name[metric], titles)
     if not any(model.onsets for model in models):
-        return ""  # The other sentences name no difference.
+        return ""  # No video degrades, so the headline claims no difference that needs a test.
     prompts = int(tested["prompts"].max())
     opening = f"With {prompts} prompt{'s' * (prompts != 1)}"
     tests = int(tested.groupby("metric").size().max())

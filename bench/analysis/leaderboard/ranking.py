@@ -93,7 +93,10 @@ class Ranking:
 
     @property
     def leader(self) -> str:
-        """The method to name as the winner: among those that beat another, one with the best mean or the most wins."""
+        """The method to name as the winner.
+
+        Among the methods that beat another method, it has the best mean or the most wins.
+        """
         return max(self.beats, key=lambda method: (method in self.best, len(self.beats[method])))
 
     @property
@@ -119,7 +122,7 @@ def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.Da
     best = [method for method, mean in order if is_same_mean(mean, order[0][1])]
     others = [method for method, _ in order[len(best) :]]
     margins = [leads.get((winner, other), math.nan) for winner in best for other in others]
-    # A higher mean stable time without a paired lead only means that the videos are longer.
+    # A higher mean stable time may only reflect longer videos, so the model must also lead in the paired comparison.
     is_sure = all(margin > 0 if is_stable_time(column) else margin >= 0 for margin in margins)
     return Ranking(order, best if len(order) > 1 and is_sure else [], beats)
 
@@ -226,7 +229,9 @@ def format_metric_list(columns: Sequence[MetricInfo]) -> str:
 
 
 def _describe_split_lead(rows: Sequence[TableRow], rankings: Mapping[MetricInfo, Ranking]) -> Iterator[str]:
-    """Yield a sentence if different models lead on different metrics, naming any that is unbeaten on the first ones.
+    """Yield a sentence if different models lead on different metrics.
+
+    The sentence also names any model that no other model beats on the first few metrics.
 
     Only models with the full number of videos are named, because a model with fewer videos is harder to beat.
     """

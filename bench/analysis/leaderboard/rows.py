@@ -85,7 +85,7 @@ class TableRow:
 
     @property
     def unranked(self) -> str:
-        """A clause that says why the model is not ranked. Empty for ranked models and for baselines."""
+        """A clause that explains why the model is not ranked. Empty for ranked models and for baselines."""
         reasons = [flag.unranked for flag in self.flags if flag.unranked]
         return reasons[0] if reasons and self.block == "systems" else ""
 

@@ -111,7 +111,7 @@ def audit(table: pd.DataFrame, protocol: Protocol) -> Iterator[TotalCheck]:
     decimals = table.map(lambda digits: len(digits.partition(".")[2]), na_action="ignore").max().astype(int)
     scale = (
         numbers.abs().max().map(lambda largest: 100.0 if largest <= 1 and protocol.full == 100 else 1.0)
-    )  # fractions
+    )  # Convert columns of fractions to percentages.
     rounding = scale * 0.5 * 10.0**-decimals
     names = [formula.name for formula in protocol.totals]
     for model, row in (numbers * scale).iterrows():
@@ -149,7 +149,7 @@ def _recompute_total(
     shifts = [
         (totals({**values, name: number + offset}, protocol.totals)[total].value or 0.0) - value
         for name, number in values.items()
-        if protocol.columns[name].decimals  # ratings are whole
+        if protocol.columns[name].decimals  # ratings are integers, so they have no rounding error
         for offset in (-rounding[name], rounding[name])
     ]
     return value, value + sum(min(shift, 0) for shift in shifts), value + sum(max(shift, 0) for shift in shifts)

@@ -35,7 +35,7 @@ VideoShape = tuple[int, float, tuple[int, int]]
 """A video's number of frames, frame rate (0 if unknown), and (width, height)."""
 
 LOCATION_SETTINGS = ("device", "flow_weights", "weights", "long_weights", "head")
-"""Settings that only say where a model runs or where its weights are stored."""
+"""Settings that only specify where a model runs or where its weights are stored."""
 
 
 def find_deviations(

@@ -273,7 +273,7 @@ def _common_prefix_length(first: Sequence[str], other: Sequence[str]) -> int:
 def _identify_method(
     records: Sequence[Record], name: str, matched: Mapping[str, Mapping[str, float]], results: ResultsFile
 ) -> str:
-    """Return the method that imported means describe: the named one, the owner of the videos, or the only one."""
+    """Return the method that imported means describe: the named method, the videos' method, or the only method."""
     candidates = {record.method for record in records if name and name in (record.method, record.title)}
     keys = {key for values in matched.values() for key in values}
     candidates = candidates or {record.method for record in records if record.key in keys}

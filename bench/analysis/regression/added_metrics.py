@@ -2,7 +2,7 @@
 
 Every compared metric makes the Holm correction stricter, and an older baseline has no scores for a newer metric. Either
 could fail a gate that passed before the upgrade. `compare` therefore leaves an added metric out in these two cases and
-says so, unless the user asks for the metric by name.
+prints a note, unless the user asks for the metric by name.
 """
 
 from __future__ import annotations

@@ -68,7 +68,10 @@ __all__ = [
 ]
 
 MIN_VISIBLE_LOSS = {EXPOSURE: 0.4, NOISE.name: 0.25, BLUR.name: 0.1}
-"""The smallest loss that counts, in the metric's unit. Less is invisible, and re-encoding can cause as much."""
+"""The smallest loss that counts, in the metric's unit.
+
+Smaller losses are invisible, and re-encoding alone can cause them.
+"""
 
 MIN_RESOLVABLE_LOSS = {"degradation": 0.2, "stagnation": 5.0, "stable_time": 0.5}
 """The smallest loss that these built-in metrics can resolve. Does not apply to plugins of the same names."""
@@ -128,7 +131,7 @@ class Change(NamedTuple):
         lacks: Why scores are missing or cannot be compared.
         interval: How `low` and `high` were computed. "sign-flip" is the interval that agrees with `p_holm`. Where that
             interval is unbounded or a single point, "bootstrap" is the uncorrected 95 % bootstrap interval, which is
-            too narrow below ten prompts and decides nothing. Empty if there is no interval.
+            too narrow below ten prompts and does not affect the verdict. Empty if there is no interval.
     """
 
     metric: str

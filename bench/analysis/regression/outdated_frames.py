@@ -1,4 +1,4 @@
-"""Keep `compare` from mixing scores of frames that different revisions of the video reader produced."""
+"""Prevent `compare` from mixing scores whose videos were decoded by different revisions of the video reader."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from metrics.decoding.revisions import READER_REVISION
 from metrics.decoding.sources import IRREGULAR_STEPS
 
 OUTDATED_FRAMES = "outdated frames"
-"""Flag of a record that may have been scored on other frames than the current reader yields. Never stored."""
+"""Flag of a record that may have been scored on frames that the current reader decodes differently. Never stored."""
 
 OUTDATED_OBSTACLE = (
     "an earlier release read some of the videos differently (it did not expand held frames of GIF, WebP and APNG, or "
@@ -40,7 +40,7 @@ def flag_outdated(records: Sequence[Record]) -> tuple[Record, ...]:
         reason = outdated_reason(record, path) if path.is_absolute() else None
         if reason is not None:
             return bool(reason)
-        # The video is gone, so only the records can tell. Merged frames lowered the average frame rate.
+        # The video file is missing, so use the records: merged frames show up as a lower average frame rate.
         if not animated:
             return irregular
         resampled = record.wanted is not None and record.wanted.rate > 0

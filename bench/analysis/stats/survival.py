@@ -1,9 +1,9 @@
 """Kaplan-Meier estimate of the fraction of videos that have not yet degraded, with a confidence band.
 
-A video that ends before it degrades is right-censored: it counts until its last second and says nothing about later
-ones. The band is Wilson's score interval at Peto's effective sample size (videos at risk divided by the estimate).
-Unlike Greenwood's formula, it keeps a width when no video or every video has degraded, which is common with few
-prompts. Videos of one prompt are not independent, so the sample size is scaled down to the number of prompts.
+A video that ends before it degrades is right-censored: it counts until its last second and is ignored after that. The
+band is Wilson's score interval at Peto's effective sample size (videos at risk divided by the estimate). Unlike
+Greenwood's formula, it keeps a width when no video or every video has degraded, which is common with few prompts.
+Videos of one prompt are not independent, so the sample size is scaled down to the number of prompts.
 
 Source: Kaplan and Meier (1958); Peto et al. (1977); Wilson (1927).
 

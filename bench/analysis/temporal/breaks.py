@@ -2,7 +2,7 @@
 
 Jumps (cuts, flashes, seams, loops) stand out from the differences between neighboring frames. Drifts of the image
 (color, exposure, sharpness, noise, structure) start at the onset that the `degradation` metric reports. Drift away from
-the prompt and a change of the subject are read from the series of `clip` and `subject_consistency`.
+the prompt and a change of the subject are detected from the series of `clip` and `subject_consistency`.
 
 Example: a video that freezes after its twentieth frame.
     >>> series = {"difference": [5.0] * 20 + [0.0] * 20, "frozen": [0.0] * 20 + [1.0] * 20}

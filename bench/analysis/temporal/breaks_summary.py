@@ -22,7 +22,7 @@ from bench.analysis.temporal.breaks import CUT_DETECTORS, DRIFTS
 from bench.analysis.temporal.breaks_table import first_breaks
 
 MISSED_CUT = "missed cut"
-"""The pseudo-kind of a cut in a video for which the table's cut detector reports none."""
+"""A separate kind of break for cuts in videos in which the table's cut detector found no cut."""
 
 VERBS: Mapping[str, tuple[str, str]] = MappingProxyType(
     {

@@ -15,10 +15,13 @@ from metrics.features.networks import DinoFeatures
 from metrics.vbench.consistency import SubjectConsistency
 
 MAX_SAMPLES = 24
-"""The network sees between half this many and this many evenly spaced frames, and the last frame."""
+"""Maximum number of evenly spaced frames that the network processes.
+
+At least half as many are used, plus the last frame.
+"""
 
 MAX_SIDE = 256
-"""Samples are reduced to this length of their shorter side, so that keeping them takes little memory."""
+"""Length of the shorter side to which sampled frames are downscaled, so that they take little memory."""
 
 
 class CroppedSubjectConsistency(SubjectConsistency):

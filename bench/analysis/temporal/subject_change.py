@@ -1,4 +1,4 @@
-"""Detect that the main subject of a video becomes another one or vanishes, from the series of `subject_consistency`.
+"""Detect when the main subject of a video is replaced or vanishes, from the series of `subject_consistency`.
 
 Example:
     >>> similarity = [0.9] * 59 + [0.1] * 40

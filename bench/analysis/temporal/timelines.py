@@ -34,7 +34,7 @@ def choose_window_seconds(length: float) -> float:
 def summarize_time_windows(results: Results) -> pd.DataFrame:
     """Return one row per metric, model and time window, with the columns `COLUMNS`.
 
-    A video's value in a time window is the mean of the sliding windows whose middle lies in it. `stable_time` is left
+    A video's value in a time window is the mean of the sliding windows that are centered in it. `stable_time` is left
     out: within a window, it is only the window's length.
     """
     scores = results.scores

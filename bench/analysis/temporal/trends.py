@@ -14,19 +14,25 @@ from bench.analysis.temporal.changepoint import SATURATING_RAMPS, SUSTAINED_RAMP
 from bench.analysis.temporal.findings import ASSUMED_FPS, NEIGHBORHOOD, Finding, Kind, SeriesByMetric, read_series
 
 MIN_FRAMES = 24
-"""Shorter videos have no trends, because a single movement can fill them."""
+"""Minimum video length in frames for detecting trends. A single movement can fill a shorter video."""
 
 MIN_EXPLAINED = 0.75
 """The fraction of a series' variance that the fitted ramp must explain."""
 
 MIN_CONFIRMED = 0.6
-"""The fraction of a trend that must also appear in a second view of the video, such as the series with its jumps."""
+"""The fraction of a trend that a second series must confirm, such as the same series before its jumps were removed."""
 
 MANY_JUMPS = 5
-"""With this many jumps, their steps stay in the series: removing so many would create or hide a trend."""
+"""With at least this many jumps, the steps at the jumps are not removed from a series.
+
+Removing so many steps could create or hide a trend.
+"""
 
 STEADY_SECONDS = 5.0
-"""In shorter videos, the threshold of a rule grows in proportion, because one movement looks like a slow trend."""
+"""The video duration below which the threshold of a rule is raised proportionally.
+
+In a short video, a single movement looks like a slow trend.
+"""
 
 
 @dataclass(frozen=True)

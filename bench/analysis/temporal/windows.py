@@ -1,7 +1,7 @@
 """Compute scores on windows of frames from stored series: prefixes, sliding windows, both ends, segments and drifts.
 
-No video is scored again. Videos with the same layout are read as one batch if the metric implements `windows`, and one
-by one otherwise. A kind of window is called a reading.
+No video is scored again. Videos with the same layout are processed as one batch if the metric implements `windows`, and
+one by one otherwise. A kind of window is called a reading.
 
 Example:
     >>> prefix_lengths(240, 240)
@@ -265,7 +265,8 @@ def first_seconds(reader: WindowReader, frames: int, fps: float) -> Iterator[Rea
 def _read_ends(reader: WindowReader, layout: Layout, missing: Array) -> Iterator[Reading]:
     """Yield the first and the last 5 s and their difference. They are undefined for a video that is too short.
 
-    If a video has a value at only one end, both are dropped. It would otherwise shift one mean and look like a change.
+    If a video has a value at only one end, that value is dropped. It would otherwise shift one mean and look like a
+    change.
     """
     width = frames_of_5s(layout.num_frames, layout.fps)
     windows = (Window(0, 0, width or 0), Window(0, layout.num_frames - (width or 0), layout.num_frames))

@@ -1,4 +1,4 @@
-"""Assigns the prompts of a list to the videos of a model.
+"""Assign the prompts of a list to the videos of a model.
 
 The first rule that covers all videos decides. File names that can be read in two ways raise an error.
 

@@ -1,4 +1,4 @@
-"""Rejects pairings that the names contradict, and tells the user how to state the pairing instead."""
+"""Reject pairings that the file names contradict, and tell the user how to specify the pairing instead."""
 
 from __future__ import annotations
 
@@ -53,9 +53,9 @@ def check_pairing(videos: VideoNames, listing: PromptList, pairing: Pairing, alt
 
 
 def check_batches(pairings: Sequence[tuple[VideoNames, Pairing]], listing: PromptList) -> None:
-    """Raise ConfigError if a name that is a batch number in one folder gets another prompt in another folder.
+    """Raise ConfigError if a file name gets one prompt in a folder numbered in batches, and another prompt elsewhere.
 
-    A folder that lacks one video of its batches would otherwise be read as prompts and samples.
+    If one video is missing from such a folder, its (batch, index) names could be mistaken for (prompt, sample) names.
     """
     batched = {
         name: text
@@ -78,7 +78,8 @@ def _check_keywords(videos: VideoNames, listing: PromptList, pairing: Pairing) -
     keywords_by_prompt = {text: extract_keywords(text) for text in listing.texts}
     vocabulary = set[str]().union(*keywords_by_prompt.values())
     shared = set[str].intersection(*map(extract_keywords, videos.names))
-    # Words in all names are the model's name, unless a few videos may all show the prompt that has these words.
+    # Words that occur in all file names are taken as the model's name. The exception is a small set of videos, which
+    # may all belong to the prompt that contains these words.
     names_the_model = len(videos.names) > SMALL_SET_SIZE or bool(shared - vocabulary - GENERIC_WORDS)
     ignored = shared if names_the_model else GENERIC_WORDS
     for name, text in zip(videos.names, pairing.texts, strict=True):

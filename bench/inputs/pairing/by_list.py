@@ -1,4 +1,4 @@
-"""Pairs videos with prompts by the other columns of the list: file names, ids and numbers."""
+"""Pair videos with prompts by the other columns of the list: file names, ids and numbers."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from metrics.decoding.images import IMAGE_EXTENSIONS
 Key = TypeVar("Key")
 
 ColumnKind = Literal["own", "other", "input"]
-"""The files that a column names: these videos, those of another folder, or conditioning inputs."""
+"""The kind of file that a column names: the videos being paired, videos in another folder, or conditioning inputs."""
 
 _ID_COLUMN = re.compile(
     r"(?:id|idx|index|key|line|video|clip|file|scene|shot|#|№|编号|序号|番号|\bn|no|nr|num|number)\.?\Z"
@@ -142,7 +142,7 @@ def _is_input_column(column: str, cells: Sequence[str]) -> bool:
 
 
 def _list_path_tails(path: str) -> list[tuple[str, ...]]:
-    """Return the parts of a path without its file extension, then the same with fewer and fewer folders."""
+    """Return the parts of a path without its file extension, followed by each of its shorter suffixes."""
     *folders, name = [part for part in re.split(r"[/\\]+", path) if part not in ("", ".")] or [""]
     stem = re.sub(r"\.[A-Za-z]\w{1,4}\Z", "", name)
     return [(*folders[start:], stem) for start in range(len(folders) + 1)]

@@ -1,4 +1,4 @@
-"""Pairs videos with prompts by a number in their names: `3-0_ema`, `prompt_3/0`, `ComfyUI_00008_`."""
+"""Pair videos with prompts by a number in their names: `3-0_ema`, `prompt_3/0`, `ComfyUI_00008_`."""
 
 from __future__ import annotations
 
@@ -144,7 +144,7 @@ def _list_numberings(listing: PromptList, field: NumberField) -> Iterator[tuple[
     values = set(field.values)
     lengths = {len(texts) for texts in sequences}
     if min(values) > 1 and (_may_be_model_version(field) or max(values) not in lengths):
-        return  # Numbers that skip the start of the list must at least reach its end.
+        return  # If the numbers do not include the first prompt of the list, they must include the last one.
     certain_ids = [column.prompts.keys() for column in custom if column.certain]
     if certain_ids and (len(values) not in lengths or any(values <= ids for ids in certain_ids)):
         return  # If the list has ids, line numbers apply only where they cover it and the ids do not fit.

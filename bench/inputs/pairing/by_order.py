@@ -1,4 +1,4 @@
-"""Pairs videos with prompts in order, if the names only define an order: `a`, `output (1)`, `20250301_100722`."""
+"""Pair videos with prompts in order, if the names only define an order: `a`, `output (1)`, `20250301_100722`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads prompts and seeds from file names by the pattern that the user gives with `--names`."""
+"""Read prompts and seeds from file names by the pattern that the user gives with `--names`."""
 
 from __future__ import annotations
 

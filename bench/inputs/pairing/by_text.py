@@ -1,4 +1,4 @@
-"""Pairs videos with the prompts that their names contain, whole, truncated or as keywords."""
+"""Pair videos with the prompts that their names contain, whole, truncated or as keywords."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds the numbers in file names, and tells from the word before each number what it counts."""
+"""Find the numbers in file names, and infer the meaning of each number from the word before it."""
 
 from __future__ import annotations
 
@@ -27,10 +27,13 @@ GENERIC_WORDS = frozenset({"clip", "movie", "output", "result", "sample", "video
 """Words that names contain regardless of their prompt."""
 
 SMALL_SET_SIZE = 8
-"""Up to this many videos may all be samples of one prompt, and up to this many numbers may fit a list by chance."""
+"""The largest size of a set that counts as small.
+
+A small set of videos may consist of samples of one prompt, and a small set of numbers may fit a list by chance.
+"""
 
 MAX_SAMPLE_NUMBER = 9999
-"""A larger number without a label is a timestamp, not the number of a sample."""
+"""The limit for sample numbers. A larger number without a label is taken as a timestamp."""
 
 _STANDALONE_NUMBER = re.compile(r"(?<![^\W_])\d+(?![^\W_])")
 """A number that touches no letter: the `3` in `wan_3_480p`, but not the `480`."""
@@ -76,7 +79,7 @@ class NumberField:
 
     @property
     def is_prompt_number(self) -> bool:
-        """True if the label says that this is the number of a prompt."""
+        """True if the label identifies this as the number of a prompt."""
         return self.label in PROMPT_LABELS
 
 
@@ -85,7 +88,7 @@ def find_number_fields(names: Sequence[Sequence[str]], first_name: str = "") -> 
 
     Args:
         names: the words and numbers of each name, as `bench.inputs.file_names.tokenize_name` returns them.
-        first_name: the first name as it is written, which shows the numbers that stand alone.
+        first_name: the first name as it is written, which shows whether letters touch each number.
     """
     standalone = set(_STANDALONE_NUMBER.findall(first_name))
     fields = []

@@ -1,4 +1,4 @@
-"""Tries the pairing rules, from the most reliable to the least."""
+"""Try the pairing rules, from the most reliable to the least."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Reads tables and prompt files from CSV, JSON, YAML, TOML, Parquet, Excel and plain text."""
+"""Read tables and prompt files from CSV, JSON, YAML, TOML, Parquet, Excel and plain text."""

@@ -1,4 +1,4 @@
-"""Maps the column names in a user's table to the canonical names that the readers use.
+"""Map the column names in a user's table to the canonical names that the readers use.
 
 The synonyms are listed in `columns.toml`.
 
@@ -43,7 +43,10 @@ _TRAILING_NUMBER_SIGN = re.compile(r"(?<=\w) ?#\Z")
 
 
 class HeaderScore(NamedTuple):
-    """The numbers of schema columns that a header names exactly, and exactly or by their words. Higher is better."""
+    """The number of schema columns that a header matches exactly, and the number including loose matches.
+
+    Higher is better.
+    """
 
     exact: int
     loose: int

@@ -1,4 +1,4 @@
-r"""Decodes and parses table files, with one function per file format.
+r"""Decode and parse table files, with one function per file format.
 
 `bench.inputs.tables.reader` interprets the results. The argument `name` is the file's name in error messages.
 

@@ -1,4 +1,4 @@
-"""Finds the header of a table of cells, names its columns, and recognizes rows that hold no data."""
+"""Find the header of a table of cells, name its columns, and recognize rows that hold no data."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds the table entries in a parsed JSON, YAML, TOML or Parquet document, whatever its layout.
+"""Find the table entries in a parsed JSON, YAML, TOML or Parquet document, whatever its layout.
 
 Example:
     >>> schema = TableSchema("manifest", columns=("path", "prompt"), required=("path",))
@@ -113,8 +113,8 @@ def flatten_entry(entry: Entry, schema: TableSchema) -> Entry:
     """Move nested values to the top level of an entry.
 
     Three layouts are flattened: a wrapped entry (`{"id": 1, "data": {"prompt": ...}}`), a file as datasets store it
-    (`{"video": {"path": ..., "bytes": ...}}`), and one file per model (`{"videos": {"wan": "a.mp4"}}`). The last
-    applies only if an entry need not describe a single video.
+    (`{"video": {"path": ..., "bytes": ...}}`), and one file per model (`{"videos": {"wan": "a.mp4"}}`). The last layout
+    applies only if the schema does not require a `path` column.
     """
     wrapped = [value for value in entry.values() if isinstance(value, dict) and any(schema.score_header(value))]
     if len(wrapped) == 1 and not any(schema.score_header(entry)):

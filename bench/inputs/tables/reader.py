@@ -1,4 +1,4 @@
-r"""Reads user-supplied tables: manifests, prompt lists, chunk times and human judgments.
+r"""Read user-supplied tables: manifests, prompt lists, chunk times and human judgments.
 
 Everything that the reader had to guess is reported in one note on stderr. Ambiguous input raises an error that names
 the row and the column.
@@ -295,7 +295,7 @@ class _TableReader:
             entries = [(f"entry {number}", item) for number, item in enumerate(items, start=1)]
 
         main_column = self.schema.required[0]
-        mappings: dict[tuple[str, ...], Mapping[str, str]] = {}  # By the keys of an entry.
+        mappings: dict[tuple[str, ...], Mapping[str, str]] = {}  # Column mappings, cached by an entry's keys.
         rows = []
         for position, entry in entries:
             where = f"{self.name}, {position}"

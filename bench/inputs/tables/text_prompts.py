@@ -1,4 +1,4 @@
-r"""Reads plain text with one prompt per line, and removes the markup around the prompts.
+r"""Read plain text with one prompt per line, and remove the markup around the prompts.
 
 Markup, such as numbering or bullets, is removed only if every line has it.
 

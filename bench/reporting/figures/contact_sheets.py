@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from PIL.Image import Image
 
 SHEET_VIDEOS = 5
-"""Videos on a model's contact sheet. They are those of the first prompts, which the page shows for every model."""
+"""Number of videos on a model's contact sheet. They belong to the first prompts, which are shown for every model."""
 
 DPI = 100
 ROW_PITCH = STRIP_HEIGHT + 4
@@ -50,7 +50,7 @@ def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> Non
 
 
 def _choose_caption(record: Record) -> str:
-    """Return a video's prompt. If it has none, or no font has its letters, return the prompt's id or the key."""
+    """Return a video's prompt. If it has none, or no font can display it, return the prompt's id or the key."""
     visible = " ".join(_wrap(record.prompt.text))
     return next(text for text in (visible, record.prompt.id, record.key) if text and can_draw(text))
 

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 DATA_FILE = "windows.csv"
 
 MAX_LINES = 16
-"""Models that one plot can tell apart by color."""
+"""Maximum number of models that can be distinguished by color in one plot."""
 
 SEVERITY_LABELS = ("none", "slight", "clear", "collapse")
 """Labels for the values 0 to 3 of `degradation`."""

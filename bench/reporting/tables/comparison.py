@@ -144,7 +144,7 @@ def list_comparison_notes(comparison: VersionComparison, gate: bool = False) -> 
         )
     reasons: dict[tuple[str, str], list[str]] = {}
     for row in comparison.rows:
-        failures = row.failures if gate or row.verdict != "worse" else ()  # Otherwise the table already says "worse".
+        failures = row.failures if gate or row.verdict != "worse" else ()  # Otherwise the table already shows "worse".
         for reason in dict.fromkeys((*failures, *row.lacks)):
             prefix = "FAILS on " if gate and reason in row.failures else ""
             reasons.setdefault((prefix, reason), []).append(row.title)

@@ -27,7 +27,7 @@ BLOCK_TITLES = {"systems": "Models", "floors": "Trivial baselines", "ceiling": "
 """The heading of each block of rows in the Markdown and LaTeX tables."""
 
 REFERENCE_TITLES = {"floors": "trivial baseline", "ceiling": "upper bound"}
-"""The label on the page and in the terminal for a reference that is not ranked, by block."""
+"""The labels of unranked trivial baselines and upper bounds on the page and in the terminal, by block."""
 
 FOUR_DECIMAL_UNITS = frozenset({"cosine", "cosine, fused", "0..1", "1 - difference / 255", "1 if equal", "0 if equal"})
 """Units of metrics with a maximum of 1, on which models differ in the third or fourth decimal."""

@@ -129,7 +129,7 @@ def format_pairs(grid: Grid, pairs: ReferencePairs | None = None) -> str:
 
 
 def format_path(path: str) -> str:
-    """Return a path relative to the working directory, unless it lies outside and the absolute path is shorter."""
+    """Return a path relative to the working directory, unless it is outside and the absolute path is shorter."""
     relative = os.path.relpath(path)
     return path if relative.startswith("..") and len(path) <= len(relative) else relative
 

@@ -20,7 +20,7 @@ TERMINAL_TABLE_FILE = "table1.txt"
 """File name of the table in the folder of a report."""
 
 MAX_TERMINAL_COLUMNS = 8
-"""Metrics that fit side by side in a terminal. The page has all of them."""
+"""Number of metrics that fit side by side in a terminal. The page shows all metrics."""
 
 
 def format_run_summary(store: Store) -> str:
@@ -55,7 +55,7 @@ def format_summary(report: Report) -> str:
 
 
 def _choose_columns(columns: Sequence[MetricInfo]) -> list[MetricInfo]:
-    """Return the metrics that rank and those of plugins. Built-in diagnostics appear only if there is nothing else."""
+    """Return the ranking metrics and the plugin metrics. Built-in diagnostics appear only if there are no others."""
     chosen = [column for column in columns if column.better != "neither" or column.name not in BUILT_IN]
     return chosen or list(columns)
 
@@ -78,7 +78,7 @@ def _count_videos(rows: Sequence[TableRow]) -> list[tuple[str, ...]]:
 
 
 def _write_notes(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
-    """Return the last column: each model's outcome, and in words why it is not ranked or not compared."""
+    """Return the last column: each model's outcome, and the reason if it is not ranked or not compared."""
     outcomes = {}
     if report.leads_with_stability:
         for model in report.stability:
