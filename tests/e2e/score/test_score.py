@@ -278,7 +278,7 @@ def test_moved_video_is_missing_not_corrupt(here: Path, capsys: pytest.CaptureFi
     said = capsys.readouterr().out
     assert end.value.code == 0
     assert "a.mkv: moved or deleted. Its scores are intact" in said
-    assert said.endswith("2 records, 1 videos, 0 first chunks, 1 external videos elsewhere: all intact\n")
+    assert said.endswith("2 records, 1 videos, 0 first chunks, 1 external videos moved: all intact\n")
 
 
 def test_shards_partition_external_videos(here: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -42,7 +42,7 @@ def test_a_terminal_shows_models_and_failures_and_names_the_file(monkeypatch, ca
         "failed: clips/model9/clip1.mkv",
         "failed: clips/model10/clip0.mkv (brightness)",
     ]
-    assert sum(line.startswith("model") for line in lines) == 11
+    assert sum(line.startswith("model") for line in lines) == 1 + 11  # the header, and one line per model
     assert ": ok, " not in messages
     assert "22/22" in messages
     assert "and 5 more models" in messages
