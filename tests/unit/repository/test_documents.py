@@ -46,6 +46,9 @@ def unknown_words(module: str, words: list[str]) -> list[str]:
     if found is None or found.origin is None:
         return [module]
     source = Path(found.origin).read_text(encoding="utf-8")
+    entry_point = Path(found.origin).with_name("__main__.py")
+    if found.submodule_search_locations and entry_point.is_file():
+        source += entry_point.read_text(encoding="utf-8")
     if "from generators.mini.train import" in source:
         source += (REPOSITORY / "generators/mini/train.py").read_text(encoding="utf-8")
     return [word for word in words if word.startswith("--") and f'"{word}"' not in source]
