@@ -1,6 +1,6 @@
 site_name: longvideo-bench
 site_description: A benchmark for long text-to-video generation
-use_directory_urls: false # so that the built site also opens from disk
+use_directory_urls: false # so that the built site also opens from disk; only search needs a server
 hooks: [docs/hooks.py]
 exclude_docs: |
   /hooks.py
@@ -44,6 +44,7 @@ plugins:
           paths: [.]
           options:
             docstring_options: { warn_unknown_params: false, warn_missing_types: false }
+            extensions: ["docs/hooks.py:DoctestExamples"]
             filters: ["!^_"]
             heading_level: 3
             members_order: source

@@ -8,6 +8,7 @@ import re
 from pathlib import Path
 
 import click
+import griffe
 from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files
 from mkdocs.structure.pages import Page
@@ -27,6 +28,15 @@ CLI_MARK = "<!-- generated: commands -->"
 
 CODE_OR_LINK = re.compile(r"^```.*?^```|\[(?P<text>[^\]]*)\]\((?P<path>[^)#:\s]+)(?P<anchor>#[^)\s]*)?\)", re.M | re.S)
 """Matches a relative link, or a whole code block so that the links inside it are skipped."""
+
+
+class DoctestExamples(griffe.Extension):
+    """Render the `Example:` sections of docstrings as code. Griffe does so only for the heading `Examples:`."""
+
+    def on_instance(self, *, obj: griffe.Object, **context: object) -> None:
+        """Rename the section in the docstring of one object."""
+        if obj.docstring is not None:
+            obj.docstring.value = re.sub(r"^Example:$", "Examples:", obj.docstring.value, flags=re.M)
 
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:
