@@ -312,7 +312,7 @@ def _read_toml(source: str) -> dict[str, Any]:
     if version > PROFILE_FORMAT:
         raise ConfigError(
             f"profile {source}: format {version} needs a newer release. Release {current_release()} reads up to format "
-            f"{PROFILE_FORMAT}: update longvideo-bench"
+            f"{PROFILE_FORMAT}. Update longvideo-bench."
         )
     return raw
 

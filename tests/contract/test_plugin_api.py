@@ -151,8 +151,8 @@ def test_invalid_and_reserved_names_are_rejected(tmp_path: Path, name: str) -> N
         ('MethodInfo("c", 3, "", "", True)', "title: Expected 'str', got 'int'"),
         ('MethodInfo("c", "T\\udcff", "", "", True)', "title is "),
         ('MethodInfo("c", "T", "", "", "yes")', "continues_start: Expected 'bool'"),
-        ('MethodInfo("c", "T", "", "", True, group="all")', "a group 'all'"),
-        ('MethodInfo("c", "T", "", "", True, group="still")', "a method 'still'"),
+        ('MethodInfo("c", "T", "", "", True, group="all")', "the group name 'all' is already used"),
+        ('MethodInfo("c", "T", "", "", True, group="still")', "the method name 'still' is already used"),
         ('MetricInfo("../evil", "T", "u", "lower", "1")', "name '../evil'"),
         ('MetricInfo("c", "T", "u", "lower", 1)', "version: Expected 'str', got 'int'"),
     ],
@@ -189,7 +189,7 @@ def test_check_exits_with_the_plugin_error_code(tmp_path: Path, capsys: pytest.C
     assert exit_info.value.code == 3
     output = capsys.readouterr().out
     assert "FAIL c: it yields uint8 frames" in output
-    assert "FAIL c: it leaves the shared first chunk unchanged: the same" in output
+    assert "FAIL c: it leaves the shared first chunk unchanged: same as above" in output
 
 
 def test_check_reports_a_construction_failure_once(tmp_path: Path) -> None:

@@ -231,7 +231,8 @@ def test_setting_of_a_failed_command_is_not_stored(
     words = ["score", "a.mkv", "--no-cache", "--out", "out", "--metrics"]
     assert not before or call(*words, "scuts", "--profile", "mini") == 0
     with monkeypatch.context() as patch:
-        patch.setattr("bench.execution.run.open_executor", Mock(side_effect=ConfigError("nobody answers")))
+        rejecting = Mock(side_effect=ConfigError("nobody answers"))
+        patch.setattr("bench.execution.executors.scaling.open_executor", rejecting)
         assert call(*words, "scuts", "--profile", "mini", "--executor", "ray", "--redo", "all") == 2
     assert Store("out").exists() == before
     assert not before or Store("out").info().settings["run"]["executor"] != "ray"

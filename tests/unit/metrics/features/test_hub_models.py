@@ -159,7 +159,7 @@ def test_fetch_downloads_supported_models_and_rejects_others_early(
             ("vit", "type 'vit'"),
             ("timm", "not in transformers' format"),
             ("old", "no weights in safetensors"),
-            ("open", "holds open_clip_con"),
+            ("open", "contains open_clip_con"),
         ):
             code, text = read_output(capsys, "fetch", "clip", choose[0], choose[1].format(name))
             assert code != 0
