@@ -126,7 +126,10 @@ def summarize_comparison(comparison: VersionComparison, gate: bool = False) -> s
     sentences = [f"{comparison.new} is {'; '.join(parts)}."] if parts else []
     if undecidable:
         subject = f"{_format_count(comparison.prompts, 'prompt')} cannot tell"
-        sentences.append(f"{subject} whether {comparison.new} is worse or better on {join_words(undecidable)}.")
+        sentence = f"{subject} whether {comparison.new} is worse or better on {join_words(undecidable)}."
+        # Lead with the reason why a gate fails: a regression if there is one, otherwise the lack of prompts.
+        has_regression = any(row.verdict == "worse" for row in comparison.rows)
+        sentences.insert(len(sentences) if has_regression else 0, sentence)
     outcome = ("PASSES: " if comparison.passed else "FAILS: ") if gate else ""
     return outcome + " ".join(sentences)
 
@@ -163,7 +166,10 @@ def format_power_table(old: str, estimates: Sequence[PowerAnalysis]) -> str:
     lines = ["Prompts needed to detect a regression with 80% power:", "", format_text_table(rows), ""]
     lines.append("Comparing fewer metrics at once (--metrics) requires fewer prompts.")
     if not all(estimate.several_seeds for estimate in estimates):
-        lines.append("With one seed per prompt, these are upper bounds. Use `--seeds 0,1` for a better estimate.")
+        lines.append(
+            "With one seed per prompt, these are upper bounds. "
+            "For a better estimate, generate two videos per prompt (`run --seeds 0,1`)."
+        )
     if any(count is None for estimate in estimates for count in estimate.prompts.values()):
         lines.append(
             "A percentage of a mean of 0 is 0. Give the margin in the metric's unit, as in --margin scuts=0.5."
