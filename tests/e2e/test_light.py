@@ -70,7 +70,7 @@ def test_default_metrics_are_scored_unless_they_need_torch(videos: Path) -> None
 
 def test_flow_metrics_are_scored_with_dis(videos: Path) -> None:
     line = "score new --flow dis --set metrics.mawe.size=0 --set metrics.seams.size=0 --set metrics.stillness.size=0"
-    scored = command(videos, *line.split(), "--chunk", "8", "--out", "dis", "--json", "dis.json")
+    scored = command(videos, *line.split(), "--fps", "8", "--chunk", "8", "--out", "dis", "--json", "dis.json")
     assert scored.returncode == 0, scored.stderr
     (video,) = json.loads((videos / "dis.json").read_text())["videos"]
     assert [name for name, value in video["values"].items() if value is None] == ["clip"]

@@ -87,7 +87,7 @@ def test_models_of_one_run_are_selected_after_a_colon(tmp_path: Path) -> None:
     assert compare(f"{run}:A", f"{run}:a").rows[0].verdict == "equal"  # by title, too
     alone = write_scored_run(tmp_path / "alone", {"b": (10 + SPREAD).tolist()})
     assert compare(alone, run).rows[0].verdict == "worse"  # the model with the same name
-    for words, said in (((run, run), "choose one of the models a, b"), ((f"{run}:c", alone), "only a, b")):
+    for words, said in (((run, run), "choose one of the models a, b"), ((f"{run}:c", alone), "Available: a, b")):
         with pytest.raises(ConfigError, match=said):
             compare(*words)
 

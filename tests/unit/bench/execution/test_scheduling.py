@@ -205,8 +205,8 @@ def test_a_gpu_that_a_worker_does_not_have_is_refused_before_it_starts() -> None
     [
         ("", 0, 0, "this machine has no CUDA GPU"),
         ("01", 4, 0, "--gpus-per-worker 4: this machine has only 2 GPUs"),
-        ("0", 1, 2, "give --workers 1 or fewer"),
-        ("01", 0.5, 5, "give --workers 4 or fewer"),
+        ("0", 1, 2, "Use --workers 1 or fewer"),
+        ("01", 0.5, 5, "Use --workers 4 or fewer"),
     ],
 )
 def test_workers_that_do_not_fit_are_refused(gpus: str, per_worker: float, workers: int, words: str) -> None:
