@@ -19,6 +19,8 @@ class ForwardingModule(ModuleType):
 
     Writes are forwarded too, so that patching an old name changes the object that the benchmark uses. Patching tools
     undo a write by deleting the attribute, so a deletion restores the value that the last write replaced.
+
+    The private methods use name mangling, because a module's own globals would otherwise hide them.
     """
 
     _name_table: ClassVar[NameTable]
@@ -32,7 +34,7 @@ class ForwardingModule(ModuleType):
 
     def __getattr__(self, name: str) -> Any:
         submodule = f"{self.__name__}.{name}"
-        if location := self._forward(name):
+        if location := self.__forward(name):
             return getattr(*location)
         if name.isidentifier() and not name.startswith("__") and self._name_table.is_old_module(submodule):
             return import_module(submodule)
@@ -41,11 +43,11 @@ class ForwardingModule(ModuleType):
     def __setattr__(self, name: str, value: Any) -> None:
         if isinstance(value, ModuleType) and value.__name__ == f"{self.__name__}.{name}":
             # The import system binds a submodule. An old submodule must not hide a current name, such as `bench.run`.
-            if self._name_table.source_file(value.__name__) or not self._locate(self.__name__, name):
+            if self._name_table.source_file(value.__name__) or not self.__locate(self.__name__, name):
                 vars(self)[name] = value
         elif name == "__all__":
             vars(self)[name] = value
-        elif name not in vars(self) and (location := self._forward(name)):
+        elif name not in vars(self) and (location := self.__forward(name)):
             if hasattr(*location):
                 self._replaced_values.setdefault(location, []).append(getattr(*location))
             setattr(*location, value)
@@ -53,7 +55,7 @@ class ForwardingModule(ModuleType):
             super().__setattr__(name, value)
 
     def __delattr__(self, name: str) -> None:
-        location = None if name in vars(self) else self._forward(name)
+        location = None if name in vars(self) else self.__forward(name)
         if location is None:
             super().__delattr__(name)
         elif self._replaced_values.get(location):
@@ -81,21 +83,21 @@ class ForwardingModule(ModuleType):
         deprecated = [name for name in table.old_attributes(self.__name__) if not name.startswith("_")]
         return list(dict.fromkeys([*names, *map(_StarImported, deprecated)]))
 
-    def _forward(self, name: str) -> tuple[ModuleType, str] | None:
+    def __forward(self, name: str) -> tuple[ModuleType, str] | None:
         """Return the current module and name of a deprecated attribute and warn, or return None if there is none."""
         if name.startswith("__") or not name.isidentifier():
             return None
         # Locations are remembered so that an attribute can be set again after it was deleted.
         key = (self.__name__, str(name))
-        location = self._locations.get(key) or self._locate(*key)
+        location = self._locations.get(key) or self.__locate(*key)
         if location is None or location == key:
             return None
         self._locations[key] = location
         if not isinstance(name, _StarImported):
-            self._warn(name, *location)
+            self.__warn(name, *location)
         return import_module(location[0]), location[1]
 
-    def _locate(self, module: str, name: str) -> tuple[str, str] | None:
+    def __locate(self, module: str, name: str) -> tuple[str, str] | None:
         """Follow the table from an attribute to the existing module that defines it."""
         table = self._name_table
         exists = table.source_file(module) is not None
@@ -105,12 +107,12 @@ class ForwardingModule(ModuleType):
             return None if is_submodule else (module, name)
         if f"{module}:{name}" in table.attributes:
             new_module, _, new_name = table.attributes[f"{module}:{name}"].partition(":")
-            return self._locate(new_module, new_name)
+            return self.__locate(new_module, new_name)
         if table.source_file(f"{module}.{name}"):
             return None
-        return next(filter(None, (self._locate(new, name) for new in table.successors(module))), None)
+        return next(filter(None, (self.__locate(new, name) for new in table.successors(module))), None)
 
-    def _warn(self, name: str, new_module: str, new_name: str) -> None:
+    def __warn(self, name: str, new_module: str, new_name: str) -> None:
         if new_name == name and new_module == self._name_table.current_module(self.__name__):
             warn_deprecated(self.__name__, new_module)  # the same text as for the import, so Python shows it once
         else:

@@ -44,7 +44,9 @@ ABLATIONS = CATALOG.choose_methods("ablations")
 """The ablations exist only as toy networks, which need the toy base model."""
 METHODS = [name for name in WEIGHT_USERS if name in CATALOG.methods and name not in (UNRELEASED, *ABLATIONS)]
 COMMAND = "breaks"
-METRICS = [name for name in WEIGHT_USERS if name not in (*CATALOG.methods, COMMAND)]
+# These metrics accept only the real SigLIP checkpoint. tests/e2e/test_degradation_variants.py tests their download.
+SIGLIP_METRICS = ("degradation", "stable_time")
+METRICS = [name for name in WEIGHT_USERS if name not in (*CATALOG.methods, COMMAND, *SIGLIP_METRICS)]
 
 
 FIDELITY = ("fidelity", *GROUPS["fidelity"])

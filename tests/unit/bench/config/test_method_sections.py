@@ -71,7 +71,7 @@ def test_key_depends_on_settings_but_not_on_descriptions(tmp_path: Path) -> None
         (WAN + "title = 3\n", "methods.mine.title: Expected 'str'"),
         (WAN + "guidance_scale = 5.0\n", "unknown setting 'guidance_scale'"),
         (WAN + "license = 'MIT'\n", "unknown setting 'license'. Available: .*. Did you mean licence\\?"),
-        (WAN + "num_frames = 80\n", "give 77 or 81"),
+        (WAN + "num_frames = 80\n", "use 77 or 81"),
         ('class = "diffusers_video"\n', "pipeline is missing"),
         ('class = "command"\n', "argv is missing"),
     ],

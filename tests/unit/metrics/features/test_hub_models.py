@@ -170,4 +170,4 @@ def test_fetch_downloads_supported_models_and_rejects_others_early(
         assert set(hub.sent) == set(held)
         assert ClipScore(model="hub:owner/siglip").begin(PROMPT, 10.0)
         _, doctor = read_output(capsys, "doctor", "--profile", "paper", *(word.format("siglip2") for word in choose))
-        assert "skipping clip: owner/siglip2 is not on this machine: run `python -m bench fetch clip --set" in doctor
+        assert "skipping clip: no owner/siglip2 on this machine: run `python -m bench fetch clip --set" in doctor
