@@ -271,8 +271,8 @@ def test_workers_end_with_the_driver_and_the_run_resumes(
 @pytest.mark.parametrize(
     ("overrides", "words"),
     [
-        (["run.gpus_per_worker=3"], "a worker needs 1 CPUs, 3 GPUs, and which no node of the cluster has"),
-        (["run.device=cuda"], "a worker needs 1 CPUs, 1 GPUs, and which no node of the cluster has"),
+        (["run.gpus_per_worker=3"], "a worker needs 1 CPUs, 3 GPUs, which no node of the cluster has"),
+        (["run.device=cuda"], "a worker needs 1 CPUs, 1 GPUs, which no node of the cluster has"),
         (["run.cpus_per_worker=64"], "The maximum per node is 1 CPUs"),
         (["run.address=127.0.0.1:1"], "--address 127.0.0.1:1: no response"),
         (["run.address=nowhere"], "--address 'nowhere': expected local, auto, or HOST:PORT"),
@@ -317,7 +317,9 @@ def test_a_node_that_does_not_see_the_folder_or_has_another_version_is_named(her
     assert check_node(store, created, version) == node
     with pytest.raises(StoreError, match="does not see"):
         check_node(store, "2030-01-01", version)
-    with pytest.raises(ConfigError, match=rf"node {node} has longvideo-bench {version}, this machine 0\.0\.1"):
+    with pytest.raises(
+        ConfigError, match=rf"node {node} has longvideo-bench {version}; install the driver's version, 0\.0\.1"
+    ):
         check_node(store, created, "0.0.1")
 
 
