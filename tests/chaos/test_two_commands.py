@@ -38,7 +38,7 @@ def test_concurrent_identical_commands_generate_each_video_once(
     for (stdout, stderr), code in ended:
         assert code == 0, stderr
         assert "out: 8 videos ok." in stdout, stdout
-        times = re.findall(r"cells\] walk .*: ok, ([0-9.]+) s", stderr)  # `still` always reports zero seconds
+        times = re.findall(r"videos\] walk .*: ok, ([0-9.]+) s", stderr)  # `still` always reports zero seconds
         made += sum(float(seconds) > 0 for seconds in times)
     assert made == 4, [stderr for (_, stderr), _ in ended]
     assert call(*arguments("--seeds", "0,1", methods="walk,still", out="clean")) == 0
