@@ -111,7 +111,7 @@ class SinkCollapse(WindowedMetric, FeatureReader):
 )
 @dataclass
 class Repetition(FeatureReader):
-    """How closely a video repeats earlier content, in percent. An exact loop scores 100.
+    """Similarity of a video to its own earlier content, in percent. An exact loop scores 100.
 
     The mean difference between frames a given lag apart normally grows with the lag, and drops at a lag where the video
     repeats. The score is the largest relative drop below the maximum at any shorter lag. Lags range from `MIN_LAG`
