@@ -51,8 +51,8 @@ class Truth:
                 yield clip.render(first, min(first + self.chunk, segment.stop), request.height)
 
 
-def _parse_scene(text: str) -> Scene:
+def _parse_scene(prompt: str) -> Scene:
     try:
-        return parse(text)
+        return parse(prompt)
     except ValueError as cause:
         raise UnsupportedRequestError(f"truth can only render prompts of the toy dataset: {cause}") from cause

@@ -48,9 +48,9 @@ def require_all_keys(folder: Path) -> Iterator[None]:
         yield
     missing = [name for message in collector.messages for name in parse_missing_keys(message)]
     if missing:
-        more = f" and {len(missing) - 1} more" if len(missing) > 1 else ""
+        suffix = f" and {len(missing) - 1} more" if len(missing) > 1 else ""
         raise MissingWeightsError(
-            f"{folder} is missing tensors ({missing[0]}{more}), which would be initialized at random. Download it "
+            f"{folder} is missing tensors ({missing[0]}{suffix}), which would be initialized at random. Download it "
             f"again, or check that these are the right weights for this method"
         )
 

@@ -73,7 +73,7 @@ class DynamiCrafterXlTask(DenoisingTask):
     def draw(self, random: StepRandom) -> Batch:
         clips, captions, _, _ = sample_clips_with_embeddings(self.library, random, self.recipe.batch, self.num_frames)
         chance = random.scenes.random(len(clips))
-        prompts = [text if c >= 2 * CONDITION_DROPOUT else "" for text, c in zip(captions, chance, strict=True)]
+        prompts = [caption if c >= 2 * CONDITION_DROPOUT else "" for caption, c in zip(captions, chance, strict=True)]
         drop_image = torch.as_tensor((chance >= CONDITION_DROPOUT) & (chance < 3 * CONDITION_DROPOUT))
         first_frames = self.codec.decode(clips[:, 0]).masked_fill(drop_image[:, None, None, None], 0.0)
         return Batch(clips.transpose(1, 2), prompts, encode_image(self.tower, first_frames))

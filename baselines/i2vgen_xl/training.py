@@ -66,7 +66,7 @@ class I2vgenXlTask(DenoisingTask):
             self.library, random, self.recipe.batch, self.num_frames
         )
         prompts = drop_captions(captions, random)
-        has_prompt = torch.tensor([bool(text) for text in prompts]).float().view(-1, 1, 1)
+        has_prompt = torch.tensor([bool(prompt) for prompt in prompts]).float().view(-1, 1, 1)
         return Batch(
             clips.transpose(1, 2),
             prompts,

@@ -312,5 +312,5 @@ def latent_frames(num_frames: int) -> int:
         >>> latent_frames(51), latent_frames(17), latent_frames(16), latent_frames(1)
         (15, 5, 4, 1)
     """
-    segments, rest = divmod(num_frames, SEGMENT_FRAMES)
-    return segments * SEGMENT_LATENTS + -(-rest // _TIME_FACTOR)
+    segments, remainder = divmod(num_frames, SEGMENT_FRAMES)
+    return segments * SEGMENT_LATENTS + -(-remainder // _TIME_FACTOR)

@@ -135,8 +135,8 @@ class ResnetBlock3D(nn.Module):
         self.conv1 = self.convolution(in_channels, out_channels, 3)
         self.norm2 = nn.GroupNorm(norm_groups, out_channels, eps=1e-6)
         self.conv2 = self.convolution(out_channels, out_channels, 3)
-        same = in_channels == out_channels
-        self.nin_shortcut = nn.Identity() if same else self.convolution(in_channels, out_channels, 1)
+        same_channels = in_channels == out_channels
+        self.nin_shortcut = nn.Identity() if same_channels else self.convolution(in_channels, out_channels, 1)
 
     def convolution(self, in_channels: int, out_channels: int, kernel: int) -> nn.Module:
         """Build a convolution that preserves the input size."""

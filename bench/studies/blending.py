@@ -78,7 +78,7 @@ def generate_variants(
 
 
 def score_variant(
-    frames: Frames, truth: Frames, text: str, joins: Sequence[int], overlap: int
+    frames: Frames, truth: Frames, prompt: str, joins: Sequence[int], overlap: int
 ) -> dict[str, float | None]:
     """Return the scores of one video, keyed by column header.
 
@@ -89,7 +89,7 @@ def score_variant(
     features: dict[Feature, Arrays] = {}
     shifted = []
     for shift in range(overlap + 1):
-        scorer = VideoScorer({}, text, FPS)
+        scorer = VideoScorer({}, prompt, FPS)
         scorer.tables = features  # shared between the scorers, so that features are extracted only once
         scorer.add_all(metrics)
         scorer.update(frames)

@@ -129,9 +129,9 @@ def format_cost_table(title: str, costs: Mapping[str, Cost], frames: int) -> str
 
 def main() -> None:
     """Print the costs of a window in both implementations, and the cost of a refiner chunk."""
-    ours, released = streaming_costs()
+    ours, official = streaming_costs()
     print(format_cost_table("window, ours", ours, NEW_FRAMES), end="\n\n")
-    print(format_cost_table("window, released", released, NEW_FRAMES), end="\n\n")
+    print(format_cost_table("window, released", official, NEW_FRAMES), end="\n\n")
     print(format_cost_table("refiner chunk", refiner_costs(), REFINED_FRAMES))
 
 

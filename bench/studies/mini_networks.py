@@ -123,7 +123,7 @@ def evaluate_object_pairs(count: int = 32) -> Iterator[Measurement]:
     """Yield the percentage of generated two-object first chunks in which both colors are visible in every frame."""
     both_visible = []
     for scene, frames in generate_first_chunks(np.random.default_rng(HELD_OUT_SEED + 5), count, two_things=1):
-        colors = {thing.colour for thing in scene.things}
+        colors = {scene_object.colour for scene_object in scene.things}
         masks = [
             segment_color(frame, color, scene.background, [*colors - {color}]) for frame in frames for color in colors
         ]
@@ -167,9 +167,9 @@ def main() -> None:
     """Print the results of all evaluations, or of the selected one."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.mini_networks", description=__doc__)
     parser.add_argument("--only", choices=EVALUATIONS, help="run only this evaluation")
-    chosen = parser.parse_args().only
+    selected = parser.parse_args().only
     for name, evaluate in EVALUATIONS.items():
-        if chosen in (None, name):
+        if selected in (None, name):
             for measurement in evaluate():
                 print(measurement.line(), flush=True)
 

@@ -143,9 +143,8 @@ def main() -> None:
     options = parser.parse_args()
     faults = [(kind, severity) for kind, severities in SEVERITIES.items() for severity in severities]
     videos = [VideoSpec(scene, seed) for scene in range(SCENES) for seed in range(SEEDS)]
-    videos += [
-        VideoSpec(scene, SEEDS, fault) for scene in range(SCENES) for fault in faults
-    ]  # a seed that no sound one has
+    # Faulty videos get a seed that no clean video has.
+    videos += [VideoSpec(scene, SEEDS, fault) for scene in range(SCENES) for fault in faults]
     scores = dict(
         zip(
             videos,

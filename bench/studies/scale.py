@@ -109,11 +109,11 @@ def copy_scores(scored: Sequence[Record], manifest: Path, run: Path) -> None:
         write_record(store.record_path(record), replace(record, video_sha256=video_digest(path)))
 
 
-def write_judgement(run: Path, file: Path) -> None:
+def write_judgment(run: Path, file: Path) -> None:
     """Write a human judgment of one pair of videos, in the format that the report page exports."""
     keys = dict(cell.split("/") for cell in reversed(Store(run).info().cells))  # the first video of each model
-    answer = {"a": keys["row0"], "b": keys["row1"], "answer": "a", "id": "1"}
-    file.write_text(json.dumps({"format": JUDGEMENT_FORMAT, "answers": [answer]}))
+    judgment = {"a": keys["row0"], "b": keys["row1"], "answer": "a", "id": "1"}
+    file.write_text(json.dumps({"format": JUDGEMENT_FORMAT, "answers": [judgment]}))
 
 
 def measure_planning(folder: Path, videos: int) -> str:
@@ -128,16 +128,16 @@ def measure_planning(folder: Path, videos: int) -> str:
 def measure_commands(folder: Path, scored: Sequence[Record], videos: int) -> dict[str, str]:
     """Return the cost of each command, and the size of the report, for a run of `videos` videos."""
     run = folder / f"run-{videos}"
-    answers = folder / "answers.json"
+    judgments_file = folder / "answers.json"
     manifest = make_videos(folder, videos)
     copy_scores(scored, manifest, run)
     measure_command(build_score_command(manifest, run), folder)  # builds the index that a real run would have
-    write_judgement(run, answers)
+    write_judgment(run, judgments_file)
     commands = {
         "report": ["-m", "bench", "report", "--out", str(run), "--quiet"],
         "score again, all done": build_score_command(manifest, run),
         "load": ["-c", f"import bench; bench.load({str(run)!r})"],
-        "judge": ["-m", "bench", "judge", str(answers), "--out", str(run)],
+        "judge": ["-m", "bench", "judge", str(judgments_file), "--out", str(run)],
     }
     costs = {name: measure_command(command, folder) for name, command in commands.items()}
     sizes = {path.relative_to(run).as_posix(): path.stat().st_size / 1e6 for path in run.glob("report/**/*.*")}

@@ -106,18 +106,18 @@ def _load_metrics() -> dict[str, Metric]:
     return available | {"subject": SubsampledSubjectConsistency(available["subject"])}
 
 
-def detect_toy_breaks(frames: Frames, text: str, seams: Sequence[int] = ()) -> list[Break]:
+def detect_toy_breaks(frames: Frames, prompt: str, seams: Sequence[int] = ()) -> list[Break]:
     """Return the breaks in a toy video [T, 64, 64, 3], using the rules for records without `degradation`.
 
-    That metric has its own validation. An empty `text` skips the slow, model-based metrics.
+    That metric has its own validation. An empty `prompt` skips the slow, model-based metrics.
     """
     available = _load_metrics()
     metrics: dict[str, Metric] = {"stillness": Stillness(flow="")} | {
         name: available[name] for name in WEIGHT_FREE_METRICS
     }
     metrics |= {"seams": available["seams"]} if seams else {}
-    metrics |= {"clip": available["clip"], "subject_consistency": available["subject"]} if text else {}
-    scorer = VideoScorer(metrics, text, FPS)
+    metrics |= {"clip": available["clip"], "subject_consistency": available["subject"]} if prompt else {}
+    scorer = VideoScorer(metrics, prompt, FPS)
     scorer.update(frames)
     return breaks_of({name: score.series for name, score in scorer.compute(seams).items()}, FPS, seams)
 
@@ -154,14 +154,18 @@ def measure_run_drifts(run: Path) -> Rows:
         window = round(5 * video.fps)
         reported_signs = {event.kind: np.sign(event.size) for event in breaks_of(series, video.fps, video.seams)}
         changes = []
-        for gauge in GAUGES:
-            if gauge.metric not in series or gauge.unless in series[gauge.metric]:
+        for drift_rule in GAUGES:
+            if drift_rule.metric not in series or drift_rule.unless in series[drift_rule.metric]:
                 continue
-            values = np.array(series[gauge.metric][gauge.mean or gauge.series], dtype=float)
-            scaled = np.log2(values) if gauge.relative else gauge.scale * values
-            changes.append((gauge, (scaled[-window:].mean() - scaled[:window].mean()) / gauge.least))
-        for kind in {gauge.kind for gauge, _ in changes}:
-            signed = [(gauge.worse or np.sign(change), change) for gauge, change in changes if gauge.kind == kind]
+            values = np.array(series[drift_rule.metric][drift_rule.mean or drift_rule.series], dtype=float)
+            scaled = np.log2(values) if drift_rule.relative else drift_rule.scale * values
+            changes.append((drift_rule, (scaled[-window:].mean() - scaled[:window].mean()) / drift_rule.least))
+        for kind in {drift_rule.kind for drift_rule, _ in changes}:
+            signed = [
+                (drift_rule.worse or np.sign(change), change)
+                for drift_rule, change in changes
+                if drift_rule.kind == kind
+            ]
             is_clear = any(worse * change >= 2 for worse, change in signed)
             is_reported = kind in reported_signs
             is_false = is_reported and all(reported_signs[kind] * change < 0.5 for _, change in signed)
@@ -232,8 +236,8 @@ def main() -> None:
     clean += [partial(measure_real_clip, path, number) for number, path in enumerate(videos)]
     runs = [partial(measure_run_drifts, run) for run in options.runs]
     stages = {"faults": faults, "false alarms": clean, "runs": runs}
-    text = render_card(*(collect_rows(title, tasks, options.workers) for title, tasks in stages.items()))
-    options.out.write_text(text, encoding="utf-8")
+    card = render_card(*(collect_rows(title, tasks, options.workers) for title, tasks in stages.items()))
+    options.out.write_text(card, encoding="utf-8")
 
 
 if __name__ == "__main__":

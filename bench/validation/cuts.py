@@ -78,9 +78,9 @@ def _sample_clips(rng: np.random.Generator, count: int, new_background: bool) ->
 def _render_pan(rng: np.random.Generator, speed: float, whip: bool) -> Frames:
     """Render a static object in front of a panning background."""
     scene = random_scene(rng)
-    things = tuple(replace(thing, motion="standing still") for thing in scene.things)
+    objects = tuple(replace(scene_object, motion="standing still") for scene_object in scene.things)
     camera = str(rng.choice(["pans left", "pans right"]))
-    clip = Clip(replace(scene, things=things, camera=camera), int(rng.integers(2**31)))
+    clip = Clip(replace(scene, things=objects, camera=camera), int(rng.integers(2**31)))
     step = np.full(CUT_FRAMES, speed)
     if whip:
         first = int(rng.integers(20, 60))

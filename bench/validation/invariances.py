@@ -128,8 +128,8 @@ def write_h264(path: Path, frames: Frames, crf: int = 23) -> None:
         container.mux(stream.encode())
 
 
-def _measure(metrics: Mapping[str, Metric], text: str, frames: Frames) -> dict[str, float]:
-    scorer = VideoScorer(metrics, text, FPS)
+def _measure(metrics: Mapping[str, Metric], prompt: str, frames: Frames) -> dict[str, float]:
+    scorer = VideoScorer(metrics, prompt, FPS)
     scorer.update(frames)
     scores = scorer.compute(SEAMS)
     # The drift definitions are skipped, because they use the same series as `exposure`.

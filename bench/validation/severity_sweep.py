@@ -106,7 +106,7 @@ def _score(metrics: Mapping[str, Metric], number: int, fault: Fault) -> dict[str
         num_frames = STOP_FRAMES
         scene = replace(
             scene,
-            things=tuple(replace(thing, motion="bouncing up and down") for thing in scene.things),
+            things=tuple(replace(scene_object, motion="bouncing up and down") for scene_object in scene.things),
             camera="pans left",
         )
     scorer = VideoScorer(metrics, caption(scene), FPS)

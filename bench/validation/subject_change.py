@@ -133,8 +133,8 @@ def main() -> None:
     videos = labels.join(pd.DataFrame(measured)).assign(changed=labels["subject_changes"] == 1)
     print(markdown_table(summarize(videos)))
     print(f"\nThreshold fitted on all {len(videos)} videos: {fit_threshold(videos):.2f}\n")
-    wrong = videos[cross_validate(videos) != videos["changed"]]
-    print(markdown_table(wrong.set_index("path")[["changed", "distance"]], ".2f"))
+    misclassified = videos[cross_validate(videos) != videos["changed"]]
+    print(markdown_table(misclassified.set_index("path")[["changed", "distance"]], ".2f"))
 
 
 if __name__ == "__main__":

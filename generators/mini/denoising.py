@@ -179,7 +179,7 @@ def consecutive_frames(clips: Tensor, rows: IndexArray, starts: IndexArray, num_
 
 def drop_captions(captions: Sequence[str], random: StepRandom, share: float = 0.1) -> list[str]:
     """Replace each caption by "" with probability `share`, for classifier-free guidance (Ho and Salimans, 2022)."""
-    return [text if random.scenes.random() > share else "" for text in captions]
+    return [caption if random.scenes.random() > share else "" for caption in captions]
 
 
 class FrozenTextEncoder:
@@ -191,11 +191,11 @@ class FrozenTextEncoder:
 
     def encode(self, captions: Sequence[str], penultimate: bool = False) -> Tensor:
         """Return the embeddings [len(captions), 32, 96], from the second-to-last layer if `penultimate` is set."""
-        uncached = [text for text in dict.fromkeys(captions) if (text, penultimate) not in self._cache]
+        uncached = [caption for caption in dict.fromkeys(captions) if (caption, penultimate) not in self._cache]
         if uncached:
             states = self._encoder(uncached, penultimate=penultimate)
-            self._cache.update({(text, penultimate): state for text, state in zip(uncached, states, strict=True)})
-        return torch.stack([self._cache[text, penultimate] for text in captions])
+            self._cache.update({(caption, penultimate): state for caption, state in zip(uncached, states, strict=True)})
+        return torch.stack([self._cache[caption, penultimate] for caption in captions])
 
 
 def noise_coefficients(alphas: Tensor, times: Tensor, dims: int) -> tuple[Tensor, Tensor]:

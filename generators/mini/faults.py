@@ -165,10 +165,10 @@ def change_background(scene: Scene, rng: np.random.Generator) -> Scene:
 def change_first_object(scene: Scene, rng: np.random.Generator) -> Scene:
     """Return the scene with another shape and color for its first object, avoiding low-contrast colors."""
     scene_object = scene.things[0]
-    taken = {t.colour for t in scene.things} | {
+    used_colors = {t.colour for t in scene.things} | {
         c for c, background in grammar.LOW_CONTRAST_PAIRS if background == scene.background
     }
-    color = str(rng.choice([c for c in grammar.COLORS if c not in taken]))
+    color = str(rng.choice([c for c in grammar.COLORS if c not in used_colors]))
     shape = str(rng.choice([s for s in grammar.SHAPES if s != scene_object.shape]))
     return replace(scene, things=(replace(scene_object, colour=color, shape=shape), *scene.things[1:]))
 
@@ -185,8 +185,8 @@ def _source_times(fault: Fault, num_frames: int) -> FloatArray:
     """Return the time in the original clip that each frame shows, [num_frames]."""
     frame = np.arange(num_frames)
     if fault.kind == "freeze":
-        held = round(fault.strength)
-        frame = np.where(frame < fault.at, frame, np.maximum(fault.at - 1, frame - held))
+        frozen_frames = round(fault.strength)
+        frame = np.where(frame < fault.at, frame, np.maximum(fault.at - 1, frame - frozen_frames))
     elif fault.kind == "loop":
         frame = frame % max(1, round((1 - fault.strength) * num_frames))
     elif fault.kind == "seam":

@@ -81,8 +81,8 @@ class Clip:
         self.scene = scene
         self._background = _Background(scene.background, rng)
         self._objects = [
-            _AnimatedObject(spec, place, rng)
-            for spec, place in zip(scene.things, _place_objects(scene, rng), strict=True)
+            _AnimatedObject(spec, placement, rng)
+            for spec, placement in zip(scene.things, _place_objects(scene, rng), strict=True)
         ]
         self._camera = _Camera(scene.camera, rng)
 
@@ -257,9 +257,9 @@ class _Stars:
 class _AnimatedObject:
     """One object, defined by a signed distance function, a texture and a path."""
 
-    def __init__(self, spec: SceneObject, place: tuple[float, float, float], rng: np.random.Generator) -> None:
+    def __init__(self, spec: SceneObject, placement: tuple[float, float, float], rng: np.random.Generator) -> None:
         self.spec = spec
-        self.x, self.y, self.radius = place
+        self.x, self.y, self.radius = placement
         self.color = np.array(OBJECT_COLORS[spec.colour], np.float32)
         self.period = rng.uniform(28, 40)
         self.phase = rng.uniform(0, 2 * np.pi)

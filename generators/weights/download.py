@@ -94,14 +94,14 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     sizes = {file.rfilename: file.size for file in info.siblings or ()}
     _check_files_exist(entry, list(sizes))
     safe_names = (name for name in sizes if not name.startswith("/") and ".." not in name.split("/"))
-    wanted = [name for name in safe_names if any(fnmatch(name, pattern) for pattern in entry.files)]
+    selected = [name for name in safe_names if any(fnmatch(name, pattern) for pattern in entry.files)]
     folder = destination if weights_dir else hub_snapshot(entry.repository, str(info.sha))
     marker = incomplete_marker(folder)
 
     def missing() -> list[str]:
-        return [name for name in wanted if not _is_complete(folder / name, sizes[name])]
+        return [name for name in selected if not _is_complete(folder / name, sizes[name])]
 
-    user_files = [name for name in wanted if _is_linked_by_user(folder / name, weights_dir)]
+    user_files = [name for name in selected if _is_linked_by_user(folder / name, weights_dir)]
     if conflicts := [folder / name for name in missing() if name in user_files]:
         raise MissingWeightsError(
             f"{conflicts[0]} links to {conflicts[0].resolve()}, which is not the file in {entry.repository}. Nothing "

@@ -50,8 +50,8 @@ class OverallConsistency(FeatureReader):
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
         """Return the score if the window covers the whole video, and None otherwise."""
-        whole = bool(series["frames"]) and start <= 0 and stop >= (series["frames"][0] or 0)
-        return series["cosine"][0] if whole else None
+        covers_video = bool(series["frames"]) and start <= 0 and stop >= (series["frames"][0] or 0)
+        return series["cosine"][0] if covers_video else None
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         arrays = tables[ViClipFeatures(self.weights, self.device)]

@@ -191,11 +191,11 @@ class DiffusersVideo(ImageVaeSettings):
         base = unletterbox(frames, round(request.height * scale), round(request.width * scale), crop=self.unpad)
         return InitialChunk(unletterbox(frames, request.height, request.width, crop=self.unpad), base)
 
-    def _continue_video(self, request: Request, given: Frames) -> Iterator[Frames]:
+    def _continue_video(self, request: Request, initial_frames: Frames) -> Iterator[Frames]:
         generate_chunk = partial(self._generate_chunk, request)
         size = self._native_size(request)
-        keep = self.facts.context_frames if len(given) else 0
-        return continue_video(generate_chunk, request, given, size, keep=keep, pad=self.pad, unpad=self.unpad)
+        keep = self.facts.context_frames if len(initial_frames) else 0
+        return continue_video(generate_chunk, request, initial_frames, size, keep=keep, pad=self.pad, unpad=self.unpad)
 
     def _native_size(self, request: Request) -> tuple[int, int]:
         size = self.height or request.height, self.width or request.width

@@ -162,13 +162,13 @@ class Command:
         """Yield the new frames in small batches. Each call is one chunk, unless the program reports its own chunks."""
         if self.cwd and not Path(self.cwd).expanduser().is_dir():
             raise MissingWeightsError(f"folder {self.cwd} does not exist: clone the program there, or correct cwd")
-        given = start.frames if self.needs_start else start.frames[:0]
+        initial_frames = start.frames if self.needs_start else start.frames[:0]
         if not self.needs_start:
             keep = 0
         elif self.takes == "image":
             keep = 1
         else:
-            keep = self.context_frames or len(given)
+            keep = self.context_frames or len(initial_frames)
 
         # The loop splits the video at prompt changes. That is wrong for a program that handles the changes itself, and
         # without conditioning frames each change would start a new video, so only the first prompt is used.
@@ -179,7 +179,9 @@ class Command:
         # `continue_video` passes on frames only, so the timing of the latest batch is passed in this list.
         part_infos: list[PartInfo] = []
         generate_parts = partial(self._generate_parts, request, part_infos)
-        parts = continue_video(generate_parts, loop_request, given, size, keep=keep, pad=self.pad, unpad=self.unpad)
+        parts = continue_video(
+            generate_parts, loop_request, initial_frames, size, keep=keep, pad=self.pad, unpad=self.unpad
+        )
         return (TimedFrames(part, *part_infos.pop()) for part in parts)
 
     def repeated(self, context: int) -> int:
@@ -189,15 +191,15 @@ class Command:
         return context if self.drop == "context" else int(self.drop)
 
     def _generate_parts(
-        self, request: Request, part_infos: list[PartInfo], prompt: str, context: Frames, seed: int, num_wanted: int
+        self, request: Request, part_infos: list[PartInfo], prompt: str, context: Frames, seed: int, num_requested: int
     ) -> Iterator[Frames]:
         """Call the program once and yield its new frames at native resolution; append each timing to `part_infos`."""
         drop = self.repeated(len(context))
         with tempfile.TemporaryDirectory(prefix="bench_command_") as folder:
             work = Path(folder)
-            segments = request.prompt_segments(request.num_frames - num_wanted) if self.follows_prompts else []
+            segments = request.prompt_segments(request.num_frames - num_requested) if self.follows_prompts else []
             first_prompt = segments[0].text if segments else prompt
-            values = self._write_inputs(work, first_prompt, request, context, seed, num_wanted + drop)
+            values = self._write_inputs(work, first_prompt, request, context, seed, num_requested + drop)
             changes = [{"at": later.first - segments[0].first + drop, "text": later.text} for later in segments[1:]]
             with redact_errors(self.env):
                 if self.serve:
@@ -206,23 +208,23 @@ class Command:
                     timing = self._run_once(values, work, seed)
             output = ProgramOutput(find_newest_match(work, fill_placeholders(self.result, values)))
             reader = ChunkReader(output.frames(), timing)
-            for frames, chunk_timing in reader.new_frames(drop, num_wanted):
+            for frames, chunk_timing in reader.new_frames(drop, num_requested):
                 part_infos.append((chunk_timing, output.lossy))
                 yield resize(frames, *context.shape[1:3])
-        if reader.length - drop < (1 if self.num_frames else num_wanted):
+        if reader.length - drop < (1 if self.num_frames else num_requested):
             dropped = f", of which the first {drop} are dropped as repeats" if drop else ""
             drop_hint = ", or set drop = 0 if all frames are new" if drop else ""
             raise ValueError(
-                f"{self.argv[0]} generated {reader.length} frames{dropped}, but {num_wanted} new frames were "
+                f"{self.argv[0]} generated {reader.length} frames{dropped}, but {num_requested} new frames were "
                 f"requested: set num_frames or frame_step to match the program{drop_hint}"
             )
 
     def _write_inputs(
-        self, work: Path, prompt: str, request: Request, context: Frames, seed: int, num_wanted: int
+        self, work: Path, prompt: str, request: Request, context: Frames, seed: int, num_requested: int
     ) -> dict[str, str]:
         """Write the prompt and the conditioning frames to `work`, and return the values of all placeholders."""
         height, width = context.shape[1:3]
-        num_frames = self.num_frames or math.ceil((num_wanted - 1) / self.frame_step) * self.frame_step + 1
+        num_frames = self.num_frames or math.ceil((num_requested - 1) / self.frame_step) * self.frame_step + 1
         latents = math.ceil(((num_frames - 1) / LATENT_FRAMES + 1) / self.block) * self.block
         if self.unit == "latents":
             num_frames = (latents - 1) * LATENT_FRAMES + 1

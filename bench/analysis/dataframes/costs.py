@@ -115,12 +115,12 @@ def hardware_name(record: Record) -> str:
 
 def timed_records_by_hardware(records: Sequence[Record]) -> dict[str, list[Record]]:
     """Return one video with chunk times per hardware and model, preferring the first that was not a cold start."""
-    chosen: dict[str, dict[str, Record]] = {}
+    by_hardware: dict[str, dict[str, Record]] = {}
     for record in sorted(records, key=lambda record: bool(record.cost.get("cold"))):
         if record.status == "ok" and record.chunks:
-            chosen.setdefault(hardware_name(record), {}).setdefault(record.method, record)
+            by_hardware.setdefault(hardware_name(record), {}).setdefault(record.method, record)
     order = list(dict.fromkeys(record.method for record in records))
     return {
         hardware: sorted(by_method.values(), key=lambda r: order.index(r.method))
-        for hardware, by_method in sorted(chosen.items())
+        for hardware, by_method in sorted(by_hardware.items())
     }

@@ -31,5 +31,5 @@ def _missing_results(record: Record, report: Report) -> Iterator[tuple[str, str,
         if score.value is None:
             yield name, "undefined" if score.status == "ok" else score.status, score.reason
         if reading in DRIFTS and values.get(column := column_name(name, reading), 0.0) is None:
-            why = why_undefined(DRIFTS[reading], record.num_frames, stated_rate(record))
-            yield column, "undefined", f"{name} has no drift by {reading}: {why}"
+            undefined_reason = why_undefined(DRIFTS[reading], record.num_frames, stated_rate(record))
+            yield column, "undefined", f"{name} has no drift by {reading}: {undefined_reason}"

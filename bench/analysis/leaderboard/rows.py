@@ -147,7 +147,7 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
                 is_toy=block == "systems" and _uses_toy_weights(info, name),
             )
         )
-    return sorted(rows, key=lambda row: (BLOCKS.index(row.block), find_published_row(row.method).place))
+    return sorted(rows, key=lambda row: (BLOCKS.index(row.block), find_published_row(row.method).position))
 
 
 def ranked_methods(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> dict[str, list[str]]:

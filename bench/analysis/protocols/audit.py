@@ -132,11 +132,15 @@ def audit(table: pd.DataFrame, protocol: Protocol) -> Iterator[TotalCheck]:
                 if low - tolerance <= total <= high + tolerance
             ]
             value, verdict = fits[0] if fits else (estimates[0][0], MISMATCH)
-            shown = total / scale[name]
+            printed_total = total / scale[name]
             recomputed = value / scale[name]
             digits = decimals[name]
-            texts = f"{shown:.{digits}f}", f"{recomputed:.{digits + 1}f}", f"{shown - recomputed:+.{digits + 1}f}"
-            yield TotalCheck(model, name, *texts, verdict)
+            formatted = (
+                f"{printed_total:.{digits}f}",
+                f"{recomputed:.{digits + 1}f}",
+                f"{printed_total - recomputed:+.{digits + 1}f}",
+            )
+            yield TotalCheck(model, name, *formatted, verdict)
 
 
 def _recompute_total(

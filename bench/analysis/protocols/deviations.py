@@ -152,7 +152,7 @@ def _video_deviations(required: VideoRequirements, videos: Sequence[VideoShape])
         yield f"videos of {_format_numbers(sorted(frames))} frames, not {_format_numbers(required.frames)}"
     seconds = sorted({round(frames / rate, 1) for frames, rate, _ in videos if rate})
     if required.seconds and not any(
-        all(_is_close_duration(length, wanted) for length in seconds) for wanted in required.seconds
+        all(_is_close_duration(length, required_seconds) for length in seconds) for required_seconds in required.seconds
     ):
         yield f"videos of {_format_numbers(seconds)} s, not {_format_numbers(required.seconds, 'or')} s"
     if seconds and seconds[0] < required.from_seconds:
@@ -173,14 +173,14 @@ def _video_deviations(required: VideoRequirements, videos: Sequence[VideoShape])
         yield f"videos of {sizes}, not {required.shorter_side}p"
 
 
-def _is_close_duration(length: float, wanted: float) -> bool:
-    return abs(length - wanted) <= DURATION_RTOL * wanted
+def _is_close_duration(length: float, required_seconds: float) -> bool:
+    return abs(length - required_seconds) <= DURATION_RTOL * required_seconds
 
 
 def _format_numbers(numbers: Sequence[float], last: str = "and") -> str:
     """Join numbers for a sentence. More than four are shown as a range."""
-    shown = [f"{number:g}" for number in numbers]
-    return join_words(shown, last) if len(shown) <= 4 else f"{shown[0]} to {shown[-1]}"
+    formatted = [f"{number:g}" for number in numbers]
+    return join_words(formatted, last) if len(formatted) <= 4 else f"{formatted[0]} to {formatted[-1]}"
 
 
 def _setting_deviations(protocol: Protocol, records: Sequence[Record]) -> Iterator[str]:
@@ -189,15 +189,15 @@ def _setting_deviations(protocol: Protocol, records: Sequence[Record]) -> Iterat
         return
     catalog = find_plugins()
     used_metrics = {source_metric(column.metric) for column in protocol.columns.values()}
-    settings_of = metric_settings(catalog, load_profile(protocol.name))
-    for name, settings in [(name, actual) for name, actual in settings_of.items() if name in used_metrics]:
+    protocol_settings = metric_settings(catalog, load_profile(protocol.name))
+    for name, settings in [(name, actual) for name, actual in protocol_settings.items() if name in used_metrics]:
         required = resolve_key_settings(catalog.metrics[name], settings)
         differences = dict[str, None]()
         for score in [record.scores[name] for record in records if name in record.scores]:
             for key, value in required.items() if score.value is not None else ():
                 actual = score.settings.get(key, value)
                 if actual != value and (key not in LOCATION_SETTINGS or str(actual).startswith("mini:")):
-                    shown = str(actual).partition("#")[0]  # without the fingerprint of weights
-                    differences[f"{key} = {shown}, not {value or 'the pretrained one'}"] = None
+                    formatted = str(actual).partition("#")[0]  # without the fingerprint of weights
+                    differences[f"{key} = {formatted}, not {value or 'the pretrained one'}"] = None
         if differences:
             yield f"{name} was computed with {'; '.join(differences)}"

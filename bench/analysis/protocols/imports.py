@@ -154,14 +154,16 @@ def load_saved_results(run: Path) -> list[tuple[str, ResultsFile]]:
     ]
 
 
-def check_scale(results: ResultsFile, row: str) -> None:
+def check_scale(results: ResultsFile, model_name: str) -> None:
     """Raise ConfigError if a value is out of range, because one such value would dominate every total.
 
     Args:
         results: The content of a result file.
-        row: The model that the file was imported for, or "" if none was given.
+        model_name: The model that the file was imported for, or "" if none was given.
     """
-    means = [(model or row, name, value) for model, values in results.means.items() for name, value in values.items()]
+    means = [
+        (model or model_name, name, value) for model, values in results.means.items() for name, value in values.items()
+    ]
     videos = [(path, name, value) for name, values in results.videos.items() for path, value in values.items()]
     for entries, low in ((means, 0.0), (videos, MIN_VIDEO_VALUE)):
         for owner, name, value in entries:
@@ -219,16 +221,18 @@ def _imported_scores(key: str, dimensions: Mapping[str, Mapping[str, float]], fi
 
 def _imported_column(dimension: str, results: ResultsFile) -> MetricInfo:
     title = dimension.replace("_", " ").capitalize()
-    about = f"{title}, imported from {to_one_line(results.file)}; not measured here."
-    return MetricInfo(dimension, f"{title} (imported)", "imported", "higher", "1", about)
+    description = f"{title}, imported from {to_one_line(results.file)}; not measured here."
+    return MetricInfo(dimension, f"{title} (imported)", "imported", "higher", "1", description)
 
 
-def _finished_records(records: Sequence[Record], row: str, file: str) -> list[Record]:
-    """Return the finished videos of one model, or of all models if `row` is empty."""
-    finished = [record for record in records if record.status == "ok" and row in ("", record.method, record.title)]
+def _finished_records(records: Sequence[Record], model_name: str, file: str) -> list[Record]:
+    """Return the finished videos of one model, or of all models if `model_name` is empty."""
+    finished = [
+        record for record in records if record.status == "ok" and model_name in ("", record.method, record.title)
+    ]
     if not finished:
         names = ", ".join(dict.fromkeys(record.method for record in records))
-        raise ConfigError(f"--import {row}={file}: no finished video of this model. Available: {names}")
+        raise ConfigError(f"--import {model_name}={file}: no finished video of this model. Available: {names}")
     return finished
 
 

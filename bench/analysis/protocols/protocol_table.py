@@ -80,8 +80,8 @@ class ProtocolTable:
         if not self.deviations:
             return ()
         first, *others = self.deviations
-        more = f", and {len(others)} more differences" if others else ""
-        return (f"Not comparable with the published results of {self.protocol.title}: {first}{more}.",)
+        suffix = f", and {len(others)} more differences" if others else ""
+        return (f"Not comparable with the published results of {self.protocol.title}: {first}{suffix}.",)
 
     @property
     def lines(self) -> list[ProtocolRow]:
@@ -105,7 +105,7 @@ def find_protocol(sources: Sources) -> Protocol | None:
 
 
 def protocol_table(
-    protocol: Protocol, results: Results, rows: Sequence[TableRow], chosen: Mapping[str, str]
+    protocol: Protocol, results: Results, rows: Sequence[TableRow], column_titles: Mapping[str, str]
 ) -> ProtocolTable:
     """Build the table of a protocol.
 
@@ -113,20 +113,23 @@ def protocol_table(
         protocol: The protocol that defines the columns.
         results: The results of the run, with all its metrics.
         rows: The measured models, in order. Those without videos are left out.
-        chosen: The titles of the columns to show, by name. Empty for all columns that have a value.
+        column_titles: The titles of the columns to show, by name. Empty for all columns that have a value.
     """
-    shown = [row for row in rows if row.ok]
-    measured = tuple(protocol_row(protocol, results, row) for row in shown)
+    finished_rows = [row for row in rows if row.ok]
+    measured = tuple(protocol_row(protocol, results, row) for row in finished_rows)
     filled = {name for row in measured for name in row.values}
     filled |= {name for table in protocol.published for row in table.rows.values() for name in row}
     columns = {name: column for name, column in protocol.columns.items() if name in filled}
-    columns = {name: replace(columns[name], title=title) for name, title in chosen.items() if name in filled} or columns
+    columns = {
+        name: replace(columns[name], title=title) for name, title in column_titles.items() if name in filled
+    } or columns
     differing: dict[str, list[str]] = {}
-    for row, values in zip(shown, measured, strict=True):
+    for row, values in zip(finished_rows, measured, strict=True):
         for sentence in find_deviations(protocol, results.info, results.finished(row.method), values.values):
             differing.setdefault(sentence, []).append(row.title)
     sentences = (
-        text if len(titles) == len(shown) else f"{', '.join(titles)}: {text}" for text, titles in differing.items()
+        text if len(titles) == len(finished_rows) else f"{', '.join(titles)}: {text}"
+        for text, titles in differing.items()
     )
     return ProtocolTable(
         protocol, columns, _column_directions(protocol, results.info.metrics), measured, tuple(sentences)

@@ -18,7 +18,7 @@ TABLE_1 = ("mawe", "scuts", "clip")
 class PublishedRow(NamedTuple):
     """A model in Table 1: its position from the top, its group, and its values by metric."""
 
-    place: int = 99
+    position: int = 99
     group: str = ""
     values: Mapping[str, float] = MappingProxyType({})
 

@@ -61,36 +61,36 @@ def read_labels(file: Path) -> list[Label]:
 
     labels: dict[str, Label] = {}
     for line, cells in rows[1:]:
-        where = f"{file}, line {line}"
+        location = f"{file}, line {line}"
         if len(cells) != len(header):
-            raise ConfigError(f"{where}: expected {len(header)} fields, got {len(cells)}. Quote fields with commas.")
-        label = _parse_row(dict(zip(header, cells, strict=True)), where)
+            raise ConfigError(f"{location}: expected {len(header)} fields, got {len(cells)}. Quote fields with commas.")
+        label = _parse_row(dict(zip(header, cells, strict=True)), location)
         if label.path in labels:
-            raise ConfigError(f"{where}: {label.path} is listed twice. Keep one row per video.")
+            raise ConfigError(f"{location}: {label.path} is listed twice. Keep one row per video.")
         labels[label.path] = label
     return list(labels.values())
 
 
-def _parse_row(row: Mapping[str, str], where: str) -> Label:
+def _parse_row(row: Mapping[str, str], location: str) -> Label:
     for name in REQUIRED_COLUMNS:
         if not row[name]:
-            raise ConfigError(f"{where}: {name} is empty. Fill it in or remove the row.")
+            raise ConfigError(f"{location}: {name} is empty. Fill it in or remove the row.")
     path = Path(row["path"])
     if path.is_absolute() or ".." in path.parts:
-        raise ConfigError(f"{where}: {row['path']} is outside the folder of the videos. Use a relative path.")
+        raise ConfigError(f"{location}: {row['path']} is outside the folder of the videos. Use a relative path.")
     return Label(
         row["path"],
         row["source"],
-        _parse_number(row, "severity", 3, where),
-        _parse_number(row, "onset_seconds", math.inf, where),
-        _parse_number(row, "static", 1, where),
+        _parse_number(row, "severity", 3, location),
+        _parse_number(row, "onset_seconds", math.inf, location),
+        _parse_number(row, "static", 1, location),
     )
 
 
-def _parse_number(row: Mapping[str, str], name: str, maximum: float, where: str) -> float:
+def _parse_number(row: Mapping[str, str], name: str, maximum: float, location: str) -> float:
     if not row.get(name):
         return math.nan
-    problem = f"{where}: {name} must be a number from 0 to {maximum:g}, got {row[name]!r}."
+    problem = f"{location}: {name} must be a number from 0 to {maximum:g}, got {row[name]!r}."
     try:
         number = float(row[name])
     except ValueError as error:

@@ -45,18 +45,18 @@ def measure_video(folder: Path, label: Label, metric: Degradation, cache: Featur
     probe = reader.probe()
     if not probe.fps_known:
         raise ConfigError(f"{path} has no frame rate, so its onset cannot be compared with a label. Use a video file.")
-    kept = CachedFeatures(cache, content_hash(path), prompt="")
+    cached = CachedFeatures(cache, content_hash(path), prompt="")
     features = metric.features_at(probe.fps)
-    tables = kept.find({"degradation": metric}, probe.fps)
-    length = cache.get(kept.content, FRAME_COUNT)
+    tables = cached.find({"degradation": metric}, probe.fps)
+    length = cache.get(cached.content, FRAME_COUNT)
     if length is None or len(tables) < len(features):
         scorer = VideoScorer({}, "", probe.fps)
         scorer.tables |= tables
         scorer.add("degradation", metric)
         length = {"frames": np.array(scorer.read(reader.frames()))}
         scorer.compute()
-        kept.keep(scorer.tables, tables)
-        cache.put(kept.content, FRAME_COUNT, length)
+        cached.keep(scorer.tables, tables)
+        cache.put(cached.content, FRAME_COUNT, length)
         tables = scorer.tables
     if length["frames"] < 2:
         raise ConfigError(f"{path} is a single image. Remove it from the label file.")

@@ -101,7 +101,7 @@ def clip_sampling_weights(captions: Sequence[str]) -> NDArray[np.float64]:
 
     Of the 8,000 clips in the dataset, 3,381 have a static camera and 6,409 have a single object.
     """
-    scenes = [parse(text) for text in captions]
+    scenes = [parse(caption) for caption in captions]
     return np.array([(1.0 if s.camera == "stays" else 3.0) * len(s.things) for s in scenes])
 
 
