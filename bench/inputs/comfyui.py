@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any
 
 from generators.seeds import parse_seed
+from metrics.decoding.images import pillow_errors
 
 Inputs = Mapping[str, Any]
 """The inputs of one node, by name."""
@@ -156,7 +157,7 @@ def _read_container_tags(path: Path) -> Iterator[str]:
 def _read_webp_tags(path: Path) -> Iterator[str]:
     from PIL import Image
 
-    with suppress(OSError, SyntaxError, Image.DecompressionBombError), Image.open(path) as image:
+    with suppress(*pillow_errors()), Image.open(path) as image:
         exif = image.getexif()
         for value in (exif.get(_EXIF_MODEL), exif.get(_EXIF_MAKE)):
             if isinstance(value, str) and value.lower().startswith("prompt:"):

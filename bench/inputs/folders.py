@@ -26,7 +26,7 @@ from bench.inputs.file_names import select_prompt_folders
 from bench.inputs.tables.reader import TABLE_EXTENSIONS
 from bench.store.files import is_visible
 from metrics.decoding.arrays import array_videos
-from metrics.decoding.images import IMAGE_EXTENSIONS
+from metrics.decoding.images import IMAGE_EXTENSIONS, pillow_errors
 from metrics.decoding.natural_order import natural_order
 from metrics.decoding.sources import ARRAY_EXTENSIONS, absolute_path, stored_file
 from metrics.errors import VideoError
@@ -154,7 +154,7 @@ def _is_broken_link(path: Path) -> bool:
 def _is_animated(path: Path) -> bool:
     from PIL import Image
 
-    with suppress(OSError, Image.DecompressionBombError), Image.open(path) as image:
+    with suppress(*pillow_errors()), Image.open(path) as image:
         return bool(getattr(image, "is_animated", False))
     return False
 

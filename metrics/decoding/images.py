@@ -76,6 +76,7 @@ def verify_gif_frames(path: Path, ffmpeg_frames: Iterator[RgbFrame]) -> Iterator
         for ffmpeg_frame, pillow_frame in zip_longest(ffmpeg_frames, ImageSequence.Iterator(image)):
             if ffmpeg_frame is None or pillow_frame is None:
                 raise VideoError("truncated", f"{path} is corrupt: not all of its frames can be decoded")
+            check_frame_size(path, *pillow_frame.size)  # a frame can enlarge the canvas
             pillow_frame.load()
             yield ffmpeg_frame
 
@@ -136,6 +137,16 @@ def _name_pattern(stem: str) -> str:
     return "".join(pieces)
 
 
+def pillow_errors() -> tuple[type[Exception], ...]:
+    """Return the exceptions that Pillow raises for corrupt or oversized files.
+
+    The warning about oversized images is among them, because it is raised if the caller turns warnings into errors.
+    """
+    from PIL import Image
+
+    return (*PILLOW_ERRORS, Image.DecompressionBombError, Image.DecompressionBombWarning)
+
+
 @contextmanager
 def _open_image(file: Path, reason: str) -> Iterator[Image]:
     """Open an image, and convert Pillow's exceptions to a `VideoError` with this `reason`."""
@@ -145,7 +156,7 @@ def _open_image(file: Path, reason: str) -> Iterator[Image]:
         with Image.open(file) as image:
             check_frame_size(file, *image.size)
             yield image
-    except (*PILLOW_ERRORS, Image.DecompressionBombError) as error:
+    except pillow_errors() as error:
         raise VideoError(reason, f"{file} is not a readable image: {error}") from error
 
 

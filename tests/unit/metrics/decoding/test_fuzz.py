@@ -163,6 +163,7 @@ def apply_corruption(data: bytes, step: tuple[Any, ...]) -> bytes:
 @given(case=corruptions())
 @example(case=("moving.webp", [("zeros", 4224)]))
 @example(case=("moving.gif", [("middle", 141, 1)]))
+@example(case=("moving.gif", [("join", "moving.png"), ("middle", 2, 989)]))
 def test_broken_files_never_crash_hang_or_pass_as_shorter_videos(case: tuple[str, list[tuple[Any, ...]]]) -> None:
     name, steps = case
     data = build_sample_files()[name].data
