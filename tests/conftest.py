@@ -12,6 +12,7 @@ from __future__ import annotations
 import gc
 import os
 import signal
+import tempfile
 from pathlib import Path
 
 import hypothesis  # must precede `gc.freeze()`: on import it looks up referrers, which misses frozen objects
@@ -21,6 +22,9 @@ TESTS = Path(__file__).resolve().parent
 REPOSITORY = TESTS.parent
 SHARED_DATA = REPOSITORY.parent / "shared"
 
+FETCH_MARKER = pytest.StashKey[Path]()
+"""The file that `fetch degradation` writes during a test."""
+
 # Use the same examples in every run, and do not fail because the machine is busy.
 hypothesis.settings.register_profile(
     "tests", derandomize=True, deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
@@ -28,13 +32,32 @@ hypothesis.settings.register_profile(
 hypothesis.settings.load_profile("tests")
 
 
-def pytest_configure() -> None:
-    """Restore the SIGINT handler, which a shell disables for background jobs.
+def pytest_configure(config: pytest.Config) -> None:
+    """Isolate the user's cache, and restore the SIGINT handler, which a shell disables for background jobs.
 
     Subprocesses would inherit the ignored signal, and some tests interrupt their subprocesses.
     """
+    _isolate_user_cache(config)
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def _isolate_user_cache(config: pytest.Config) -> None:
+    """Hide the benchmark's folder in the user's cache from the tests and their subprocesses.
+
+    That folder holds cached features, and the marker with which `fetch degradation` changes the default of `score`.
+    The caches of other libraries, such as pretrained weights and fonts, stay available through symbolic links.
+    """
+    user_cache = Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")).absolute()  # noqa: PTH111 - Path.expanduser raises without a home
+    folder = tempfile.TemporaryDirectory(prefix="longvideo-bench-tests-")
+    config.add_cleanup(folder.cleanup)
+    for entry in user_cache.glob("*"):
+        if entry.name != "longvideo-bench":
+            Path(folder.name, entry.name).symlink_to(entry)
+    patch = pytest.MonkeyPatch()
+    config.add_cleanup(patch.undo)
+    patch.setenv("XDG_CACHE_HOME", folder.name)
+    config.stash[FETCH_MARKER] = Path(folder.name, "longvideo-bench", "degradation-siglip")
 
 
 def pytest_unconfigure() -> None:
@@ -47,6 +70,12 @@ def _quick_collections() -> None:
     """Exclude existing objects from garbage collection. Scanning PyTorch's objects takes a second each time."""
     gc.collect()
     gc.freeze()
+
+
+@pytest.fixture(autouse=True)
+def _forget_earlier_fetch(pytestconfig: pytest.Config) -> None:
+    """Keep a test that runs `fetch degradation` from changing the default variant of later tests."""
+    pytestconfig.stash[FETCH_MARKER].unlink(missing_ok=True)
 
 
 @pytest.fixture
