@@ -18,10 +18,10 @@ if os.environ.get("PYTHONSAFEPATH") == "bench":  # Set for our own child process
 if sys.argv[:1] == ["-m"] and not sys.flags.safe_path and __file__ != f"{sys.path[0]}/bench/__init__.py":
     del sys.path[0]  # `python -m bench` would otherwise import a file such as click.py from the working directory.
 
+from bench._compat.import_hook import install as _install_deprecated_names
 from bench.api import compare, load, report, run, score
 from bench.monitoring.monitor import Monitor
-from generators._compat import install as _install_deprecated_names
 
 __all__ = ["Monitor", "compare", "load", "report", "run", "score"]
 
-_install_deprecated_names(__name__)
+_install_deprecated_names()

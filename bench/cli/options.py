@@ -10,7 +10,6 @@ import click
 from bench._system.console import split_commas
 from bench.cli.help import GroupedOption
 from bench.errors import ConfigError
-from generators.seeds import LARGEST_SEED, parse_seed
 
 T = TypeVar("T")
 
@@ -175,6 +174,8 @@ def fold_run_settings(options: Mapping[str, Any]) -> dict[str, Any]:
 
 def parse_seeds(text: str) -> list[int]:
     """Parse the value of `--seeds`, such as "0,1"."""
+    from generators.seeds import LARGEST_SEED, parse_seed  # Imported late, after `prefer_our_packages`.
+
     seeds = []
     for word in split_commas(text):
         seed = parse_seed(word)

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import importlib.util
 import os
+import sys
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
+from importlib.machinery import PathFinder
 from pathlib import Path
 
 from bench.errors import ConfigError
@@ -69,9 +71,30 @@ def temporary_env(**values: str) -> Iterator[None]:
 def find_shadowing_file(package: str) -> str:
     """Return the user's file that Python imports instead of one of our packages; empty if there is none."""
     spec = importlib.util.find_spec(package)
-    if spec is None or not spec.origin or PACKAGE_ROOT / package in Path(spec.origin).resolve().parents:
+    if spec is None or not spec.origin or _is_ours(spec.origin, package):
         return ""
     return spec.origin
+
+
+def prefer_our_packages() -> None:
+    """Move each folder whose files shadow our packages to the end of `sys.path`.
+
+    Training repositories often put themselves on `PYTHONPATH`. Only the command line calls this function, because it
+    owns its process. Plugins still find their other modules in such a folder.
+    """
+    for name in OUR_PACKAGES:
+        shadowing = [folder for folder in sys.path if _shadows(folder, name)]
+        sys.path[:] = [folder for folder in sys.path if folder not in shadowing] + shadowing
+
+
+def _shadows(folder: str, package: str) -> bool:
+    """Return whether a folder has a module or regular package with the name of one of our packages."""
+    spec = PathFinder.find_spec(package, [folder])
+    return spec is not None and spec.origin is not None and not _is_ours(spec.origin, package)
+
+
+def _is_ours(file: str, package: str) -> bool:
+    return PACKAGE_ROOT / package in Path(file).resolve().parents
 
 
 def reject_shadowed_packages() -> None:

@@ -27,7 +27,7 @@ class Monitor:
     """Stores and scores the videos of a training run.
 
     Each call of `log` scores in a child process that ends before the call returns. The training process keeps its
-    random state and its GPU memory, and it may have its own module named `metrics`.
+    random state and its GPU memory, and it may have its own `metrics`, `generators`, `baselines` or `prompts` module.
 
     Attributes:
         out: the results folder. Later calls and later monitors add to it.

@@ -1,6 +1,6 @@
 """Support for programs written against earlier releases of `generators`.
 
-This module also gives `generators`, `baselines` and `bench` access to the import hook in `metrics/_compat`. It loads
+This module also gives `generators` and `baselines` access to the import hook in `metrics/_compat`. It loads
 that directory by path, because importing `metrics` is slow and a user's own `metrics.py` may hide that package.
 """
 

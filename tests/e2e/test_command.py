@@ -7,8 +7,10 @@ import subprocess
 import sys
 from pathlib import Path
 
+import numpy as np
 import pytest
 
+from bench.config.environment import OUR_PACKAGES
 from tests.support.tiny_grid import BRIGHTNESS
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -29,6 +31,16 @@ def test_files_in_the_working_directory_are_not_imported(mine: str, tmp_path: Pa
     (tmp_path / mine).write_text("raise SystemExit('imported')")
     output = run(tmp_path, "-m", "bench", "list", "metrics")
     assert (output.returncode, output.stderr) == (0, "")
+
+
+def test_modules_on_pythonpath_do_not_hide_our_packages(tmp_path: Path) -> None:
+    for name in OUR_PACKAGES:
+        (tmp_path / f"{name}.py").write_text("raise SystemExit('imported')")
+    for name in ("a", "b"):
+        np.save(tmp_path / f"{name}.npy", np.zeros((4, 32, 32, 3), np.uint8))
+    line = "-m bench score a.npy b.npy --metrics exposure --executor processes --workers 2"
+    output = run(tmp_path, *line.split(), PYTHONPATH=f"{tmp_path}{os.pathsep}{ROOT}")
+    assert "2 videos ok" in output.stdout, output.stderr
 
 
 def test_plugin_can_import_its_sibling_modules(tmp_path: Path) -> None:

@@ -15,6 +15,7 @@ import numpy as np
 import pytest
 
 from bench import Monitor, load, report
+from bench.config.environment import OUR_PACKAGES, PACKAGE_ROOT
 from bench.errors import ConfigError
 from metrics import MetricError
 
@@ -174,15 +175,14 @@ def test_a_resumed_training_replaces_the_videos_of_its_rank(tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize(
-    ("own_file", "before", "after"),
-    [
-        ("metrics.py", "import metrics", "assert metrics.MINE and sys.modules['metrics'] is metrics"),
-        ("metrics/__init__.py", "", "import metrics, prompts; assert metrics.MINE and prompts.MINE"),
-    ],
-    ids=["imported before", "imported after"],
+    ("layout", "before"),
+    [("{}.py", "import baselines, generators, metrics, prompts"), ("{}/__init__.py", "")],
+    ids=["modules imported before", "packages imported after"],
 )
-def test_a_training_repository_may_have_its_own_metrics(tmp_path: Path, own_file: str, before: str, after: str) -> None:
-    for name in (own_file, "prompts.py"):
-        (tmp_path / name).parent.mkdir(exist_ok=True)
-        (tmp_path / name).write_text("MINE = True")
-    assert train(tmp_path, 120, before, after, PYTHONPATH=str(tmp_path))["exposure"] > 0
+def test_a_training_repository_may_use_the_names_of_our_packages(tmp_path: Path, layout: str, before: str) -> None:
+    for name in OUR_PACKAGES:
+        file = tmp_path / layout.format(name)
+        file.parent.mkdir(exist_ok=True)
+        file.write_text("MINE = True")
+    after = f"assert all(__import__(name).MINE for name in {OUR_PACKAGES})"
+    assert train(tmp_path, 120, before, after, PYTHONPATH=f"{tmp_path}{os.pathsep}{PACKAGE_ROOT}")["exposure"] > 0

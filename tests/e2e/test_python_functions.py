@@ -121,14 +121,14 @@ def test_offline_mode_is_restored_after_a_call(monkeypatch: pytest.MonkeyPatch, 
     assert "HF_HUB_OFFLINE" not in os.environ
 
 
-@pytest.mark.parametrize("mine", ["metrics.py", "metrics/__init__.py"])
+@pytest.mark.parametrize("mine", ["metrics.py", "metrics/__init__.py", "generators.py", "baselines/__init__.py"])
 def test_file_that_shadows_our_package_is_reported(mine: str, tmp_path: Path) -> None:
     (tmp_path / mine).parent.mkdir(exist_ok=True)
     (tmp_path / mine).write_text("")
     (tmp_path / "mine.py").write_text("from bench import load\ntry: load('x')\nexcept Exception as e: print(e)")
     options = {"env": environment(), "capture_output": True, "text": True, "check": True}
     output = subprocess.run([sys.executable, tmp_path / "mine.py"], **options).stdout
-    assert output.startswith(f"{tmp_path / mine} hides the benchmark's own package 'metrics'")
+    assert output.startswith(f"{tmp_path / mine} hides the benchmark's own package {Path(Path(mine).parts[0]).stem!r}")
     assert "x/run.json: not found" in subprocess.run([sys.executable, "-P", tmp_path / "mine.py"], **options).stdout
 
 
