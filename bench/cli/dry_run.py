@@ -12,8 +12,9 @@ from bench._system.console import abbreviate, escape_text
 from bench.cli.progress import format_duration
 from bench.execution.executors import describe_workers, note_idle_gpus
 from bench.execution.executors.scaling import plan_workers
+from bench.planning.metric_weights import predict_missing_models
 from bench.planning.prepare import PreparedWork
-from bench.planning.readiness import Machine, describe_missing_hardware, metrics_without_weights
+from bench.planning.readiness import NO_TORCH, Machine, describe_missing_hardware
 from bench.planning.task import find_pending_work
 from bench.reporting.terminal.plan_table import format_path
 from bench.reporting.terminal.text_table import format_text_table
@@ -64,7 +65,9 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     yield f"{new.total()} videos to {verb}, {rescored.total()} to score again, by {worker_text}"
     if explanation := pending.explain_rescoring():
         yield explanation
-    for reason, count in Counter(reason for _, reason in pending.skipped).items():
+    skipped = pending.skip_counts.copy()
+    without_torch = skipped.pop(NO_TORCH, 0)
+    for reason, count in skipped.items():
         yield f"{count} videos to skip, because weights are missing: {reason}"
     if not is_external and grid.profile.run.executor != "ray":  # A cluster's hardware is unknown here.
         machine = Machine.detect(grid.profile.run.device, Path(store.location))
@@ -80,7 +83,10 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
             estimate += f"; {store.location} has no timings yet for: "
             estimate += abbreviate(unmeasured, MAX_LISTED_MODELS)
         yield estimate
-        yield from metrics_without_weights(grid.metrics, grid.profile.run.weights_dir)
+    if num_tasks or without_torch:
+        yield from predict_missing_models(
+            grid.metrics if num_tasks else {}, grid.profile.run.weights_dir, without_torch
+        )
     if missing:
         paths = abbreviate([escape_text(format_path(video.path)) for video in missing], MAX_LISTED_VIDEOS)
         yield f"{len(missing)} videos are missing or cannot be read: {paths}; check the paths"

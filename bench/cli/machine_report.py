@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterator, Sequence
-from importlib.util import find_spec
 
 from bench.config.catalog import Catalog
 from bench.config.profile import Profile
 from bench.config.provenance import PACKAGES, collect_provenance, installed_version
 from bench.errors import BenchError
-from bench.planning.grid import metric_settings, plan
-from bench.planning.readiness import Machine, disk_gb, list_obstacles, metrics_without_weights
+from bench.planning.grid import FIRST_CHUNK, Grid, metric_settings, plan
+from bench.planning.metric_weights import predict_missing_models
+from bench.planning.readiness import Machine, disk_gb, list_obstacles, methods_without_torch
 from bench.reporting.terminal.text_table import format_text_table
 from generators.weights import Weights, fetch_command, find_weights, weights_table
 from metrics.errors import FULL_INSTALL_HINT
+from metrics.runtime.availability import is_torch_installed
 
 WIDTH = 100
 """The line width of the weights table."""
@@ -38,30 +39,39 @@ def describe_machine(catalog: Catalog, profile: Profile) -> Iterator[str]:
     names = sorted(catalog.with_sections(profile.methods).methods)
     rows = [(name, _summarize_obstacles(name, catalog, profile, machine)) for name in names]
     yield format_text_table([("method", f"with profile {profile.name}"), *rows])
-    yield from metrics_without_weights(metric_settings(catalog, profile), weights_dir)
+    yield from predict_missing_models(metric_settings(catalog, profile), weights_dir)
 
 
 def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str]) -> Iterator[str]:
     """Yield everything that these methods lack on this machine, for the profile's number of videos."""
     grid = plan(catalog, profile, methods=",".join(names))
     machine = Machine.detect(profile.run.device)
+    if not is_torch_installed():
+        yield _describe_gpu()
     for name in grid.methods:
-        reasons = list_obstacles(name, grid, machine)
+        reasons = _list_obstacles(name, grid, catalog, machine)
         yield f"{name}: " + ("cannot run here" if reasons else "can run here")
         yield from (f"  {reason}" for reason in reasons)
         yield f"  its videos need at most {disk_gb(name, grid):.3g} GB of disk space"
 
 
+def _list_obstacles(name: str, grid: Grid, catalog: Catalog, machine: Machine) -> list[str]:
+    """Return everything that keeps a method from running, beginning with a missing PyTorch."""
+    needs_start = any(cell.start_key for cell in grid.cells if cell.method == name)
+    lacks_torch = methods_without_torch(grid, catalog) & {name, FIRST_CHUNK if needs_start else name}
+    return [*(["needs PyTorch"] if lacks_torch else []), *list_obstacles(name, grid, machine)]
+
+
 def _summarize_obstacles(name: str, catalog: Catalog, profile: Profile, machine: Machine) -> str:
     try:
-        reasons = list_obstacles(name, plan(catalog, profile, methods=name), machine) or ["can run"]
+        reasons = _list_obstacles(name, plan(catalog, profile, methods=name), catalog, machine) or ["can run"]
     except BenchError as error:
         return str(error)
     return reasons[0] + (f" (and {len(reasons) - 1} more: `doctor {name}`)" if len(reasons) > 1 else "")
 
 
 def _describe_gpu() -> str:
-    if not find_spec("torch"):
+    if not is_torch_installed():
         return f"PyTorch is not installed, so no neural network can run: {FULL_INSTALL_HINT}"
     import torch
 

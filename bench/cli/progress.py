@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
@@ -16,6 +17,9 @@ from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_path
 
 if TYPE_CHECKING:
     from rich.progress import Progress as Bar
+
+    from bench.execution.summary import RunSummary
+    from bench.store.store import Store
 
 TABLE_TIME_FRACTION = 0.05
 """The largest fraction of the run time to spend on interim tables. Reading a large run takes seconds."""
@@ -129,6 +133,12 @@ def _describe_task(task: Task) -> str:
         return format_path(cell.external.path)
     sample = f"{cell.prompt.id} · seed {cell.seed}"
     return sample if task.kind == "start" else f"{cell.method} · {sample}"
+
+
+def format_last_line(store: Store, summary: RunSummary) -> str:
+    """Return the counts of a finished command, and the next step if there is a video to report on."""
+    next_step = f" Next: python -m bench report --out {shlex.quote(str(store))}" if summary.ok else ""
+    return f"{store}: {summary.sentence()}.{next_step}"
 
 
 def format_duration(seconds: float) -> str:

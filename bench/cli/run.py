@@ -61,7 +61,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
     Run the same command again to resume. The default profile, mini, uses toy models that run on a CPU.
     """
     from bench.cli.dry_run import describe_dry_run
-    from bench.cli.progress import ProgressDisplay
+    from bench.cli.progress import ProgressDisplay, format_last_line
     from bench.execution.run import execute
     from bench.planning.options import RunOptions
     from bench.planning.prepare import prepare_run
@@ -84,9 +84,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
         log_message(line)
     if not quiet and (table := format_table()):
         print_output(f"{table}\n")
-    print_output(
-        f"{work.store}: {summary.sentence()}. Next: python -m bench report --out {shlex.quote(str(work.store))}"
-    )
+    print_output(format_last_line(work.store, summary))
     bundle = work.grid.profile.whole_table
     if bundle and not run_options.prompts and Path(bundle).is_file():
         print_output(f"For precomputed results on all prompts: python -m bench report {shlex.quote(bundle)} --out page")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -237,11 +236,12 @@ def _read_records(grid: Grid, store: Store) -> Iterator[Record]:
 
 def _print_results(records: Sequence[Record], metrics: Sequence[MetricInfo], store: Store, summary: RunSummary) -> None:
     """Print the tables and the next step. A terminal gets the per-video table only if it fits on a screen."""
+    from bench.cli.progress import format_last_line
     from bench.reporting.terminal import scores_table
     from bench.reporting.terminal.plan_table import SCREEN_VIDEOS
     from bench.store.files import write_text
 
-    next_step = f"{store}: {summary.sentence()}. Next: python -m bench report --out {shlex.quote(str(store))}"
+    next_step = format_last_line(store, summary)
     if len(records) <= SCREEN_VIDEOS or not sys.stdout.isatty():
         print_output(scores_table.format_score_tables(records, metrics))
         print_output(next_step)

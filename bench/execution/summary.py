@@ -16,6 +16,7 @@ from bench._system.console import abbreviate, escape_text, join_words
 from bench._system.garbage_collection import gc_disabled
 from bench.planning.grid import Grid
 from bench.planning.metric_weights import explain_missing_models
+from bench.planning.readiness import NO_TORCH
 from bench.planning.task import Outcome
 from bench.store.records import Record
 from metrics.runtime.availability import OMITTED
@@ -38,6 +39,7 @@ class RunSummary:
         warnings: Messages about global state that plugins changed or left behind.
         models_note: A note on the scores that need missing pretrained models, with the command to download them.
         explained: The metrics in `not_computed` that `models_note` covers. `remarks` does not repeat them.
+        without_torch: The number of skipped videos whose method needs torch. `models_note` covers them.
     """
 
     planned: int
@@ -53,6 +55,7 @@ class RunSummary:
     asked_for: tuple[str, ...] = ()
     models_note: str = ""
     explained: tuple[str, ...] = ()
+    without_torch: int = 0
 
     @property
     def exit_code(self) -> int:
@@ -81,7 +84,7 @@ class RunSummary:
             if count:
                 parts.append(f"{count} {label}")
         if self.not_computed:
-            parts.append(f"{join_words(list(self.not_computed))} not computed: weights are missing")
+            parts.append(f"{join_words(list(self.not_computed))} not computed")
         return ", ".join(parts)
 
     def remarks(self) -> list[str]:
@@ -91,12 +94,12 @@ class RunSummary:
         if self.models_note:
             lines.append(f"note: {self.models_note}")
         if others := [name for name in self.not_computed if name not in (*self.asked_for, *self.explained)]:
-            lines.append(f"Not computed, because their weights are missing: {', '.join(others)}.")
+            lines.append(f"Not computed: {', '.join(others)}.")
         if self.asked_for:
             lines.append(f"error: requested metrics were not computed: {', '.join(self.asked_for)}")
         all_explained = self.explained and self.explained == self.not_computed
-        if self.skipped or (self.skipped_scores and not all_explained):
-            lines.append("Once the missing weights are available, run the same command again.")
+        if self.skipped > self.without_torch or (self.skipped_scores and not all_explained):
+            lines.append("Once the missing weights or packages are installed, run the same command again.")
         if self.failed or self.failed_scores:
             lines.append("To retry the failures, pass --redo failed.")
         return lines
@@ -149,7 +152,10 @@ def summarize_run(
                     defined.add(name)
                 elif score.reference and score.status == "ok":
                     incomparable[name] = None
-    models_note, explained = explain_missing_models(grid.metrics, grid.profile.run.weights_dir, skipped, omitted)
+    without_torch = reasons.pop(NO_TORCH, 0)
+    models_note, explained = explain_missing_models(
+        grid.metrics, grid.profile.run.weights_dir, skipped, omitted, without_torch
+    )
     for (name, reason), count in score_reasons.items():
         if name not in explained:
             reasons[reason] += count
@@ -169,4 +175,5 @@ def summarize_run(
         asked_for=tuple(name for name in without_value if name in grid.named_metrics),
         models_note=models_note,
         explained=tuple(name for name in skipped if name in explained),
+        without_torch=without_torch,
     )

@@ -6,12 +6,14 @@ from collections.abc import Collection, Mapping, Sequence
 
 from bench._system.console import join_words
 from bench.config.catalog import Plugin
+from bench.config.pretrained_weights import list_named_weights
 from bench.config.profile import Settings
-from bench.config.settings import construct, with_local_weights
-from bench.planning.readiness import missing_weights
+from bench.config.settings import construct, list_weight_locations, with_local_weights
+from bench.planning.readiness import NO_TORCH, find_optional_part, metrics_without_weights, missing_weights
 from generators.weights import MissingWeightsError, Weights, fetch_command, required_weights
 from metrics.api import MetricInfo
 from metrics.errors import FULL_INSTALL_COMMAND
+from metrics.registry import BUILT_IN
 from metrics.runtime.availability import HasOptionalPart, is_torch_installed
 
 
@@ -28,7 +30,11 @@ def can_compute_optional_part(metric: Plugin[MetricInfo], settings: Settings, we
 
 
 def explain_missing_models(
-    metrics: Mapping[str, Settings], weights_dir: str, skipped: Collection[str], omitted: Mapping[str, str]
+    metrics: Mapping[str, Settings],
+    weights_dir: str,
+    skipped: Collection[str],
+    omitted: Mapping[str, str],
+    skipped_videos: int = 0,
 ) -> tuple[str, list[str]]:
     """Summarize the scores that one command would make available.
 
@@ -37,6 +43,7 @@ def explain_missing_models(
         weights_dir: The value of `--weights-dir`.
         skipped: The metrics that were skipped.
         omitted: The optional part that was omitted, by metric.
+        skipped_videos: The number of videos that were not generated because torch is missing.
 
     Returns:
         A note for the user, which is empty if there is nothing to download, and the skipped metrics that it covers.
@@ -46,20 +53,43 @@ def explain_missing_models(
     incomplete = [name for name in metrics if name in skipped or name in omitted]
     downloads = {name: _find_downloads(name, metrics[name], weights_dir) for name in incomplete}
     covered = [name for name in incomplete if downloads[name] or (required_weights(name) and not has_torch)]
-    if not covered:
+    if not covered and not skipped_videos:
         return "", []
 
     skipped_covered = [name for name in covered if name in skipped]
     parts = [f"the {omitted[name]} of {name}" for name in covered if name not in skipped]
+    videos = [f"{skipped_videos} video{'s' * (skipped_videos != 1)}"] if skipped_videos else []
     commands = [] if has_torch else [FULL_INSTALL_COMMAND]
     if to_fetch := _choose_fetch_arguments(downloads):
         commands.append(fetch_command(to_fetch, weights_dir))
-    cause = "pretrained weights are missing" if has_torch else "the light installation has no torch"
+    cause = "pretrained weights are missing" if has_torch else NO_TORCH
     where = "" if has_torch else " in a clone"
     return (
-        f"skipped {join_words(skipped_covered + parts)}: {cause}. Run `{' && '.join(commands)}`{where}.",
+        f"skipped {join_words(videos + skipped_covered + parts)}: {cause}. Run `{' && '.join(commands)}`{where}.",
         skipped_covered,
     )
+
+
+def predict_missing_models(metrics: Mapping[str, Settings], weights_dir: str, skipped_videos: int = 0) -> list[str]:
+    """Return messages about the work that a run would skip, and how to enable it. Nothing is loaded.
+
+    `skipped_videos` is the number of videos whose method needs torch, if torch is missing.
+    """
+    if is_torch_installed():
+        return list(metrics_without_weights(metrics, weights_dir))
+    skipped = []
+    omitted = {}
+    for name, settings in metrics.items():
+        networks = {setting.removeprefix(f"{name}.") for setting in list_weight_locations({name: settings})}
+        networks |= {setting for setting, _ in list_named_weights(name, settings)}
+        part = find_optional_part(name)
+        if part is not None and networks == {part.setting}:
+            omitted[name] = part.name
+        elif networks and name in BUILT_IN:
+            skipped.append(name)
+    note, _ = explain_missing_models(metrics, weights_dir, skipped, omitted, skipped_videos)
+    plugins = {name: settings for name, settings in metrics.items() if name not in BUILT_IN}
+    return [*metrics_without_weights(plugins, weights_dir), *([f"note: {note}"] if note else [])]
 
 
 def _find_downloads(name: str, settings: Settings, weights_dir: str) -> list[Weights]:

@@ -11,10 +11,11 @@ from typing import Self
 
 from bench._system.console import join_words
 from bench.config.catalog import Catalog
+from bench.config.environment import OUR_PACKAGES
 from bench.config.pretrained_weights import list_hub_models, list_named_weights, resolve_weights_path
 from bench.config.profile import Settings
 from bench.config.settings import OFFLOAD, WEIGHT_SCHEMES, list_weight_locations
-from bench.planning.grid import FIRST_CHUNK, Grid
+from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
 from generators.weights import (
     MissingWeightsError,
     companion_weights,
@@ -26,9 +27,12 @@ from generators.weights import (
     resolve_weights,
 )
 from metrics.registry import BUILT_IN, metric_entry_points
-from metrics.runtime.availability import OptionalPart
+from metrics.runtime.availability import OptionalPart, is_torch_installed
 
 GIGABYTE = 1e9
+
+NO_TORCH = "the light installation has no torch"
+"""The reason that is stored for a video whose method needs torch."""
 
 BYTES_PER_PARAMETER = {"float32": 4, "float16": 2, "bfloat16": 2}
 """The size of one parameter, by dtype."""
@@ -45,7 +49,7 @@ class Machine:
     def detect(cls, device: str, results: Path = Path()) -> Self:
         """Measure this machine. The `results` folder need not exist. GPUs are queried only for a CUDA `device`."""
         memory: tuple[float, ...] = ()
-        if device.startswith("cuda"):
+        if device.startswith("cuda") and is_torch_installed():
             from torch import cuda
 
             memory = tuple(cuda.get_device_properties(i).total_memory / GIGABYTE for i in range(cuda.device_count()))
@@ -122,14 +126,32 @@ def missing_weights(
             yield f"{name}.{setting}", MissingWeightsError(message, entry)
 
 
+def methods_without_torch(grid: Grid, catalog: Catalog) -> set[str]:
+    """Return the built-in methods, including `FIRST_CHUNK`, that need torch if it is not installed.
+
+    Plugins and external programs are never included, because they may run their weights without this process's torch.
+    """
+    if is_torch_installed():
+        return set()
+    sections = {name: (catalog.methods[name].cls, settings) for name, settings in grid.methods.items() if settings}
+    sections[FIRST_CHUNK] = (first_chunk_class(catalog, grid.profile), grid.first_chunk)
+    return {
+        name
+        for name, (cls, settings) in sections.items()
+        if cls.__module__.partition(".")[0] in OUR_PACKAGES
+        and "device" in settings
+        and list_weight_locations({name: settings})
+    }
+
+
 def skip_reasons(grid: Grid, catalog: Catalog) -> dict[str, str]:
-    """Return the reason for skipping each method whose weights are missing, including `FIRST_CHUNK`.
+    """Return the reason for skipping each method that lacks weights or torch, including `FIRST_CHUNK`.
 
     A method may also find at run time that it needs weights which its settings do not name. Its videos are then skipped
     one by one.
     """
     weights_dir = grid.profile.run.weights_dir
-    reasons: dict[str, str] = {}
+    reasons = dict.fromkeys(methods_without_torch(grid, catalog), NO_TORCH)
     for _, missing in missing_weights(FIRST_CHUNK, grid.first_chunk, weights_dir):
         reasons.setdefault(FIRST_CHUNK, f"first chunk: {missing}")
     for name, settings in grid.methods.items():
@@ -146,7 +168,7 @@ def metrics_without_weights(metrics: Mapping[str, Settings], weights_dir: str) -
         missing = dict(missing_weights(name, settings, weights_dir))
         if not missing:
             continue
-        part = _find_optional_part(name)
+        part = find_optional_part(name)
         first = next(iter(missing.values()))
         if first.entry is None:
             yield f"skipping {name}: {first}"
@@ -158,7 +180,7 @@ def metrics_without_weights(metrics: Mapping[str, Settings], weights_dir: str) -
         yield f"skipping {join_words(skipped)}: weights are missing. Run `{fetch_command(skipped, weights_dir)}`"
 
 
-def _find_optional_part(metric: str) -> OptionalPart | None:
+def find_optional_part(metric: str) -> OptionalPart | None:
     """Return the optional part of a built-in metric. Plugin metrics have no entries in the table of weights."""
     return getattr(metric_entry_points()[metric].load(), "optional_part", None) if metric in BUILT_IN else None
 

@@ -155,12 +155,14 @@ class PendingWork:
     Attributes:
         tasks: The tasks for the workers.
         skipped: The cells whose weights are missing, each with a reason that is not yet in its record.
+        skip_counts: The number of skipped cells per reason, including those whose record already has the reason.
         renamed: The cells whose records need updated metadata, such as a new path.
         damage: Messages about corrupt files, which the tasks regenerate.
     """
 
     tasks: list[Task] = field(default_factory=list)
     skipped: list[tuple[Cell, str]] = field(default_factory=list)
+    skip_counts: Counter[str] = field(default_factory=Counter)
     renamed: list[Cell] = field(default_factory=list)
     damage: list[str] = field(default_factory=list)
 
@@ -190,6 +192,7 @@ def find_pending_work(grid: Grid, catalog: Catalog, store: Store) -> PendingWork
         if task is not None and task.kind == "video":
             needs_start = cell.start_key and FIRST_CHUNK in reasons and not store.has_start(cell.start_key)
             if reason := reasons.get(cell.method) or (reasons[FIRST_CHUNK] if needs_start else ""):
+                pending.skip_counts[reason] += 1
                 if record is None or record.reason != reason:
                     pending.skipped.append((cell, reason))
                 continue

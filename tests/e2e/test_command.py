@@ -37,7 +37,7 @@ def test_modules_on_pythonpath_do_not_hide_our_packages(tmp_path: Path) -> None:
     for name in OUR_PACKAGES:
         (tmp_path / f"{name}.py").write_text("raise SystemExit('imported')")
     for name in ("a", "b"):
-        np.save(tmp_path / f"{name}.npy", np.zeros((4, 32, 32, 3), np.uint8))
+        np.save(tmp_path / f"{name}.npy", np.full((4, 32, 32, 3), ord(name), np.uint8))
     line = "-m bench score a.npy b.npy --metrics exposure --executor processes --workers 2"
     output = run(tmp_path, *line.split(), PYTHONPATH=f"{tmp_path}{os.pathsep}{ROOT}")
     assert "2 videos ok" in output.stdout, output.stderr

@@ -66,6 +66,37 @@ def test_default_metrics_are_scored_unless_they_need_torch(videos: Path) -> None
     scored = command(videos, "score", "new", "--reference", "old", "--out", "default")
     assert scored.returncode == 0, scored.stderr
     assert "2 videos ok, clip" in scored.stdout
+    assert "weights are missing" not in scored.stdout + scored.stderr
+
+
+@pytest.mark.parametrize(
+    ("line", "skipped"),
+    [
+        ("run --methods still,freenoise --prompts 2", "4 videos"),
+        ("run --methods still,freenoise --prompts 2 --dry-run", "4 videos"),
+        ("score new --dry-run", "mawe, clip, seams and the motion floor of stillness"),
+        ("score new --flow dis --dry-run", "clip and the CLIP signal of seams"),
+    ],
+)
+def test_one_note_names_torch_as_the_cause(videos: Path, tmp_path: Path, line: str, skipped: str) -> None:
+    ended = command(videos, *line.split(), "--out", str(tmp_path / "out"))
+    output = ended.stdout + ended.stderr
+    (note,) = (line for line in output.splitlines() if "torch" in line.replace(str(tmp_path), "") or "weights" in line)
+    assert note.startswith(f"note: skipped {skipped}: the light installation has no torch. Run `pip install")
+    assert "Next:" not in output
+    assert "--redo" not in output
+
+
+def test_a_dry_run_still_explains_videos_that_a_run_has_skipped(videos: Path) -> None:
+    line = ["run", "--methods", "still", "--prompts", "1", "--out", "skipped"]
+    assert command(videos, *line).returncode == 1
+    assert "note: skipped 1 video: the light installation" in command(videos, *line, "--dry-run").stdout
+
+
+def test_doctor_does_not_claim_that_a_network_can_run(videos: Path) -> None:
+    output = command(videos, "doctor", "still", "truth").stdout
+    assert "still: cannot run here\n  needs PyTorch" in output
+    assert "truth: can run here" in output
 
 
 def test_flow_metrics_are_scored_with_dis(videos: Path) -> None:
@@ -87,9 +118,7 @@ def test_missing_weights_are_detected_without_importing_torch(videos: Path, tmp_
     assert "the motion floor of stillness" in note
 
 
-@pytest.mark.parametrize(
-    "line", ["run --methods still --prompts 1 --executor serial", "doctor", "doctor svd --profile paper"]
-)
+@pytest.mark.parametrize("line", ["doctor", "doctor svd --profile paper"])
 def test_command_that_needs_torch_explains_how_to_install_it(videos: Path, line: str) -> None:
     output = command(videos, *line.split())
     assert "Traceback" not in output.stderr

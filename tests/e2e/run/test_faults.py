@@ -69,7 +69,7 @@ def test_skipped_scores_are_computed_once_weights_are_fetched(
         unread.setattr("bench.execution.worker.read_verified_video", None)  # without a metric, no video is read
         assert command(*options) == 1
     said = capsys.readouterr()
-    assert "4 videos ok, darkness not computed: weights are missing" in said.out
+    assert "4 videos ok, darkness not computed. " in said.out
     assert "error: requested metrics were not computed: darkness" in said.err
     Path("fetched").touch()
     made = videos("out")
@@ -83,7 +83,7 @@ def test_skipped_scores_are_computed_once_weights_are_fetched(
 def test_missing_weights_of_a_profile_metric_give_a_note(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     options = ["--metrics", "", "--set", "metrics.darkness.breaks=weights"]
     assert command(*options) == 0
-    assert "Not computed, because their weights are missing: darkness." in capsys.readouterr().err
+    assert "Not computed: darkness." in capsys.readouterr().err
 
 
 NETWORKED = """

@@ -15,7 +15,7 @@ from bench.reporting.terminal.scores_table import suggest_weightless_options
 from bench.store.cell import Cell
 from bench.store.records import Record, StoredScore
 
-LACKED = "Once the missing weights are available, run the same command again."
+LACKED = "Once the missing weights or packages are installed, run the same command again."
 FAILED = "To retry the failures, pass --redo failed."
 
 CELLS = {method: Cell(method, method, Prompt("p1", "a ball"), 0, "start") for method in ("still", "svd")}
