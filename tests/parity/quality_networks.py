@@ -3,7 +3,9 @@
 import importlib.util
 import json
 
+import open_clip
 import torch
+from safetensors.torch import save_file
 
 from tests.conftest import golden
 
@@ -42,3 +44,26 @@ def fill_golden_weights(module, name, prefix=""):
         with torch.no_grad():
             head.bias += added
     return module, rule.fingerprint(module), network
+
+
+def clip_tower(folder, name):
+    """Return an open_clip model folder with a golden image encoder."""
+    net = NETWORKS[name]["net"]
+    vision = {
+        "image_size": net["image_resolution"],
+        "layers": net["vision_layers"],
+        "width": net["vision_width"],
+        "patch_size": net["vision_patch_size"],
+        "head_width": 64,
+    }
+    text = {"context_length": 77, "vocab_size": 49408, "width": 32, "heads": 2, "layers": 1}
+    config = {"embed_dim": net["embed_dim"], "vision_cfg": vision, "text_cfg": text, "quick_gelu": True}
+    torch.manual_seed(0)
+    model = open_clip.CLIP(**config)
+    fill_golden_weights(model.visual, name, prefix="visual")
+    (folder / "open_clip_config.json").write_text(json.dumps({"model_cfg": config, "preprocess_cfg": {}}))
+    save_file(
+        {k: v.contiguous() for k, v in model.state_dict().items() if k != "attn_mask"},
+        folder / "open_clip_model.safetensors",
+    )
+    return str(folder)

@@ -1,7 +1,7 @@
 """The pretrained configurations, built on the meta device, have as many parameters as the published checkpoints.
 
 The names and shapes of the tensors are compared in test_lvdm_seine_checkpoints.py, test_opensora_networks.py and
-parity/test_streaming_golden_checkpoint.py.
+tests/parity/streaming_t2v/test_checkpoint.py.
 """
 
 from __future__ import annotations

@@ -3,9 +3,7 @@
 import json
 
 import numpy as np
-import open_clip
 import pytest
-import torch
 from safetensors.torch import save_file
 
 from metrics.decoding import probe, read_frames
@@ -17,7 +15,7 @@ from metrics.vbench.long import BackgroundConsistencyLong, SubjectConsistencyLon
 from metrics.vbench.long_tables import BACKGROUND, SUBJECT
 from tests.conftest import golden
 from tests.parity.clips import clip_path, clips_in, named
-from tests.parity.quality_networks import NETWORKS, fill_golden_weights
+from tests.parity.quality_networks import NETWORKS, clip_tower, fill_golden_weights
 
 LONG = json.loads(golden("quality", "vbench_long.json", travels=False).read_text(encoding="utf-8"))
 TABLES = json.loads(golden("quality", "vbench_long_tables.json", travels=False).read_text(encoding="utf-8"))
@@ -64,29 +62,6 @@ def transformers(tmp_path_factory):
 @pytest.fixture(scope="module")
 def clip_folder(tmp_path_factory):
     return clip_tower(tmp_path_factory.mktemp("clip"), "clip_b32")
-
-
-def clip_tower(folder, name):
-    """Return an open_clip model folder with a golden image encoder."""
-    net = NETWORKS[name]["net"]
-    vision = {
-        "image_size": net["image_resolution"],
-        "layers": net["vision_layers"],
-        "width": net["vision_width"],
-        "patch_size": net["vision_patch_size"],
-        "head_width": 64,
-    }
-    text = {"context_length": 77, "vocab_size": 49408, "width": 32, "heads": 2, "layers": 1}
-    config = {"embed_dim": net["embed_dim"], "vision_cfg": vision, "text_cfg": text, "quick_gelu": True}
-    torch.manual_seed(0)
-    model = open_clip.CLIP(**config)
-    fill_golden_weights(model.visual, name, prefix="visual")
-    (folder / "open_clip_config.json").write_text(json.dumps({"model_cfg": config, "preprocess_cfg": {}}))
-    save_file(
-        {k: v.contiguous() for k, v in model.state_dict().items() if k != "attn_mask"},
-        folder / "open_clip_model.safetensors",
-    )
-    return str(folder)
 
 
 @pytest.mark.parametrize("case", clips_in("consistency_given.npz", "(.+)__features"))

@@ -13,8 +13,7 @@ from metrics.features.musiq import Musiq, patch_tokens
 from metrics.vbench.quality import AestheticQuality, ImagingQuality
 from tests.conftest import golden
 from tests.parity.clips import clip_path, clips_in
-from tests.parity.quality_networks import NETWORKS, fill_golden_weights
-from tests.parity.test_quality_consistency import clip_tower
+from tests.parity.quality_networks import NETWORKS, clip_tower, fill_golden_weights
 
 
 def load(name):
