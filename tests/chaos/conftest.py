@@ -8,24 +8,24 @@ from typing import NamedTuple
 import pytest
 
 
-class Extent(NamedTuple):
+class SuiteSize(NamedTuple):
     """The number of faults to inject.
 
-    `seed` determines their times and places. `kills` counts signals that hit a live process, `damages` counts
+    `seed` determines their times and places. `kills` counts signals that hit a live process, `corruptions` counts
     corrupted files, and `faults` counts failing calls, in a folder and in a bucket.
     """
 
     seed: int
     kills: int
-    damages: int
+    corruptions: int
     faults: int
 
 
-SHORT = Extent(seed=1, kills=45, damages=51, faults=100)
-LONG = Extent(seed=2, kills=300, damages=200, faults=1000)
+SHORT = SuiteSize(seed=1, kills=45, corruptions=51, faults=100)
+LONG = SuiteSize(seed=2, kills=300, corruptions=200, faults=1000)
 
 
 @pytest.fixture(scope="session")
-def extent() -> Extent:
+def extent() -> SuiteSize:
     """Return the size of the suite."""
     return LONG if os.environ.get("CHAOS") == "long" else SHORT

@@ -13,7 +13,7 @@ from typing import Any
 FAULTS = {"500": 5, "503": 5, "expired": 3, "short": 5, "silent": 1}
 """Fault frequencies: internal error, overload, expired credentials, truncated body and timeout."""
 
-SILENCE = 1.5
+STALL_SECONDS = 1.5
 """Seconds that a stalled request hangs. Clients in these tests time out after one second."""
 
 SLEEP = time.sleep
@@ -25,13 +25,13 @@ Application = Callable[[dict[str, Any], Callable[..., Any]], Iterable[bytes]]
 class FaultyBucket:
     """WSGI middleware that fails a fraction of the requests.
 
-    `application` handles the other requests, and `seed` determines which ones fail. `share` is the failing fraction,
-    initially 0. `seen` counts each kind of fault.
+    `application` handles the other requests, and `seed` determines which ones fail. `failure_rate` is the failing
+    fraction, initially 0. `fault_counts` counts each kind of fault.
     """
 
     def __init__(self, application: Application, seed: int) -> None:
-        self.share = 0.0
-        self.seen: Counter[str] = Counter()
+        self.failure_rate = 0.0
+        self.fault_counts: Counter[str] = Counter()
         self._application = application
         self._rng, self._lock = random.Random(seed), threading.Lock()
 
@@ -43,22 +43,22 @@ class FaultyBucket:
             start_response("400 Bad Request", [("Content-Length", str(len(body)))])
             return [body]
         if fault == "silent":
-            SLEEP(SILENCE)
+            SLEEP(STALL_SECONDS)
         if fault in ("500", "503", "silent"):
             start_response("503 Fault" if fault == "503" else "500 Fault", [("Content-Length", "0")])
             return [b""]
-        answer = self._application(environ, start_response)
+        response = self._application(environ, start_response)
         if fault == "short" and environ["REQUEST_METHOD"] == "GET":
-            body = b"".join(answer)
+            body = b"".join(response)
             return [body[: len(body) // 2]]  # less than the length announced in the header
-        return answer
+        return response
 
     def _fault(self) -> str:
         with self._lock:
-            if self._rng.random() >= self.share:
+            if self._rng.random() >= self.failure_rate:
                 return ""
             (fault,) = self._rng.choices(list(FAULTS), list(FAULTS.values()))
-            self.seen[fault] += 1
+            self.fault_counts[fault] += 1
             return fault
 
 

@@ -9,12 +9,12 @@ from pathlib import Path
 from tests.support.tiny_grid import arguments, environment
 
 
-def words(*options: str, methods: str, out: str = "out") -> list[str]:
+def build_command(*options: str, methods: str, out: str = "out") -> list[str]:
     """Return the command line of a run."""
     return [sys.executable, "-m", "bench", *arguments(*options, methods=methods, out=out)]
 
 
-def run(folder: Path, command: list[str], timeout: float = 900) -> subprocess.CompletedProcess[str]:
+def run_command(folder: Path, command: list[str], timeout: float = 900) -> subprocess.CompletedProcess[str]:
     """Run a command and return its result. A command that hangs fails the test."""
     return subprocess.run(
         command, cwd=folder, env=environment(), capture_output=True, text=True, timeout=timeout, check=False

@@ -8,99 +8,101 @@ from __future__ import annotations
 from typing import NamedTuple
 
 
-class Hostile(NamedTuple):
+class HostilePlugin(NamedTuple):
     """One misbehaving plugin.
 
     `body` is the source code that a method runs before yielding frames, or that a metric runs in `compute`. `status`
-    is the expected status of its record or score, and `words` must appear in the reason. `warned` is the expected
+    is the expected status of its record or score, and the reason must contain `message`. `warning` is the expected
     warning, or empty. `kills` is true if it ends its process, which only the `processes` executor survives.
     """
 
     body: str
     status: str = "failed"
-    words: str = ""
-    warned: str = ""
+    message: str = ""
+    warning: str = ""
     kills: bool = False
 
 
 METHODS = {
-    "exits": Hostile("sys.exit(0)", words="raised SystemExit: 0"),
-    "exits_with_a_text": Hostile("raise SystemExit('bye')", words="raised SystemExit: bye"),
-    "closes_its_generator": Hostile("raise GeneratorExit", words="raised GeneratorExit"),
-    "feigns_an_interrupt": Hostile("raise KeyboardInterrupt", words="raised KeyboardInterrupt"),
-    "raises_from_the_base": Hostile("raise type('Odd', (BaseException,), {})('x')", words="raised Odd: x"),
-    "raises_half_a_character": Hostile(r"raise ValueError('\udcff')", words=r"raised ValueError: \udcff"),
-    "raises_without_a_text": Hostile("raise Mute()", words="raised Mute: <exception str() failed>"),
-    "raises_a_book": Hostile("raise ValueError('x' * 10**7)", words="… (10000000 characters)"),
-    "raises_control_characters": Hostile(r"raise ValueError('\x1b[2J\x00')", words=r"\x1b[2J\x00"),
-    "raises_our_errors": Hostile(
-        "from bench.errors import StoreError; raise StoreError('x')", words="raised StoreError: x"
+    "exits": HostilePlugin("sys.exit(0)", message="raised SystemExit: 0"),
+    "exits_with_a_text": HostilePlugin("raise SystemExit('bye')", message="raised SystemExit: bye"),
+    "closes_its_generator": HostilePlugin("raise GeneratorExit", message="raised GeneratorExit"),
+    "feigns_an_interrupt": HostilePlugin("raise KeyboardInterrupt", message="raised KeyboardInterrupt"),
+    "raises_from_the_base": HostilePlugin("raise type('Odd', (BaseException,), {})('x')", message="raised Odd: x"),
+    "raises_half_a_character": HostilePlugin(r"raise ValueError('\udcff')", message=r"raised ValueError: \udcff"),
+    "raises_without_a_text": HostilePlugin("raise Mute()", message="raised Mute: <exception str() failed>"),
+    "raises_a_book": HostilePlugin("raise ValueError('x' * 10**7)", message="… (10000000 characters)"),
+    "raises_control_characters": HostilePlugin(r"raise ValueError('\x1b[2J\x00')", message=r"\x1b[2J\x00"),
+    "raises_our_errors": HostilePlugin(
+        "from bench.errors import StoreError; raise StoreError('x')", message="raised StoreError: x"
     ),
-    "runs_out_of_memory": Hostile("raise MemoryError", words="raised MemoryError"),
-    "recurses": Hostile("(f := lambda: f())()", words="raised RecursionError"),
-    "moves": Hostile("os.chdir('/')", "ok"),
-    "moves_where_nothing_is": Hostile("d = tempfile.mkdtemp(); os.chdir(d); os.rmdir(d)", "ok"),
-    "sets_the_dtype": Hostile("torch.set_default_dtype(torch.float64)", "ok", warned="torch's default dtype"),
-    "sets_the_device": Hostile("torch.set_default_device('meta')", "ok", warned="torch's default device"),
-    "sets_the_threads": Hostile("torch.set_num_threads(3)", "ok", warned="torch's number of threads"),
-    "records_no_gradients": Hostile("torch.set_grad_enabled(False)", "ok", warned="torch's gradient mode"),
-    "wants_determinism": Hostile("torch.use_deterministic_algorithms(True)", "ok", warned="deterministic"),
-    "makes_numpy_strict": Hostile("np.seterr(all='raise')", "ok", warned="NumPy's error handling"),
-    "seeds_everything": Hostile("random.seed(1); np.random.seed(1); torch.manual_seed(1)", "ok"),
-    "makes_warnings_errors": Hostile("warnings.simplefilter('error')", "ok"),
-    "changes_the_environment": Hostile("os.environ['HOME'] = '/none'", "ok"),
-    "prints": Hostile("print('PRINTED')", "ok"),
-    "writes_to_standard_output": Hostile("os.write(1, b'PRINTED')", "ok"),
-    "closes_everything": Hostile("os.closerange(3, 512)", kills=True),
-    "leaves_a_thread": Hostile(
-        "threading.Thread(target=time.sleep, args=(5,)).start()", "ok", warned="left the thread"
+    "runs_out_of_memory": HostilePlugin("raise MemoryError", message="raised MemoryError"),
+    "recurses": HostilePlugin("(f := lambda: f())()", message="raised RecursionError"),
+    "moves": HostilePlugin("os.chdir('/')", "ok"),
+    "moves_where_nothing_is": HostilePlugin("d = tempfile.mkdtemp(); os.chdir(d); os.rmdir(d)", "ok"),
+    "sets_the_dtype": HostilePlugin("torch.set_default_dtype(torch.float64)", "ok", warning="torch's default dtype"),
+    "sets_the_device": HostilePlugin("torch.set_default_device('meta')", "ok", warning="torch's default device"),
+    "sets_the_threads": HostilePlugin("torch.set_num_threads(3)", "ok", warning="torch's number of threads"),
+    "records_no_gradients": HostilePlugin("torch.set_grad_enabled(False)", "ok", warning="torch's gradient mode"),
+    "wants_determinism": HostilePlugin("torch.use_deterministic_algorithms(True)", "ok", warning="deterministic"),
+    "makes_numpy_strict": HostilePlugin("np.seterr(all='raise')", "ok", warning="NumPy's error handling"),
+    "seeds_everything": HostilePlugin("random.seed(1); np.random.seed(1); torch.manual_seed(1)", "ok"),
+    "makes_warnings_errors": HostilePlugin("warnings.simplefilter('error')", "ok"),
+    "changes_the_environment": HostilePlugin("os.environ['HOME'] = '/none'", "ok"),
+    "prints": HostilePlugin("print('PRINTED')", "ok"),
+    "writes_to_standard_output": HostilePlugin("os.write(1, b'PRINTED')", "ok"),
+    "closes_everything": HostilePlugin("os.closerange(3, 512)", kills=True),
+    "leaves_a_thread": HostilePlugin(
+        "threading.Thread(target=time.sleep, args=(5,)).start()", "ok", warning="left the thread"
     ),
-    "ignores_interrupts": Hostile("signal.signal(signal.SIGINT, signal.SIG_IGN)", "ok"),
-    "writes_into_the_start": Hostile("start.frames[:] = 0", "ok"),
-    "stops_early": Hostile("return iter(())", words="frames short"),
-    "never_stops": Hostile("yield from itertools.repeat(frames)", words="too many"),
-    "dies": Hostile("os._exit(0)", words="ended with exit code 0", kills=True),
-    "kills_itself": Hostile("os.kill(os.getpid(), signal.SIGKILL)", words="killed by SIGKILL", kills=True),
-    "crashes": Hostile("ctypes.string_at(0)", words="killed by SIGSEGV", kills=True),
+    "ignores_interrupts": HostilePlugin("signal.signal(signal.SIGINT, signal.SIG_IGN)", "ok"),
+    "writes_into_the_start": HostilePlugin("start.frames[:] = 0", "ok"),
+    "stops_early": HostilePlugin("return iter(())", message="frames short"),
+    "never_stops": HostilePlugin("yield from itertools.repeat(frames)", message="too many"),
+    "dies": HostilePlugin("os._exit(0)", message="ended with exit code 0", kills=True),
+    "kills_itself": HostilePlugin("os.kill(os.getpid(), signal.SIGKILL)", message="killed by SIGKILL", kills=True),
+    "crashes": HostilePlugin("ctypes.string_at(0)", message="killed by SIGSEGV", kills=True),
 }
 """Code that a method runs before, or instead of, yielding its frames."""
 
 METRICS = {
-    "gives_float32": Hostile("return Score(np.float32(1.5))", "ok"),
-    "gives_an_array": Hostile("return Score(1.0, {}, {'v': np.arange(3.0)})", "ok"),
-    "gives_a_numpy_bool": Hostile("return Score(1.0, {'b': np.bool_(True)})", "ok"),
-    "gives_an_array_of_one": Hostile("return Score(np.array(2.0))", "ok"),
-    "gives_nan": Hostile("return Score(float('nan'))", "ok", "not a finite number"),
-    "gives_infinity": Hostile("return Score(np.inf, {'x': np.inf}, {'v': [np.nan]})", "ok", "not a finite number"),
-    "gives_complex": Hostile("return Score(1j)", words="returned the value complex 1j"),
-    "gives_none": Hostile("return None", words="returned NoneType; return a metrics.api.Score"),
-    "gives_a_dict": Hostile("return {'value': 1.0}", words="returned dict"),
-    "gives_text": Hostile("return Score('abc')", words="returned the value str 'abc'"),
-    "gives_a_tensor": Hostile("return Score(torch.ones(()))", words="returned the value Tensor"),
-    "gives_a_huge_number": Hostile("return Score(10**400)", words="too large"),
-    "gives_a_table": Hostile("return Score(1.0, {}, {'v': np.ones((2, 2))})", words="an array of shape [2, 2]"),
-    "gives_texts": Hostile("return Score(1.0, {}, {'v': ['a']})", words="series['v'] str 'a'"),
-    "gives_lists_as_parts": Hostile("return Score(1.0, {'p': [1]})", words="parts['p'] list [1]"),
-    "gives_numbered_parts": Hostile("return Score(1.0, {1: 1})", words="with the key 1; keys must be strings"),
-    "gives_half_a_character": Hostile(r"return Score(1.0, {'p': '\udcff'}, {}, '\udcff')", "ok"),
-    "exits_too": Hostile("sys.exit(0)", words="raised SystemExit: 0"),
-    "feigns_an_interrupt_too": Hostile("raise KeyboardInterrupt", words="raised KeyboardInterrupt"),
-    "closes_a_generator": Hostile("raise GeneratorExit", words="raised GeneratorExit"),
-    "raises_odd_text": Hostile(r"raise ValueError('\udcff')", words=r"\udcff"),
-    "has_no_text": Hostile("raise Mute()", words="<exception str() failed>"),
-    "sets_dtype_too": Hostile(
+    "gives_float32": HostilePlugin("return Score(np.float32(1.5))", "ok"),
+    "gives_an_array": HostilePlugin("return Score(1.0, {}, {'v': np.arange(3.0)})", "ok"),
+    "gives_a_numpy_bool": HostilePlugin("return Score(1.0, {'b': np.bool_(True)})", "ok"),
+    "gives_an_array_of_one": HostilePlugin("return Score(np.array(2.0))", "ok"),
+    "gives_nan": HostilePlugin("return Score(float('nan'))", "ok", "not a finite number"),
+    "gives_infinity": HostilePlugin(
+        "return Score(np.inf, {'x': np.inf}, {'v': [np.nan]})", "ok", "not a finite number"
+    ),
+    "gives_complex": HostilePlugin("return Score(1j)", message="returned the value complex 1j"),
+    "gives_none": HostilePlugin("return None", message="returned NoneType; return a metrics.api.Score"),
+    "gives_a_dict": HostilePlugin("return {'value': 1.0}", message="returned dict"),
+    "gives_text": HostilePlugin("return Score('abc')", message="returned the value str 'abc'"),
+    "gives_a_tensor": HostilePlugin("return Score(torch.ones(()))", message="returned the value Tensor"),
+    "gives_a_huge_number": HostilePlugin("return Score(10**400)", message="too large"),
+    "gives_a_table": HostilePlugin("return Score(1.0, {}, {'v': np.ones((2, 2))})", message="an array of shape [2, 2]"),
+    "gives_texts": HostilePlugin("return Score(1.0, {}, {'v': ['a']})", message="series['v'] str 'a'"),
+    "gives_lists_as_parts": HostilePlugin("return Score(1.0, {'p': [1]})", message="parts['p'] list [1]"),
+    "gives_numbered_parts": HostilePlugin("return Score(1.0, {1: 1})", message="with the key 1; keys must be strings"),
+    "gives_half_a_character": HostilePlugin(r"return Score(1.0, {'p': '\udcff'}, {}, '\udcff')", "ok"),
+    "exits_too": HostilePlugin("sys.exit(0)", message="raised SystemExit: 0"),
+    "feigns_an_interrupt_too": HostilePlugin("raise KeyboardInterrupt", message="raised KeyboardInterrupt"),
+    "closes_a_generator": HostilePlugin("raise GeneratorExit", message="raised GeneratorExit"),
+    "raises_odd_text": HostilePlugin(r"raise ValueError('\udcff')", message=r"\udcff"),
+    "has_no_text": HostilePlugin("raise Mute()", message="<exception str() failed>"),
+    "sets_dtype_too": HostilePlugin(
         "torch.set_default_dtype(torch.float64); return Score(1.0)",
         "ok",
-        warned="sets_dtype_too changed torch's default",
+        warning="sets_dtype_too changed torch's default",
     ),
-    "sets_device_too": Hostile(
-        "torch.set_default_device('meta'); return Score(1.0)", "ok", warned="sets_device_too changed torch's"
+    "sets_device_too": HostilePlugin(
+        "torch.set_default_device('meta'); return Score(1.0)", "ok", warning="sets_device_too changed torch's"
     ),
-    "moves_too": Hostile("os.chdir('/'); return Score(1.0)", "ok"),
-    "prints_too": Hostile("print('PRINTED'); return Score(1.0)", "ok"),
-    "paints_over_the_frames": Hostile("return Score(1.0)", "ok"),
-    "begins_with_nothing": Hostile("return Score(1.0)", words="begins_with_nothing raised AttributeError"),
-    "exits_at_the_beginning": Hostile("return Score(1.0)", words="raised SystemExit"),
+    "moves_too": HostilePlugin("os.chdir('/'); return Score(1.0)", "ok"),
+    "prints_too": HostilePlugin("print('PRINTED'); return Score(1.0)", "ok"),
+    "paints_over_the_frames": HostilePlugin("return Score(1.0)", "ok"),
+    "begins_with_nothing": HostilePlugin("return Score(1.0)", message="begins_with_nothing raised AttributeError"),
+    "exits_at_the_beginning": HostilePlugin("return Score(1.0)", message="raised SystemExit"),
 }
 """Code that a metric runs in `compute`. The last three misbehave elsewhere; see `SOURCE`."""
 
@@ -165,18 +167,18 @@ class State_{name}(Idle):
 """
 
 
-def plugin() -> str:
+def plugin_source() -> str:
     """Return the source of a plugin file that defines all of them."""
-    methods = [METHOD.format(name=name, body=hostile.body) for name, hostile in METHODS.items()]
+    methods = [METHOD.format(name=name, body=case.body) for name, case in METHODS.items()]
     begins = {"begins_with_nothing": "None", "exits_at_the_beginning": "sys.exit(0)"}
     paints = "def update(self, frames): frames[:] = 0"
     metrics = [
         METRIC.format(
             name=name,
-            body=hostile.body,
+            body=case.body,
             begin=begins.get(name, f"State_{name}()"),
             update=paints if name == "paints_over_the_frames" else "",
         )
-        for name, hostile in METRICS.items()
+        for name, case in METRICS.items()
     ]
     return SOURCE + "".join(methods + metrics)

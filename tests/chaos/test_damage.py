@@ -16,8 +16,9 @@ import numpy as np
 import pytest
 
 from bench.store.ffv1 import read_whole_video
-from tests.chaos.conftest import Extent
-from tests.chaos.storm import image, litter, plugin
+from tests.chaos.conftest import SuiteSize
+from tests.chaos.slow_plugin import plugin_source
+from tests.chaos.snapshots import leftover_files, snapshot_results
 from tests.support.tiny_grid import arguments, call, lay_out, lay_starts
 
 pytestmark = [pytest.mark.chaos, pytest.mark.usefixtures("blank_figures")]
@@ -33,26 +34,26 @@ KINDS = {
 }
 
 
-def flip(path: Path, rng: random.Random) -> None:
+def flip_bit(path: Path, rng: random.Random) -> None:
     content = bytearray(path.read_bytes())
     content[rng.randrange(len(content))] ^= 1 << rng.randrange(8)
     path.write_bytes(content)
 
 
-def cut(path: Path, rng: random.Random) -> None:
+def truncate(path: Path, rng: random.Random) -> None:
     content = path.read_bytes()
     path.write_bytes(content[: rng.randrange(1, len(content))])
 
 
-def empty(path: Path, rng: random.Random) -> None:
+def make_empty(path: Path, rng: random.Random) -> None:
     path.write_bytes(b"")
 
 
-def other_type(path: Path, rng: random.Random) -> None:
+def write_wrong_json(path: Path, rng: random.Random) -> None:
     path.write_text(rng.choice(['{"schema": "one"}', "[]", "null", '{"key": 3, "scores": 1}', "[" * 100_000, "1e999"]))
 
 
-def replace(path: Path, make: Callable[[Path], object]) -> None:
+def replace_path(path: Path, make: Callable[[Path], object]) -> None:
     if path.is_dir():
         shutil.rmtree(path)
     else:
@@ -60,23 +61,23 @@ def replace(path: Path, make: Callable[[Path], object]) -> None:
     make(path)
 
 
-HURTS: dict[str, Callable[[Path, random.Random], None]] = {
-    "flip": flip,
-    "cut": cut,
-    "empty": empty,
-    "other type": other_type,
-    "missing": lambda path, rng: replace(path, lambda _: None),
-    "pipe": lambda path, rng: replace(path, os.mkfifo),
-    "loop": lambda path, rng: replace(path, lambda p: p.symlink_to(p)),
+CORRUPTIONS: dict[str, Callable[[Path, random.Random], None]] = {
+    "flip": flip_bit,
+    "cut": truncate,
+    "empty": make_empty,
+    "other type": write_wrong_json,
+    "missing": lambda path, rng: replace_path(path, lambda _: None),
+    "pipe": lambda path, rng: replace_path(path, os.mkfifo),
+    "loop": lambda path, rng: replace_path(path, lambda p: p.symlink_to(p)),
 }
-OF_FILES = [hurt for hurt in HURTS if hurt != "loop"]
-OF_FOLDERS = ["missing", "pipe", "loop"]
+FILE_CORRUPTIONS = [hurt for hurt in CORRUPTIONS if hurt != "loop"]
+FOLDER_CORRUPTIONS = ["missing", "pipe", "loop"]
 
 
 @contextmanager
-def alarm(seconds: int, what: str) -> Iterator[None]:
+def time_limit(seconds: int, command_name: str) -> Iterator[None]:
     def ring(number: int, frame: FrameType | None) -> None:
-        raise TimeoutError(f"{what} hangs")
+        raise TimeoutError(f"{command_name} hangs")
 
     before = signal.signal(signal.SIGALRM, ring)
     signal.alarm(seconds)
@@ -87,67 +88,71 @@ def alarm(seconds: int, what: str) -> Iterator[None]:
         signal.signal(signal.SIGALRM, before)
 
 
-def called(*words: str) -> int:
-    with alarm(600, words[0]):
-        return call(*words)
+def call_with_time_limit(*argv: str) -> int:
+    with time_limit(600, argv[0]):
+        return call(*argv)
 
 
 def fingerprint(folder: Path) -> dict[str, tuple[int, int, int]]:
-    found = {path: path.lstat() for path in folder.rglob("*")}
-    return {str(path): (stat.st_mode, stat.st_size, stat.st_mtime_ns) for path, stat in found.items()}
+    stats = {path: path.lstat() for path in folder.rglob("*")}
+    return {str(path): (stat.st_mode, stat.st_size, stat.st_mtime_ns) for path, stat in stats.items()}
 
 
-def shows_nothing(kind: str, flipped: Path) -> bool:
+def is_undetectable_flip(kind: str, flipped: Path) -> bool:
     """Return whether a bit flip may go undetected: in JSON without a checksum, or if it changes no frame."""
     if kind in ("first chunk", "base"):
-        whole = read_whole_video(Path("clean") / flipped.relative_to("out"))
-        return np.array_equal(read_whole_video(flipped), whole)
+        original = read_whole_video(Path("clean") / flipped.relative_to("out"))
+        return np.array_equal(read_whole_video(flipped), original)
     return kind in ("run.json", "start")
 
 
 def test_random_corruption_is_detected_and_repaired(
-    tmp_path: Path, extent: Extent, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, extent: SuiteSize, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    lay_out(tmp_path, plugin(0.0))
+    lay_out(tmp_path, plugin_source(0.0))
     lay_starts(tmp_path, "clean")
     monkeypatch.chdir(tmp_path)
-    again = ["--set", "metrics.brightness.gain=2.0", "--quiet"]
-    assert called(*arguments(methods="walk,still", out="clean")) == 0
-    shutil.copytree("clean", "wanted")
-    assert called(*arguments(*again, methods="walk,still", out="wanted")) == 0
-    wanted = image(Path("wanted"))
+    rescore_options = ["--set", "metrics.brightness.gain=2.0", "--quiet"]
+    assert call_with_time_limit(*arguments(methods="walk,still", out="clean")) == 0
+    shutil.copytree("clean", "expected")
+    assert call_with_time_limit(*arguments(*rescore_options, methods="walk,still", out="expected")) == 0
+    expected = snapshot_results(Path("expected"))
     rng = random.Random(extent.seed)
-    ways = [(kind, hurt) for kind in KINDS for hurt in (OF_FOLDERS if kind == "folder" else OF_FILES)]
-    rng.shuffle(ways)
+    cases = [
+        (kind, corruption)
+        for kind in KINDS
+        for corruption in (FOLDER_CORRUPTIONS if kind == "folder" else FILE_CORRUPTIONS)
+    ]
+    rng.shuffle(cases)
     seen = Counter[str]()
-    for number in range(extent.damages):
-        kind, hurt = ways[number % len(ways)]
+    for number in range(extent.corruptions):
+        kind, corruption = cases[number % len(cases)]
         shutil.rmtree("out", ignore_errors=True)
         shutil.copytree("clean", "out")
         target = rng.choice(sorted(Path("out").glob(KINDS[kind])))
-        HURTS[hurt](target, rng)
+        CORRUPTIONS[corruption](target, rng)
         before = fingerprint(Path("out"))
-        where = f"{hurt} of {target}"
-        verified = called("verify", "out")
-        assert verified in (0, 4), where
-        assert fingerprint(Path("out")) == before, where
-        if hurt == "missing":  # a missing file is detected only if another file refers to it
-            assert verified == 4 or kind in ("run.json", "record", "start", "folder"), where
+        case = f"{corruption} of {target}"
+        verified = call_with_time_limit("verify", "out")
+        assert verified in (0, 4), case
+        assert fingerprint(Path("out")) == before, case
+        if corruption == "missing":  # a missing file is detected only if another file refers to it
+            assert verified == 4 or kind in ("run.json", "record", "start", "folder"), case
         else:
-            assert verified == 4 or (hurt == "flip" and shows_nothing(kind, target)), where
-        code = called(*arguments(*again, methods="walk,still", out="out"))
-        if kind == "folder" and hurt != "missing":
-            assert code == 4, where  # not created by the run, so it is reported but not removed
+            assert verified == 4 or (corruption == "flip" and is_undetectable_flip(kind, target)), case
+        code = call_with_time_limit(*arguments(*rescore_options, methods="walk,still", out="out"))
+        if kind == "folder" and corruption != "missing":
+            assert code == 4, case  # not created by the run, so it is reported but not removed
             seen["named"] += 1
             continue
         if kind in ("first chunk", "base", "start"):
-            assert code in (0, 1), where  # it cannot be regenerated here: videos are kept or reported
+            assert code in (0, 1), case  # it cannot be regenerated here: videos are kept or reported
         else:
-            assert code == 0, where
-            assert image(Path("out")) == wanted, where
-            assert called("verify", "out") == 0, where
-        assert litter(Path("out")) == [], where
+            assert code == 0, case
+            assert snapshot_results(Path("out")) == expected, case
+            assert call_with_time_limit("verify", "out") == 0, case
+        assert leftover_files(Path("out")) == [], case
         seen[kind] += 1
         if number % 8 == 0:
-            assert called("report", "--out", "out") in (0, 4), where
-    print(f"{sum(seen.values())} damaged files: {dict(seen)}")
+            assert call_with_time_limit("report", "--out", "out") in (0, 4), case
+    print(f"{sum(seen.values())} corrupted files: {dict(seen)}")

@@ -16,55 +16,56 @@ from pathlib import Path
 import pytest
 
 from bench.store.store import open_store
-from tests.chaos.conftest import Extent
-from tests.chaos.disturbed import hurried, options
+from tests.chaos.conftest import SuiteSize
 from tests.chaos.faulty_bucket import faulty_server
-from tests.chaos.storm import image, litter, plugin
+from tests.chaos.run_with_faults import rescore_options, short_retry_delays
+from tests.chaos.slow_plugin import plugin_source
+from tests.chaos.snapshots import leftover_files, snapshot_results
 from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, call, environment, lay_out, lay_starts
 
 pytestmark = pytest.mark.chaos
 
-EVERY = 10
+FAILURE_INTERVAL = 10
 """One in this many file system calls in the folder fails."""
 
-SHARE = 0.2
+FAILURE_RATE = 0.2
 """The fraction of bucket requests that fail."""
 
 
 @pytest.fixture
-def finished(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def finished_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Return the folder of a finished run."""
-    lay_out(tmp_path, plugin(0.0))
+    lay_out(tmp_path, plugin_source(0.0))
     lay_starts(tmp_path)
     monkeypatch.chdir(tmp_path)
     assert call(*arguments(methods="walk,still")) == 0
     return tmp_path / "out"
 
 
-def test_failing_system_calls_lose_no_results(finished: Path, extent: Extent) -> None:
+def test_failing_system_calls_lose_no_results(finished_run: Path, extent: SuiteSize) -> None:
     if shutil.which("cc") is None:
         pytest.skip("there is no C compiler")
     library = Path("faults.so").absolute()
     subprocess.run(["cc", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("faults.c"), "-ldl"], check=True)
-    faults = {"ROOT": finished, "SEED": extent.seed, "EVERY": 0, "LOG": Path("faults.log").absolute()}
-    ran = subprocess.run(
-        [sys.executable, "-m", "tests.chaos.disturbed", str(extent.faults), str(EVERY), finished],
+    faults = {"ROOT": finished_run, "SEED": extent.seed, "EVERY": 0, "LOG": Path("faults.log").absolute()}
+    result = subprocess.run(
+        [sys.executable, "-m", "tests.chaos.run_with_faults", str(extent.faults), str(FAILURE_INTERVAL), finished_run],
         env=environment() | {f"FAULTS_{name}": str(value) for name, value in faults.items()} | {"LD_PRELOAD": library},
         capture_output=True,
         text=True,
         timeout=1800,
         check=False,
     )
-    assert ran.returncode == 0, ran.stderr
-    print(ran.stdout.splitlines()[-1])
-    assert call(*arguments(*options(0), methods="walk,still")) == 0
-    assert litter(finished) == []
+    assert result.returncode == 0, result.stderr
+    print(result.stdout.splitlines()[-1])
+    assert call(*arguments(*rescore_options(0), methods="walk,still")) == 0
+    assert leftover_files(finished_run) == []
     shutil.copytree("out/starts", "clean/starts")
-    assert call(*arguments(*options(0), methods="walk,still", out="clean")) == 0
-    assert image(finished) == image(Path("clean"))
+    assert call(*arguments(*rescore_options(0), methods="walk,still", out="clean")) == 0
+    assert snapshot_results(finished_run) == snapshot_results(Path("clean"))
 
 
-HOARDS = '''
+DESCRIPTOR_LEAK_PLUGIN = '''
 KEPT = []
 
 @method(name="hoards", title="Hoards", paper="", licence="none", continues_start=True)
@@ -83,41 +84,41 @@ class Hoards:
             yield np.repeat(start.frames[-1:], request.num_frames - len(start.frames), axis=0)
 '''
 
-HURRIED = """
+SHORT_DELAYS_SCRIPT = """
 import sys
-from tests.chaos.disturbed import hurried
+from tests.chaos.run_with_faults import short_retry_delays
 from tests.support.tiny_grid import call
-with hurried():
+with short_retry_delays():
     sys.exit(call(*sys.argv[1:]))
 """
 
 
-def test_a_run_resumes_after_running_out_of_file_descriptors(finished: Path) -> None:
+def test_a_run_resumes_after_running_out_of_file_descriptors(finished_run: Path) -> None:
     """Regression test: the run used to wait for its own locks."""
-    Path("plugin.py").write_text(WALK + HOARDS + BRIGHTNESS)
-    words = arguments("--seeds", "0,1", methods="still,hoards,walk")
-    ran = subprocess.run(
-        [sys.executable, "-c", HURRIED, *words],
+    Path("plugin.py").write_text(WALK + DESCRIPTOR_LEAK_PLUGIN + BRIGHTNESS)
+    argv = arguments("--seeds", "0,1", methods="still,hoards,walk")
+    result = subprocess.run(
+        [sys.executable, "-c", SHORT_DELAYS_SCRIPT, *argv],
         env=environment(),
         capture_output=True,
         text=True,
         timeout=600,
         check=False,
     )
-    assert ran.returncode == 4, ran.stderr
-    assert "Too many open files" in ran.stderr
-    assert {record.status for record in open_store(str(finished)).records()} == {"ok"}
+    assert result.returncode == 4, result.stderr
+    assert "Too many open files" in result.stderr
+    assert {record.status for record in open_store(str(finished_run)).records()} == {"ok"}
     assert call(*arguments("--seeds", "0,1", methods="still,walk")) == 0
 
 
 def test_failing_bucket_requests_lose_no_results(
-    finished: Path, extent: Extent, monkeypatch: pytest.MonkeyPatch
+    finished_run: Path, extent: SuiteSize, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    pytest.importorskip("moto.server", reason="the extra `dev` brings moto")
+    pytest.importorskip("moto.server", reason="moto is missing: install the extra `dev`")
     s3fs = pytest.importorskip("s3fs", reason="the extra `remote` is not installed")
     monkeypatch.setattr(s3fs.S3FileSystem, "retries", 1)  # otherwise its own retries hide most faults
     logging.getLogger("werkzeug").setLevel(logging.ERROR)
-    there = "s3://faulty-bucket/run"
+    remote_url = "s3://faulty-bucket/run"
     with faulty_server(extent.seed) as (endpoint, bucket):
         for name, value in {
             "AWS_ACCESS_KEY_ID": "key",
@@ -129,24 +130,28 @@ def test_failing_bucket_requests_lose_no_results(
             monkeypatch.setenv(name, value)
         files = s3fs.S3FileSystem(skip_instance_cache=True, use_listings_cache=False)
         files.mkdir("faulty-bucket")
-        files.put(str(finished), there, recursive=True)
+        files.put(str(finished_run), remote_url, recursive=True)
 
         def written() -> dict[str, object]:
             """Return the modification time of every finished video."""
-            found = files.find(there, detail=True)
-            videos = {name: about for name, about in found.items() if name.endswith(".mkv") and "/cells/" in name}
-            return {n: about["LastModified"] for n, about in videos.items() if n.replace(".mkv", ".json") in found}
+            listing = files.find(remote_url, detail=True)
+            videos = {name: details for name, details in listing.items() if name.endswith(".mkv") and "/cells/" in name}
+            return {
+                n: details["LastModified"] for n, details in videos.items() if n.replace(".mkv", ".json") in listing
+            }
 
         for number in itertools.count():
-            before, bucket.share = written(), SHARE
-            with hurried():
-                assert call(*arguments(*options(number), methods="walk,still", out=there)) in (0, 4)
-            bucket.share = 0.0
-            assert before.items() <= written().items(), "a finished video was made again, or lost"
-            if bucket.seen.total() >= extent.faults:
+            before, bucket.failure_rate = written(), FAILURE_RATE
+            with short_retry_delays():
+                assert call(*arguments(*rescore_options(number), methods="walk,still", out=remote_url)) in (0, 4)
+            bucket.failure_rate = 0.0
+            assert before.items() <= written().items(), "a finished video was regenerated or lost"
+            if bucket.fault_counts.total() >= extent.faults:
                 break
-        assert call(*arguments(*options(0), methods="walk,still", out=there)) == 0
-        assert call(*arguments(*options(0), methods="walk,still")) == 0  # in the undisturbed folder
-        made, wanted = open_store(there).records(), open_store(str(finished)).records()
-        assert [(r.key, r.video_sha256, r.scores) for r in made] == [(r.key, r.video_sha256, r.scores) for r in wanted]
-        print(f"{dict(bucket.seen)} in {number + 1} commands")
+        assert call(*arguments(*rescore_options(0), methods="walk,still", out=remote_url)) == 0
+        assert call(*arguments(*rescore_options(0), methods="walk,still")) == 0  # in the undisturbed folder
+        remote_records, local_records = open_store(remote_url).records(), open_store(str(finished_run)).records()
+        assert [(r.key, r.video_sha256, r.scores) for r in remote_records] == [
+            (r.key, r.video_sha256, r.scores) for r in local_records
+        ]
+        print(f"{dict(bucket.fault_counts)} in {number + 1} commands")

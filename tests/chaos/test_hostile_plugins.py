@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from bench.store.store import Store
-from tests.chaos.grid import run, words
-from tests.chaos.hostile import METHODS, METRICS, plugin
+from tests.chaos.grid import build_command, run_command
+from tests.chaos.hostile import METHODS, METRICS, plugin_source
 from tests.support.tiny_grid import arguments, call, lay_out, lay_starts, videos
 
 pytestmark = pytest.mark.chaos
@@ -22,51 +22,51 @@ EXECUTORS = {
 @pytest.mark.parametrize("executor", EXECUTORS)
 def test_hostile_methods(tmp_path: Path, executor: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    lay_out(tmp_path, plugin(), prompts="a red circle\n")
-    chosen = [name for name, hostile in METHODS.items() if executor == "processes" or not hostile.kills]
+    lay_out(tmp_path, plugin_source(), prompts="a red circle\n")
+    selected = [name for name, case in METHODS.items() if executor == "processes" or not case.kills]
     for out in ("clean", "out"):
         lay_starts(tmp_path, out)
     assert call(*arguments(methods="still,pan", out="clean")) == 0
-    ended = run(tmp_path, words(*EXECUTORS[executor], methods=",".join(["still", *chosen, "pan"])))
-    assert ended.returncode == 1, ended.stderr
-    assert "\nout: " in ended.stdout, ended.stdout
-    assert "PRINTED" not in ended.stdout
+    result = run_command(tmp_path, build_command(*EXECUTORS[executor], methods=",".join(["still", *selected, "pan"])))
+    assert result.returncode == 1, result.stderr
+    assert "\nout: " in result.stdout, result.stdout
+    assert "PRINTED" not in result.stdout
     records = {record.method: record for record in Store(tmp_path / "out").records()}
     clean = {record.method: record for record in Store(tmp_path / "clean").records()}
     for name in ("still", "pan"):
         assert records[name].scores == clean[name].scores
         assert records[name].video_sha256 == clean[name].video_sha256
-    for name in chosen:
-        hostile = METHODS[name]
-        assert records[name].status == hostile.status, (name, records[name].reason)
-        assert hostile.words in records[name].reason, (name, records[name].reason)
-        assert hostile.warned in ended.stderr, name
-        if hostile.status == "ok" and name != "writes_into_the_start":
+    for name in selected:
+        case = METHODS[name]
+        assert records[name].status == case.status, (name, records[name].reason)
+        assert case.message in records[name].reason, (name, records[name].reason)
+        assert case.warning in result.stderr, name
+        if case.status == "ok" and name != "writes_into_the_start":
             assert records[name].video_sha256 == records["still"].video_sha256, name
             assert records[name].scores == records["still"].scores, name
-    print(f"{executor}: {len(chosen)} hostile methods, 2 others beside them")
+    print(f"{executor}: {len(selected)} hostile methods, next to 2 well-behaved ones")
 
 
 @pytest.mark.parametrize("executor", EXECUTORS)
 def test_hostile_metrics(tmp_path: Path, executor: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    lay_out(tmp_path, plugin())
+    lay_out(tmp_path, plugin_source())
     for out in ("clean", "out"):
         lay_starts(tmp_path, out)
     assert call(*arguments(methods="still,pan", out="clean")) == 0
     metrics = ",".join([*METRICS, "brightness"])
-    ended = run(tmp_path, words(*EXECUTORS[executor], "--metrics", metrics, methods="still,pan"))
-    assert ended.returncode == 1, ended.stderr
-    assert "PRINTED" not in ended.stdout
+    result = run_command(tmp_path, build_command(*EXECUTORS[executor], "--metrics", metrics, methods="still,pan"))
+    assert result.returncode == 1, result.stderr
+    assert "PRINTED" not in result.stdout
     assert videos(tmp_path / "out") == videos(tmp_path / "clean")
     clean = {record.key: record for record in Store(tmp_path / "clean").records()}
     for record in Store(tmp_path / "out").records():
         assert record.status == "ok"
         assert record.scores["brightness"] == clean[record.key].scores["brightness"]
-        for name, hostile in METRICS.items():
+        for name, case in METRICS.items():
             score = record.scores[name]
-            assert score.status == hostile.status, (name, score.reason)
-            assert hostile.words in score.reason, (name, score.reason)
-            assert hostile.status == "ok" or name in score.reason, (name, score.reason)
-            assert hostile.warned in ended.stderr, name
+            assert score.status == case.status, (name, score.reason)
+            assert case.message in score.reason, (name, score.reason)
+            assert case.status == "ok" or name in score.reason, (name, score.reason)
+            assert case.warning in result.stderr, name
     print(f"{executor}: {len(METRICS)} hostile metrics on 4 videos")

@@ -17,52 +17,55 @@ from pathlib import Path
 import psutil
 import pytest
 
-from tests.chaos.conftest import Extent
-from tests.chaos.grid import run, words
-from tests.chaos.storm import image, litter, plugin
+from tests.chaos.conftest import SuiteSize
+from tests.chaos.grid import build_command, run_command
+from tests.chaos.slow_plugin import plugin_source
+from tests.chaos.snapshots import leftover_files, snapshot_results
 from tests.support.tiny_grid import arguments, call, environment, lay_out, lay_starts
 
 pytestmark = pytest.mark.chaos
 
 OPTIONS = ("--executor", "processes", "--workers", "2", "--seeds", "0,1")
 SIGNALS = (signal.SIGKILL, signal.SIGTERM, signal.SIGINT)
-Blow = tuple[str, signal.Signals]
-BLOWS: list[Blow] = list(itertools.product(("parent", "child", "group"), SIGNALS))
+Kill = tuple[str, signal.Signals]
+KILLS: list[Kill] = list(itertools.product(("parent", "child", "group"), SIGNALS))
 
 
-def test_a_run_resumes_after_random_kills(tmp_path: Path, extent: Extent, monkeypatch: pytest.MonkeyPatch) -> None:
-    lay_out(tmp_path, plugin(0.02))
+def test_a_run_resumes_after_random_kills(tmp_path: Path, extent: SuiteSize, monkeypatch: pytest.MonkeyPatch) -> None:
+    lay_out(tmp_path, plugin_source(0.02))
     for out in ("clean", "out"):
         lay_starts(tmp_path, out)
-    with monkeypatch.context() as here:  # only briefly: any process in this folder may be killed
-        here.chdir(tmp_path)
+    with monkeypatch.context() as patch:  # only briefly: any process in this folder may be killed
+        patch.chdir(tmp_path)
         assert call(*arguments("--seeds", "0,1", methods="walk,still,pan", out="clean")) == 0
-    rng, deck = random.Random(extent.seed), list[Blow]()
+    rng, deck = random.Random(extent.seed), list[Kill]()
     folder, kills, complete = tmp_path / "out", 0, 0
     while kills < extent.kills:
         if len(list(folder.glob("cells/*/*.json"))) == 12:
             complete += 1
             for path in rng.sample(sorted(folder.glob("cells/*/*.json")), 6):
                 path.unlink()  # deleting a record creates more work, so the kills can continue
-        before = _finished(folder)
-        kills += _disturbed(tmp_path, rng, deck)
-        after = _finished(folder)
-        assert before.items() <= after.items(), "a finished cell was made again"
+        before = _finished_video_times(folder)
+        kills += _run_and_kill(tmp_path, rng, deck)
+        after = _finished_video_times(folder)
+        assert before.items() <= after.items(), "a finished video was regenerated"
         assert not any(name.endswith(".json") and path.read_bytes() == b"" for name, path in _files(folder))
-    ended = run(tmp_path, words(*OPTIONS, "--redo", "failed", methods="walk,still,pan"))  # 3 losses mean failed
-    assert ended.returncode == 0, ended.stderr
-    assert image(folder) == image(tmp_path / "clean")
-    assert litter(folder) == []
+    result = run_command(
+        tmp_path, build_command(*OPTIONS, "--redo", "failed", methods="walk,still,pan")
+    )  # a video fails after 3 crashes
+    assert result.returncode == 0, result.stderr
+    assert snapshot_results(folder) == snapshot_results(tmp_path / "clean")
+    assert leftover_files(folder) == []
     assert _processes(folder) == []
     print(f"{kills} kills, grid completed {complete} times in between, no difference")
 
 
-def _disturbed(tmp_path: Path, rng: random.Random, deck: list[Blow]) -> int:
+def _run_and_kill(tmp_path: Path, rng: random.Random, deck: list[Kill]) -> int:
     """Run the command, signal it at a random time, and return the number of kills that hit a live process.
 
     A kill that hits is removed from the deck. An empty deck is refilled.
     """
-    command = words(*OPTIONS, methods="walk,still,pan")
+    command = build_command(*OPTIONS, methods="walk,still,pan")
     with subprocess.Popen(
         command, cwd=tmp_path, env=environment(), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
         start_new_session=True,
@@ -71,7 +74,7 @@ def _disturbed(tmp_path: Path, rng: random.Random, deck: list[Blow]) -> int:
         _await_work(parent, tmp_path / "out", early=rng.random() < 0.2)
         time.sleep(rng.uniform(0.0, 0.6))
         for _ in range(rng.choice((1, 2, 4, 4))):
-            deck[:] = deck or rng.sample(BLOWS, len(BLOWS))
+            deck[:] = deck or rng.sample(KILLS, len(KILLS))
             if _kill(parent, deck[-1], rng):
                 deck.pop()
                 hits += 1
@@ -91,11 +94,11 @@ def _await_work(parent: subprocess.Popen[bytes], folder: Path, *, early: bool) -
         time.sleep(0.02)
 
 
-def _kill(parent: subprocess.Popen[bytes], blow: Blow, rng: random.Random) -> bool:
+def _kill(parent: subprocess.Popen[bytes], kill: Kill, rng: random.Random) -> bool:
     """Return whether the signal hit a live process."""
     if parent.poll() is not None:
         return False
-    target, number = blow
+    target, number = kill
     try:
         match target:
             case "parent":
@@ -116,22 +119,22 @@ def _await_end_of_children(folder: Path) -> None:
     deadline = time.monotonic() + 300
     while (left := _processes(folder)) and time.monotonic() < deadline:
         time.sleep(0.1)
-    assert left == [], "orphans go on"
+    assert left == [], "orphaned processes are still running"
 
 
 def _processes(folder: Path) -> list[int]:
     """Return the processes whose working directory is the parent folder of a run."""
-    found = []
+    pids = []
     for process in psutil.process_iter():
         try:
             if process.cwd() == str(folder.parent) and process.status() != psutil.STATUS_ZOMBIE:
-                found.append(process.pid)
+                pids.append(process.pid)
         except psutil.Error:
             continue
-    return found
+    return pids
 
 
-def _finished(folder: Path) -> dict[str, int]:
+def _finished_video_times(folder: Path) -> dict[str, int]:
     """Return the modification time of every finished video."""
     pairs = ((path, path.with_suffix(".mkv")) for path in folder.glob("cells/*/*.json"))
     return {path.stem: video.stat().st_mtime_ns for path, video in pairs if video.exists()}

@@ -11,8 +11,9 @@ from pathlib import Path
 import pytest
 
 from bench.store.store import Store
-from tests.chaos.grid import run, words
-from tests.chaos.storm import image, litter, plugin
+from tests.chaos.grid import build_command, run_command
+from tests.chaos.slow_plugin import plugin_source
+from tests.chaos.snapshots import leftover_files, snapshot_results
 from tests.support.tiny_grid import arguments, call, environment, lay_out, lay_starts
 
 pytestmark = pytest.mark.chaos
@@ -28,29 +29,29 @@ def test_concurrent_identical_commands_generate_each_video_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    lay_out(tmp_path, plugin(0.3))
+    lay_out(tmp_path, plugin_source(0.3))
     for out in ("clean", "out"):
         lay_starts(tmp_path, out)
-    command = words("--seeds", "0,1", methods="walk,still")
-    both = [start(tmp_path, command) for _ in range(2)]
-    ended = [(process.communicate(timeout=600), process.returncode) for process in both]
-    made = 0
-    for (stdout, stderr), code in ended:
+    command = build_command("--seeds", "0,1", methods="walk,still")
+    processes = [start(tmp_path, command) for _ in range(2)]
+    result = [(process.communicate(timeout=600), process.returncode) for process in processes]
+    generated = 0
+    for (stdout, stderr), code in result:
         assert code == 0, stderr
         assert "out: 8 videos ok." in stdout, stdout
         times = re.findall(r"videos\] walk .*: ok, ([0-9.]+) s", stderr)  # `still` always reports zero seconds
-        made += sum(float(seconds) > 0 for seconds in times)
-    assert made == 4, [stderr for (_, stderr), _ in ended]
+        generated += sum(float(seconds) > 0 for seconds in times)
+    assert generated == 4, [stderr for (_, stderr), _ in result]
     assert call(*arguments("--seeds", "0,1", methods="walk,still", out="clean")) == 0
-    assert image(tmp_path / "out") == image(tmp_path / "clean")
-    assert litter(tmp_path / "out") == []
+    assert snapshot_results(tmp_path / "out") == snapshot_results(tmp_path / "clean")
+    assert leftover_files(tmp_path / "out") == []
 
 
 def test_two_grids_in_one_folder_have_their_own_summaries(tmp_path: Path) -> None:
-    lay_out(tmp_path, plugin(0.5))
+    lay_out(tmp_path, plugin_source(0.5))
     lay_starts(tmp_path, "out")
-    failing = start(tmp_path, words(methods="falls"))
-    other = start(tmp_path, words(methods="still"))
+    failing = start(tmp_path, build_command(methods="falls"))
+    other = start(tmp_path, build_command(methods="still"))
     (stdout, stderr), (other_stdout, other_stderr) = failing.communicate(timeout=600), other.communicate(timeout=600)
     assert (failing.returncode, other.returncode) == (1, 0), stderr + other_stderr
     assert "out: 0 videos ok, 2 failed." in stdout
@@ -61,7 +62,7 @@ def test_two_grids_in_one_folder_have_their_own_summaries(tmp_path: Path) -> Non
 def test_a_full_disk_gives_a_one_line_error(tmp_path: Path, limit: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """A file size limit simulates a full disk while writing run.json, a video or the report."""
     monkeypatch.chdir(tmp_path)
-    lay_out(tmp_path, plugin(0.0))
+    lay_out(tmp_path, plugin_source(0.0))
     for out in ("clean", "out"):
         lay_starts(tmp_path, out)
     limited = f"""
@@ -70,27 +71,27 @@ from bench.cli import main
 resource.setrlimit(resource.RLIMIT_FSIZE, ({limit}, resource.RLIM_INFINITY))
 main(sys.argv[1:])
 """
-    here = [sys.executable, "-c", limited]
+    limited_python = [sys.executable, "-c", limited]
     command = arguments(methods="walk,still")
-    ended = run(tmp_path, here + command)
-    assert ended.returncode == 4, ended.stderr
-    assert re.search(r"error: .*cannot be written", ended.stderr)
-    assert "Traceback" not in ended.stderr
-    assert litter(tmp_path / "out") == []
+    result = run_command(tmp_path, limited_python + command)
+    assert result.returncode == 4, result.stderr
+    assert re.search(r"error: .*cannot be written", result.stderr)
+    assert "Traceback" not in result.stderr
+    assert leftover_files(tmp_path / "out") == []
     assert call(*command) == 0
     assert call(*arguments(methods="walk,still", out="clean")) == 0
-    assert image(tmp_path / "out") == image(tmp_path / "clean")
-    ended = run(tmp_path, [*here, "report", "--out", "out"])
-    assert ended.returncode == 4, ended.stderr
-    assert "Traceback" not in ended.stderr
+    assert snapshot_results(tmp_path / "out") == snapshot_results(tmp_path / "clean")
+    result = run_command(tmp_path, [*limited_python, "report", "--out", "out"])
+    assert result.returncode == 4, result.stderr
+    assert "Traceback" not in result.stderr
     assert call("report", "--out", "out") == 0
 
 
 def test_standard_error_may_be_closed(tmp_path: Path) -> None:
-    lay_out(tmp_path, plugin(0.0))
+    lay_out(tmp_path, plugin_source(0.0))
     lay_starts(tmp_path, "out")
-    command = " ".join(words(methods="walk"))
-    ended = subprocess.run(["bash", "-c", f"exec 2>&-; {command}"], cwd=tmp_path, env=environment(), check=False)
-    assert ended.returncode == 0
+    command = " ".join(build_command(methods="walk"))
+    result = subprocess.run(["bash", "-c", f"exec 2>&-; {command}"], cwd=tmp_path, env=environment(), check=False)
+    assert result.returncode == 0
     assert [record.status for record in Store(tmp_path / "out").records()] == ["ok", "ok"]
     assert json.loads((tmp_path / "out" / "run.json").read_text())["methods"] == ["walk"]

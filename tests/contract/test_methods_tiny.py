@@ -451,11 +451,11 @@ def test_sparsectrl_yields_only_new_frames(animatediff: Path, num_conditioning: 
 def test_sparsectrl_reads_every_conditioning_frame(animatediff: Path) -> None:
     start_chunk = first_chunk()
     reference = run(sparsectrl(animatediff), make_request(num_frames=18), start_chunk)
-    for back in (1, 4, 5):
+    for offset in (1, 4, 5):
         frames = start_chunk.frames.copy()
-        frames[-back] = 255 - frames[-back]
+        frames[-offset] = 255 - frames[-offset]
         changed = run(sparsectrl(animatediff), make_request(num_frames=18), InitialChunk(frames, frames))
-        assert (reference != changed).any() == (back <= 4), back
+        assert (reference != changed).any() == (offset <= 4), offset
 
 
 def test_sparsectrl_adapter_lora(animatediff: Path, tmp_path: Path) -> None:
@@ -540,6 +540,6 @@ def test_freenoise_depends_on_the_schedule(videocrafter: Path) -> None:
 
 def test_freenoise_decodes_in_chunks(animatediff: Path, videocrafter: Path) -> None:
     for make, folder in ((freenoise_animatediff, animatediff), (freenoise_videocrafter, videocrafter)):
-        whole = run(make(folder), make_request(), first_chunk())
+        unchunked = run(make(folder), make_request(), first_chunk())
         chunked = run(make(folder, decode_chunk_size=3), make_request(), first_chunk())
-        assert np.abs(whole.astype(int) - chunked.astype(int)).max() <= 1
+        assert np.abs(unchunked.astype(int) - chunked.astype(int)).max() <= 1

@@ -229,10 +229,10 @@ def test_every_conditioning_frame_affects_the_video(folder: Folder) -> None:
         adapter = build_adapter(folder, name, num_frames=num_frames, arguments=extra)
         request = make_request(17)
         reference = run(adapter, request)
-        for back in (1, num_read, num_read + 1):
+        for offset in (1, num_read, num_read + 1):
             start = moving_chunk()
-            start.frames[-back] = 255 - start.frames[-back]
-            assert (run(adapter, request, start) != reference).any() == (back <= num_read), (name, back)
+            start.frames[-offset] = 255 - start.frames[-offset]
+            assert (run(adapter, request, start) != reference).any() == (offset <= num_read), (name, offset)
 
 
 def test_tensor_pipeline_gets_floats_in_unit_range(folder: Folder) -> None:

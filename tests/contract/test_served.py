@@ -70,9 +70,9 @@ time.sleep(600 * ("stays" in sys.argv))
 """
 
 
-def toy_command(folder: Path, *words: str, loading_seconds: float = 0.0, **settings: Any) -> Command:
+def toy_command(folder: Path, *extra_arguments: str, loading_seconds: float = 0.0, **settings: Any) -> Command:
     (folder / "toy.py").write_text(TOY_PROGRAM)
-    argv = [sys.executable, "-S", str(folder / "toy.py"), str(loading_seconds), *words]
+    argv = [sys.executable, "-S", str(folder / "toy.py"), str(loading_seconds), *extra_arguments]
     return Command(argv=argv, serve=True, result="out", **settings)
 
 
@@ -232,9 +232,9 @@ def test_driver_script_in_the_guide_keeps_self_forcing_loaded(tmp_path: Path) ->
     )
     section = load_profile(str(tmp_path / "loaded.toml")).methods["self_forcing"]
     method = Command(**strip_description(section) | {"cwd": str(clone), "logs": str(tmp_path)})
-    again, other, first = generate(method, "ab"), generate(method, "abcd"), generate(method, "ab")
-    assert np.array_equal(again[0], first[0])
-    assert again[0].mean() < other[0].mean()
+    repeated, other, first = generate(method, "ab"), generate(method, "abcd"), generate(method, "ab")
+    assert np.array_equal(repeated[0], first[0])
+    assert repeated[0].mean() < other[0].mean()
     assert sum(map(len, first)) == 20
     assert len(list(tmp_path.glob("*.log"))) == 1, "it was started once"
 

@@ -245,13 +245,13 @@ def refiner() -> Files:
     return {"non_ema_0035000.pth": pickle_bytes(state), "configuration.json": b'{"framework": "pytorch"}'}
 
 
-def lvdm_state(unet: Path, **more: Tensors) -> dict[str, Tensor]:
+def lvdm_state(unet: Path, **extra_models: Tensors) -> dict[str, Tensor]:
     """Return an lvdm checkpoint's state dict: models by prefix, unused CLIP towers, and noise schedule buffers."""
     parts = {
         "model.diffusion_model": checkpoints.to_videocrafter_names(read_state(unet)),
         "first_stage_model": checkpoints.to_ldm_autoencoder_names(read_state(BASE / "vae")),
         "cond_stage_model": {"model.logit_scale": torch.zeros(())},
-        **more,
+        **extra_models,
     }
     state = {f"{prefix}.{name}": value for prefix, part in parts.items() for name, value in part.items()}
     return {"betas": torch.zeros(1000), "scale_arr": torch.ones(1000), **state}
@@ -263,8 +263,10 @@ def videocrafter() -> Files:
 
 def dynamicrafter() -> Files:
     projection = checkpoints.to_resampler_names(read_state(TOY_WEIGHTS / "dynamicrafter_xl/image_projection"))
-    more = {"image_proj_model": projection, "embedder": {"model.logit_scale": torch.zeros(())}}
-    return {"model.ckpt": pickle_bytes({"state_dict": lvdm_state(TOY_WEIGHTS / "dynamicrafter_xl/unet", **more)})}
+    extra_models = {"image_proj_model": projection, "embedder": {"model.logit_scale": torch.zeros(())}}
+    return {
+        "model.ckpt": pickle_bytes({"state_dict": lvdm_state(TOY_WEIGHTS / "dynamicrafter_xl/unet", **extra_models)})
+    }
 
 
 def seine() -> Files:

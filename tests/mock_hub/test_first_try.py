@@ -85,7 +85,7 @@ class CosmosSafetyChecker(tiny_modern.CosmosSafetyChecker):
 
 
 @pytest.fixture(scope="module")
-def released(tmp_path_factory: pytest.TempPathFactory) -> LazyRepositories:
+def mock_repositories(tmp_path_factory: pytest.TempPathFactory) -> LazyRepositories:
     return LazyRepositories(tmp_path_factory.mktemp("tiny"))
 
 
@@ -96,8 +96,8 @@ def results(tmp_path_factory: pytest.TempPathFactory) -> str:
 
 
 @pytest.fixture
-def hub(released: LazyRepositories, tmp_path: Path) -> Iterator[Hub]:
-    with use_hub(Hub(released), tmp_path / "home") as hub, ExitStack() as stack:
+def hub(mock_repositories: LazyRepositories, tmp_path: Path) -> Iterator[Hub]:
+    with use_hub(Hub(mock_repositories), tmp_path / "home") as hub, ExitStack() as stack:
         patch = stack.enter_context(pytest.MonkeyPatch.context())
         patch_toy_sizes(patch)
         patch_small_metric_models(patch)

@@ -20,12 +20,12 @@ SLOW_CLIP_FRAMES = 100
 
 def clip_path(name: str) -> Path:
     """Return the path of a clip. The golden data of all metrics shares one set of clips."""
-    places = [("metrics", "clips", f"{name}.mkv"), ("quality", "clips", f"{name}.mkv")]
+    candidates = [("metrics", "clips", f"{name}.mkv"), ("quality", "clips", f"{name}.mkv")]
     for root in golden_roots():
-        for place in places:
-            if root.joinpath(*place).exists():
-                return root.joinpath(*place)
-    return golden(*places[0])
+        for candidate in candidates:
+            if root.joinpath(*candidate).exists():
+                return root.joinpath(*candidate)
+    return golden(*candidates[0])
 
 
 def read_clip(name: str) -> NDArray[np.uint8]:
@@ -34,11 +34,11 @@ def read_clip(name: str) -> NDArray[np.uint8]:
         return np.stack([frame.to_ndarray(format="rgb24") for frame in container.decode(video=0)])
 
 
-def named(pattern: str, names: Iterable[str]) -> list[str]:
+def matching_names(pattern: str, names: Iterable[str]) -> list[str]:
     """Return the distinct values of the pattern's first group among the names that match it completely.
 
     Example:
-        >>> named("(.+)__score", ["zoom__score", "zoom__frames", "wide__score"])
+        >>> matching_names("(.+)__score", ["zoom__score", "zoom__frames", "wide__score"])
         ['zoom', 'wide']
     """
     return list(dict.fromkeys(match[1] for name in names if (match := re.fullmatch(pattern, name))))
@@ -52,6 +52,6 @@ def clips_in(file: str, pattern: str) -> list[Any]:
         pattern: Matches the names of the per-frame arrays that the test reads. Its first group is the clip's name.
     """
     with np.load(golden("quality", file, travels=False)) as arrays:
-        rows = {name: len(np.atleast_1d(arrays[name])) for name in arrays.files if re.fullmatch(pattern, name)}
-    clips = zip(named(pattern, rows), rows.values(), strict=True)
+        lengths = {name: len(np.atleast_1d(arrays[name])) for name in arrays.files if re.fullmatch(pattern, name)}
+    clips = zip(matching_names(pattern, lengths), lengths.values(), strict=True)
     return [pytest.param(clip, marks=pytest.mark.slow if count > SLOW_CLIP_FRAMES else ()) for clip, count in clips]

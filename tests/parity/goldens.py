@@ -21,8 +21,8 @@ from tests.conftest import golden
 class Golden:
     """A folder with one model's golden data. All sizes come from its `config.json`."""
 
-    def __init__(self, name: str, *, holds: str = "io.safetensors", travels: bool = False) -> None:
-        self.folder = golden("baselines", name, holds, travels=travels).parent
+    def __init__(self, name: str, *, required_file: str = "io.safetensors", travels: bool = False) -> None:
+        self.folder = golden("baselines", name, required_file, travels=travels).parent
         self.config: dict[str, Any] = json.loads((self.folder / "config.json").read_text())
         self.constructor: dict[str, Any] = self.config["constructor"]
         self.limit: float = self.config["tolerance"]["rel_l2"]
@@ -39,19 +39,19 @@ class Golden:
         assert_near(ours, self.io[name], self.limit, name)
 
 
-def assert_near(ours: Tensor, theirs: Tensor, limit: float, name: str = "output") -> None:
-    assert ours.shape == theirs.shape, name
-    error = relative(ours, theirs)
+def assert_near(ours: Tensor, expected: Tensor, limit: float, name: str = "output") -> None:
+    assert ours.shape == expected.shape, name
+    error = relative_error(ours, expected)
     assert error <= limit, f"{name}: relative error {error:.1e} > {limit:.0e}"
 
 
-def relative(ours: Tensor, theirs: Tensor) -> float:
+def relative_error(ours: Tensor, expected: Tensor) -> float:
     """Return the relative error in the L2 norm."""
-    assert ours.shape == theirs.shape
-    return float(torch.linalg.vector_norm(ours - theirs) / torch.linalg.vector_norm(theirs))
+    assert ours.shape == expected.shape
+    return float(torch.linalg.vector_norm(ours - expected) / torch.linalg.vector_norm(expected))
 
 
-def captured(modules: dict[str, nn.Module]) -> dict[str, Tensor]:
+def capture_outputs(modules: dict[str, nn.Module]) -> dict[str, Tensor]:
     """Return a dict that holds each module's latest output once the network has run."""
     outputs: dict[str, Tensor] = {}
     for name, module in modules.items():

@@ -46,7 +46,7 @@ def fill_golden_weights(module, name, prefix=""):
     return module, rule.fingerprint(module), network
 
 
-def clip_tower(folder, name):
+def write_clip_model(folder, name):
     """Return an open_clip model folder with a golden image encoder."""
     net = NETWORKS[name]["net"]
     vision = {

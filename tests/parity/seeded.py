@@ -1,12 +1,12 @@
-"""Small networks whose weights and inputs come from a seed, and what they computed when parity was last proven.
+"""Small networks with seeded weights and inputs, whose recorded outputs serve as a regression test.
 
-The originals' golden data of the large networks does not fit the repository. What travels instead are the outputs of
-our networks at small sizes, written by this command on a commit whose networks agreed with the originals' golden data:
+The golden data from the original implementations is too large for the repository. The repository holds the outputs of
+our own networks instead. Record them only at a commit where the networks match the original golden data:
 
     python -m tests.parity.seeded
 
-So a stranger sees that a network still computes what the proven one did; that the proven one computes what its original
-does is shown by the tests beside this file wherever the originals' golden data is at hand.
+The recording shows that a network has not changed since that commit. The other tests in `networks/`, `streaming_t2v/`
+and `vbench/` show that it matches the original implementation, if their golden data is available.
 """
 
 from __future__ import annotations
@@ -43,20 +43,20 @@ LEVELS = (True, False)
 SMALL = {"block_out_channels": (16, 32), "layers_per_block": 1, "cross_attention_dim": 16}
 
 
-def draw(name: str, *shape: int) -> Tensor:
-    """Returns float32 normals that depend on the name alone; NumPy keeps `RandomState`'s stream for good."""
+def seeded_normal(name: str, *shape: int) -> Tensor:
+    """Return float32 normal samples that depend only on the name. `RandomState` is stable across NumPy versions."""
     generator = np.random.RandomState(zlib.crc32(name.encode()))
     return torch.from_numpy(generator.standard_normal(shape).astype(np.float32))
 
 
-def fill(network: nn.Module, seed: str) -> nn.Module:
-    """Returns the network in evaluation mode, every parameter drawn, also those that start at zero.
+def fill_seeded_weights(network: nn.Module, seed: str) -> nn.Module:
+    """Randomize all parameters, including zero-initialized ones, and return the network in evaluation mode.
 
-    Matrices and kernels are N(0, 1) / sqrt(fan in), scales of norms 1 + 0.2 N(0, 1), all else 0.1 N(0, 1).
+    Matrices and kernels are N(0, 1) / sqrt(fan in), norm scales are 1 + 0.2 N(0, 1), and the rest is 0.1 N(0, 1).
     """
     with torch.no_grad():
         for name, parameter in network.named_parameters():
-            normal = draw(f"{seed}:{name}", *parameter.shape)
+            normal = seeded_normal(f"{seed}:{name}", *parameter.shape)
             if parameter.ndim > 1:
                 normal /= float(np.sqrt(parameter[0].numel()))
             elif name.endswith("weight"):
@@ -72,42 +72,57 @@ def videocrafter() -> VideoCrafterUNet:
 
 
 def videocrafter2() -> Tensor:
-    network = fill(videocrafter(), "videocrafter2")
-    return network(draw("x", 2, 4, 5, 8, 6), torch.tensor([7, 640]), draw("text", 2, 77, 16), torch.tensor([8, 16]))
+    network = fill_seeded_weights(videocrafter(), "videocrafter2")
+    return network(
+        seeded_normal("x", 2, 4, 5, 8, 6),
+        torch.tensor([7, 640]),
+        seeded_normal("text", 2, 77, 16),
+        torch.tensor([8, 16]),
+    )
 
 
 def freenoise() -> Tensor:
-    network = fill(videocrafter(), "videocrafter2")
+    network = fill_seeded_weights(videocrafter(), "videocrafter2")
     enable_windowed_attention(network, 4, 2)
-    return network(draw("x", 1, 4, 8, 8, 6), torch.tensor([300]), draw("text", 1, 77, 16), torch.tensor([8]))
+    return network(
+        seeded_normal("x", 1, 4, 8, 8, 6), torch.tensor([300]), seeded_normal("text", 1, 77, 16), torch.tensor([8])
+    )
 
 
 def dynamicrafter() -> Tensor:
     sizes = SMALL | {"attention_levels": LEVELS, "head_channels": 8, "norm_num_groups": 4, "frame_tokens": 2}
-    network = fill(DynamiCrafterUNet(**sizes), "dynamicrafter")
-    image = draw("image", 2, 2 * 5, 16)
-    return network(draw("x", 2, 8, 5, 8, 6), torch.tensor([7, 640]), draw("text", 2, 77, 16), image)
+    network = fill_seeded_weights(DynamiCrafterUNet(**sizes), "dynamicrafter")
+    image = seeded_normal("image", 2, 2 * 5, 16)
+    return network(seeded_normal("x", 2, 8, 5, 8, 6), torch.tensor([7, 640]), seeded_normal("text", 2, 77, 16), image)
 
 
 def seine() -> Tensor:
-    # One head is 40 channels wide in the original too: the rotary embedding takes the first 32 of them.
+    # A head has 40 channels, as in the original model. The rotary embedding applies to the first 32.
     sizes = SMALL | {"block_out_channels": (40, 80), "attention_levels": LEVELS, "num_attention_heads": (1, 2)}
-    network = fill(SeineUNet(**sizes, norm_num_groups=8, num_frames=5), "seine")
-    return network(draw("x", 2, 9, 5, 8, 6), torch.tensor([7, 640]), draw("text", 2, 77, 16))
+    network = fill_seeded_weights(SeineUNet(**sizes, norm_num_groups=8, num_frames=5), "seine")
+    return network(seeded_normal("x", 2, 9, 5, 8, 6), torch.tensor([7, 640]), seeded_normal("text", 2, 77, 16))
 
 
 def i2vgen_xl() -> Tensor:
     network = I2VGenXLUNet(**SMALL, **block_types(LEVELS), attention_head_dim=8, norm_num_groups=4)
-    double_image_latents(fill(network, "i2vgen_xl"))
+    double_image_latents(fill_seeded_weights(network, "i2vgen_xl"))
     steps, fps = torch.tensor([7, 640]), torch.tensor([8, 16])
-    latents, text = draw("image latents", 2, 4, 5, 32, 32), draw("text", 2, 77, 16)
-    return network(draw("x", 2, 4, 5, 32, 32), steps, fps, latents, draw("image", 2, 1, 16), text, return_dict=False)[0]
+    latents, text = seeded_normal("image latents", 2, 4, 5, 32, 32), seeded_normal("text", 2, 77, 16)
+    return network(
+        seeded_normal("x", 2, 4, 5, 32, 32),
+        steps,
+        fps,
+        latents,
+        seeded_normal("image", 2, 1, 16),
+        text,
+        return_dict=False,
+    )[0]
 
 
 def refiner() -> Tensor:
     network = UNet3DConditionModel(**SMALL, **block_types(LEVELS), attention_head_dim=8, norm_num_groups=4)
-    pad_rows_when_downsampling(fill(network, "refiner"))
-    return network(draw("x", 2, 4, 5, 10, 6), torch.tensor([7, 640]), draw("text", 2, 77, 16)).sample
+    pad_rows_when_downsampling(fill_seeded_weights(network, "refiner"))
+    return network(seeded_normal("x", 2, 4, 5, 10, 6), torch.tensor([7, 640]), seeded_normal("text", 2, 77, 16)).sample
 
 
 def streaming_t2v() -> Tensor:
@@ -118,26 +133,28 @@ def streaming_t2v() -> Tensor:
     )  # fmt: skip
     network = StreamingNetwork(config)
     resize_temporal_parts(network, head_dim=8, heads=2, norm_groups=4, conv_groups=4)
-    fill(network, "streaming_t2v")
-    prepared = network.prepare(draw("text", 2, 77, 16), draw("anchor", 2, 1, 16), draw("frames", 2, 3, 3, 64, 48))
-    return network(draw("x", 2, 4, 6, 8, 6), torch.tensor(501), prepared)
+    fill_seeded_weights(network, "streaming_t2v")
+    prepared = network.prepare(
+        seeded_normal("text", 2, 77, 16), seeded_normal("anchor", 2, 1, 16), seeded_normal("frames", 2, 3, 3, 64, 48)
+    )
+    return network(seeded_normal("x", 2, 4, 6, 8, 6), torch.tensor(501), prepared)
 
 
 def stdit3() -> Tensor:
     sizes = {"depth": 2, "hidden_size": 32, "num_heads": 2, "caption_channels": 12, "model_max_length": 6}
-    network = fill(STDiT3(STDiT3Config.from_json(sizes)), "stdit3")
+    network = fill_seeded_weights(STDiT3(STDiT3Config.from_json(sizes)), "stdit3")
     mask = torch.tensor([[1, 1, 1, 0, 0, 0], [1, 1, 1, 1, 1, 0]])[:, None, None]
-    live = torch.tensor([[False, True, True], [True, True, True]])
-    text, fps = draw("text", 2, 1, 6, 12), torch.tensor([8.0, 16.0])
-    out = network(draw("x", 2, 4, 3, 7, 6), torch.tensor([40.5, 700.0]), text, mask, fps, 56.0, 48.0, live)
-    return out.transpose(1, 2)[live]
+    active = torch.tensor([[False, True, True], [True, True, True]])
+    text, fps = seeded_normal("text", 2, 1, 6, 12), torch.tensor([8.0, 16.0])
+    out = network(seeded_normal("x", 2, 4, 3, 7, 6), torch.tensor([40.5, 700.0]), text, mask, fps, 56.0, 48.0, active)
+    return out.transpose(1, 2)[active]
 
 
 def temporal_vae() -> Tensor:
     sizes = {"filters": 8, "num_res_blocks": 1, "channel_multipliers": [1, 1, 2, 2], "num_groups": 4}
-    network = fill(TemporalVAE(TemporalVAEConfig.from_json(sizes)), "temporal_vae")
+    network = fill_seeded_weights(TemporalVAE(TemporalVAEConfig.from_json(sizes)), "temporal_vae")
     assert isinstance(network, TemporalVAE)
-    mean, _ = network.encode(draw("x", 1, 4, 9, 4, 6))
+    mean, _ = network.encode(seeded_normal("x", 1, 4, 9, 4, 6))
     return network.decode(mean, 9)
 
 
@@ -146,37 +163,41 @@ def inpaint() -> Tensor:
         "num_attention_heads": 2, "attention_head_dim": 24, "num_layers": 2, "cross_attention_dim": 48,
         "caption_channels": 16, "sample_size": [4, 6], "sample_size_t": 3,
     }  # fmt: skip
-    network = fill(InpaintTransformer.from_json(sizes), "inpaint")
+    network = fill_seeded_weights(InpaintTransformer.from_json(sizes), "inpaint")
     mask = fold_mask(inpainting_mask(9, (0,), 4, 6)).expand(2, -1, -1, -1, -1)
-    x = torch.cat([draw("x", 2, 4, 3, 4, 6), draw("masked", 2, 4, 3, 4, 6), mask], dim=1)
-    kept = torch.tensor([[1, 1, 1, 0, 0], [1, 1, 1, 1, 1]])[:, None]
-    return network(x, torch.tensor([7, 640]), draw("text", 2, 1, 5, 16), kept)
+    x = torch.cat([seeded_normal("x", 2, 4, 3, 4, 6), seeded_normal("masked", 2, 4, 3, 4, 6), mask], dim=1)
+    text_mask = torch.tensor([[1, 1, 1, 0, 0], [1, 1, 1, 1, 1]])[:, None]
+    return network(x, torch.tensor([7, 640]), seeded_normal("text", 2, 1, 5, 16), text_mask)
 
 
 def causal_vae() -> Tensor:
     sizes = {"hidden_size": 8, "hidden_size_mult": [1, 1, 2, 2], "num_res_blocks": 1, "norm_groups": 4}
-    network = fill(CausalVAE(CausalVAEConfig.from_json(sizes)), "causal_vae")
+    network = fill_seeded_weights(CausalVAE(CausalVAEConfig.from_json(sizes)), "causal_vae")
     assert isinstance(network, CausalVAE)
-    mean, _ = network.encode(draw("x", 1, 3, 5, 16, 24))
+    mean, _ = network.encode(seeded_normal("x", 1, 3, 5, 16, 24))
     return network.decode(mean)
 
 
 def amt_s() -> Tensor:
-    network = fill(AmtS(), "amt_s")
+    network = fill_seeded_weights(AmtS(), "amt_s")
     with torch.no_grad():
         for name, parameter in network.named_parameters():
             if name.rpartition(".")[0].endswith(("block.2", "head.2")):
-                parameter *= 0.15  # what ends a part: flows stay inside of the picture, and colours between 0 and 1
-    return network(draw("before", 1, 3, 128, 144).sigmoid(), draw("after", 1, 3, 128, 144).sigmoid())[..., ::4, ::4]
+                parameter *= 0.15  # small output layers keep the flow inside the frame and the colors in 0..1
+    return network(seeded_normal("before", 1, 3, 128, 144).sigmoid(), seeded_normal("after", 1, 3, 128, 144).sigmoid())[
+        ..., ::4, ::4
+    ]
 
 
 def viclip() -> Tensor:
     sizes = ViClipConfig(width=32, layers=2, heads=2, text_width=16, text_layers=2, text_heads=2, features=24)
-    network = fill(ViClip(sizes), "viclip")
+    network = fill_seeded_weights(ViClip(sizes), "viclip")
     assert isinstance(network, ViClip)
     tokens = torch.zeros(1, 32, dtype=torch.long)
     tokens[0, :5] = torch.tensor([49406, 320, 736, 3360, 49407])
-    return torch.cat([network.vision_encoder(draw("pictures", 1, 8, 3, 224, 224)), network.text_encoder(tokens)])
+    return torch.cat(
+        [network.vision_encoder(seeded_normal("pictures", 1, 8, 3, 224, 224)), network.text_encoder(tokens)]
+    )
 
 
 NETWORKS: Mapping[str, Callable[[], Tensor]] = {
@@ -190,7 +211,7 @@ NETWORKS: Mapping[str, Callable[[], Tensor]] = {
 
 @torch.no_grad()
 def compute(name: str) -> Tensor:
-    """Returns the output of a network of `NETWORKS` on its own inputs."""
+    """Return the output of a network in `NETWORKS` for its seeded inputs."""
     return NETWORKS[name]().contiguous()
 
 

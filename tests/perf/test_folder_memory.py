@@ -101,8 +101,10 @@ def test_peak_memory_is_flat(tmp_path, baseline, num_videos, num_frames):
 
 def test_planning_all_real_videos_takes_little_memory(tmp_path):
     manifest = handed("real", "manifest.csv")
-    own, _ = measure(tmp_path, "score", "--manifest", manifest, "--profile", "gate", "--dry-run", installation="full")
-    assert own <= 400
+    parent_peak, _ = measure(
+        tmp_path, "score", "--manifest", manifest, "--profile", "gate", "--dry-run", installation="full"
+    )
+    assert parent_peak <= 400
 
 
 @pytest.mark.parametrize("installation", ["full", "light"])
@@ -117,9 +119,9 @@ def test_real_videos_are_scored_and_reported_with_the_default_metrics(tmp_path, 
     # Workers do not inherit the import hook that simulates the light installation.
     workers = 2 if installation == "full" else 1
     options = ["--manifest", "videos.json", "--frames", 64, "--workers", workers, "--no-cache", "--json", "all.json"]
-    own, worker = measure(tmp_path, "score", *options, "--out", "run", installation=installation)
-    assert max(own, worker) <= 600
-    assert own + 2 * worker < 2000
+    parent_peak, worker = measure(tmp_path, "score", *options, "--out", "run", installation=installation)
+    assert max(parent_peak, worker) <= 600
+    assert parent_peak + 2 * worker < 2000
     videos = json.loads((tmp_path / "all.json").read_text())["videos"]
     assert [video["num_frames"] for video in videos] == [64] * 4
     assert all(video["values"][name] is not None for video in videos for name in ("scuts", "stillness", "exposure"))

@@ -22,5 +22,5 @@ def test_resident_memory_is_flat_over_a_long_video():
         return psutil.Process().memory_info().rss / 2**20
 
     first = resident_after(48)
-    # One flow field is 2 MiB: keeping one per pair, or pinning the heap between them, would add 240.
+    # One flow field is 2 MiB. Keeping one per pair, or fragmenting the heap with them, would add 240 MiB.
     assert resident_after(120) - first < 60

@@ -73,10 +73,10 @@ def test_streaming_raft_gives_the_same_flow_with_fewer_flops(model):
     frames = make_pan(3, 256)
     stream = RaftFlow(model).stream()
     assert len(list(stream.push(frames[:2]))) == 1
-    ours, theirs = [], []
+    ours, reference_results = [], []
     our_flops = count_flops(lambda: ours.extend(stream.push(frames[2:])))
-    reference_flops = count_flops(lambda: theirs.append(reference_flow(model, frames[1:])))
-    flow, reference = ours[0].flow, theirs[0]
+    reference_flops = count_flops(lambda: reference_results.append(reference_flow(model, frames[1:])))
+    flow, reference = ours[0].flow, reference_results[0]
     assert (flow - reference).abs().max() <= 1e-4
     assert compute_mawe(frames[1:], flow) == pytest.approx(compute_mawe(frames[1:], reference), rel=1e-5)
     assert reference_flops / our_flops >= 1.4
@@ -97,16 +97,16 @@ def test_streaming_raft_gives_the_same_flow_faster(benchmark, model, side, pairs
         flows += [pair.flow for pair in stream.push(frames[i + 1 : i + 2])]
         reference_seconds.append(middle - begin)
         seconds.append(time.process_time() - middle)
-    ours, theirs = torch.cat(flows), torch.cat(reference)
+    ours, reference_results = torch.cat(flows), torch.cat(reference)
     speedup = min(reference_seconds) / min(seconds)
     benchmark.extra_info |= {
         "speedup": speedup,
-        "largest_flow": float(theirs.abs().max()),
-        "flow_difference": float((ours - theirs).abs().max()),
+        "largest_flow": float(reference_results.abs().max()),
+        "flow_difference": float((ours - reference_results).abs().max()),
     }
     benchmark.pedantic(lambda: list(stream.push(frames[:1])), rounds=1)
-    assert (ours - theirs).abs().max() <= 1e-4
-    assert compute_mawe(frames, ours) == pytest.approx(compute_mawe(frames, theirs), rel=1e-5)
+    assert (ours - reference_results).abs().max() <= 1e-4
+    assert compute_mawe(frames, ours) == pytest.approx(compute_mawe(frames, reference_results), rel=1e-5)
     assert speedup >= REQUIRED_SPEEDUP[side], (reference_seconds, seconds)
 
 

@@ -57,16 +57,16 @@ def time_call(run, *arguments):
     return time.process_time() - begin, result
 
 
-def compare_speed(benchmark, ours, theirs, rounds=2):
-    """Return the speedup of `ours` over `theirs`, from their best times in `rounds` rounds, and both results."""
-    mine, plain = [], []
+def compare_speed(benchmark, ours, reference, rounds=2):
+    """Return the speedup of `ours` over `reference`, from their best times in `rounds` rounds, and both results."""
+    our_times, reference_times = [], []
     for _ in range(rounds):
-        plain.append(time_call(theirs))
-        mine.append(time_call(ours))
-    speedup = min(s for s, _ in plain) / min(s for s, _ in mine)
-    benchmark.extra_info |= {"speedup": speedup, "seconds": min(s for s, _ in mine)}
+        reference_times.append(time_call(reference))
+        our_times.append(time_call(ours))
+    speedup = min(s for s, _ in reference_times) / min(s for s, _ in our_times)
+    benchmark.extra_info |= {"speedup": speedup, "seconds": min(s for s, _ in our_times)}
     benchmark.pedantic(lambda: None, rounds=1)
-    return speedup, mine[0][1], plain[0][1]
+    return speedup, our_times[0][1], reference_times[0][1]
 
 
 @pytest.mark.by_hand
@@ -85,8 +85,8 @@ def test_dino_features_in_batches(benchmark, tmp_path):
                 results.append(network(image[None]))
         return torch.cat(results)
 
-    speedup, ours, theirs = compare_speed(benchmark, lambda: loaded.features(frames), plain)
-    assert (ours - theirs).abs().max() < 1e-4
+    speedup, ours, reference = compare_speed(benchmark, lambda: loaded.features(frames), plain)
+    assert (ours - reference).abs().max() < 1e-4
     assert speedup >= DINO_SPEEDUP, speedup
 
 
@@ -108,8 +108,8 @@ def test_clip_features_without_gradients(benchmark, tmp_path):
     def ours():
         return torch.cat([loaded.images(frames[i : i + 8]) for i in range(0, len(frames), 8)])
 
-    speedup, mine, theirs = compare_speed(benchmark, ours, lambda: model.encode_image(loaded.pixels(frames)))
-    assert (mine - theirs).abs().max() < 1e-4
+    speedup, our_result, reference = compare_speed(benchmark, ours, lambda: model.encode_image(loaded.pixels(frames)))
+    assert (our_result - reference).abs().max() < 1e-4
     assert speedup >= CLIP_SPEEDUP, speedup
 
 
@@ -147,11 +147,11 @@ def test_flow_of_the_dynamic_degree(benchmark):
             pairs = itertools.pairwise(images)
             return torch.cat([network(a[None], b[None], num_flow_updates=VBENCH_UPDATES)[-1] for a, b in pairs])
 
-    mine, theirs = time_call(ours), time_call(plain)
-    speedup = (theirs[0] / 3) / (mine[0] / 2)
+    our_result, reference = time_call(ours), time_call(plain)
+    speedup = (reference[0] / 3) / (our_result[0] / 2)
     benchmark.extra_info["speedup"] = speedup
     benchmark.pedantic(lambda: None, rounds=1)
-    assert (mine[1] - theirs[1]).abs().max() <= 1e-3
+    assert (our_result[1] - reference[1]).abs().max() <= 1e-3
     assert speedup >= RAFT_SPEEDUP, speedup
 
 

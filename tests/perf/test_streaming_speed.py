@@ -77,9 +77,9 @@ def runs() -> tuple[Run, Run]:
 
 
 def measure_cpu_seconds(run: Run) -> float:
-    began = time.process_time()
+    start_time = time.process_time()
     run()
-    return time.process_time() - began
+    return time.process_time() - start_time
 
 
 @pytest.mark.slow

@@ -53,21 +53,26 @@ GPU_SEED_OFFSET = 2**63
 
 
 class FakeCudaTensor(Tensor):
-    """A tensor on the simulated GPU. Its data is stored in the CPU tensor `held`."""
+    """A tensor on the simulated GPU. Its data is stored in `cpu_tensor`."""
 
-    held: Tensor
+    cpu_tensor: Tensor
 
     def __new__(cls, value: Tensor, requires_grad: bool = False) -> Tensor:
         """Create a parameter. Accelerate creates parameters by calling the class of the ones that it replaces."""
         return torch.nn.Parameter(value, requires_grad)
 
     @classmethod
-    def from_cpu(cls, held: Tensor) -> FakeCudaTensor:
+    def from_cpu(cls, cpu_tensor: Tensor) -> FakeCudaTensor:
         """Wrap a CPU tensor without copying it."""
         tensor: FakeCudaTensor = Tensor._make_wrapper_subclass(
-            cls, held.shape, strides=held.stride(), storage_offset=held.storage_offset(), dtype=held.dtype, device=GPU
+            cls,
+            cpu_tensor.shape,
+            strides=cpu_tensor.stride(),
+            storage_offset=cpu_tensor.storage_offset(),
+            dtype=cpu_tensor.dtype,
+            device=GPU,
         )
-        tensor.held = held
+        tensor.cpu_tensor = cpu_tensor
         return tensor
 
     __torch_function__ = torch._C._disabled_torch_function_impl
@@ -80,14 +85,14 @@ class FakeCudaTensor(Tensor):
         return self.cpu().tolist()
 
     def __repr__(self) -> str:
-        return f"{self.held!r} on the simulated GPU"
+        return f"{self.cpu_tensor!r} on the simulated GPU"
 
     def __format__(self, form: str) -> str:
         return format(repr(self) if self.ndim else self.item(), form)
 
     def __float__(self) -> float:
         hidden = torch._C._dispatch_tls_is_dispatch_key_excluded(torch._C.DispatchKey.Python)
-        return float(self.held if hidden else super().__float__())  # hidden inside of `torch.Tensor([...])`
+        return float(self.cpu_tensor if hidden else super().__float__())  # hidden inside of `torch.Tensor([...])`
 
 
 class Generator(torch.Generator):
@@ -192,7 +197,7 @@ def map_tensors(values: Any, transform: Callable[[Tensor], Any]) -> Any:
 
 def unwrap(tensor: Tensor) -> Tensor:
     """Return the CPU tensor that stores a tensor's data."""
-    return tensor.held if isinstance(tensor, FakeCudaTensor) else tensor
+    return tensor.cpu_tensor if isinstance(tensor, FakeCudaTensor) else tensor
 
 
 def check_operands(name: str, function: Any, tensors: Sequence[Tensor]) -> None:
@@ -248,8 +253,10 @@ def find_call_site() -> str:
 
 def make_result_wrapper(inputs: Sequence[FakeCudaTensor]) -> Callable[[Tensor], Tensor]:
     """Return a function that wraps results as GPU tensors. In-place operators get their input tensor back."""
-    by_data_id = {id(tensor.held): tensor for tensor in inputs}
-    return lambda held: by_data_id[id(held)] if id(held) in by_data_id else FakeCudaTensor.from_cpu(held)
+    by_data_id = {id(tensor.cpu_tensor): tensor for tensor in inputs}
+    return lambda cpu_tensor: (
+        by_data_id[id(cpu_tensor)] if id(cpu_tensor) in by_data_id else FakeCudaTensor.from_cpu(cpu_tensor)
+    )
 
 
 @contextmanager

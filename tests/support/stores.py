@@ -40,7 +40,7 @@ def info(name: str, methods: Sequence[str], *, prompts: Sequence[Prompt] = PROMP
 
 def record(method: str, prompt: Prompt, value: float, frames: int = 24, **changes: object) -> Record:
     score = StoredScore(value, {}, {"values": [value] * frames}, "1", "", {"scale": 1.0})
-    made = Record(
+    base_record = Record(
         key=f"{method}-{prompt.id}-{frames}",
         method=method,
         title=method.title(),
@@ -56,16 +56,16 @@ def record(method: str, prompt: Prompt, value: float, frames: int = 24, **change
         video_bytes=1,
         scores={"wobble": score},
     )
-    return replace(made, **changes)
+    return replace(base_record, **changes)
 
 
-def run(folder: Path, about: RunInfo, values: dict[str, float], frames: int = 24, **changes: object) -> Store:
-    """Return a store as a command leaves it: run.json extended by `about`, and a record per method and prompt."""
+def run(folder: Path, run_info: RunInfo, values: dict[str, float], frames: int = 24, **changes: object) -> Store:
+    """Return a store as a command leaves it: run.json extended by `run_info`, and a record per method and prompt."""
     store = Store(folder)
     earlier = store.info_or_none()
-    store.open(about if earlier is None else merge_run_info(earlier, about))
+    store.open(run_info if earlier is None else merge_run_info(earlier, run_info))
     for method, value in values.items():
-        for index, prompt in enumerate(about.prompts):
+        for index, prompt in enumerate(run_info.prompts):
             store.save(record(method, prompt, value + index, frames, **changes))
     return store
 

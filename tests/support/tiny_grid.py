@@ -1,4 +1,4 @@
-"""A grid that runs in a moment: a profile, a plugin method and metric, and stored first chunks."""
+"""A tiny grid that runs quickly: a profile, a plugin method and metric, and stored first chunks."""
 
 from __future__ import annotations
 
@@ -117,10 +117,10 @@ def arguments(*options: str, methods: str = "walk", out: str = "out") -> list[st
     return ["run", "--methods", methods, "--out", out, *fixed, *options]
 
 
-def call(*words: str) -> int:
+def call(*argv: str) -> int:
     """Run a command in this process and return its exit code."""
     try:
-        main(list(words))
+        main(list(argv))
     except SystemExit as ended:
         return int(ended.code or 0)
     return 0

@@ -11,7 +11,7 @@ from safetensors.torch import save_file
 
 from metrics.alignment.clip import ClipScore
 from tests.conftest import golden
-from tests.parity.clips import named, read_clip
+from tests.parity.clips import matching_names, read_clip
 
 GOLDEN = golden("metrics")
 
@@ -28,7 +28,7 @@ def recorded():
 
 @pytest.fixture(scope="module", params=["gelu", "quickgelu"])
 def tiny(request, tmp_path_factory):
-    """The tiny CLIP of the goldens, as a folder open_clip reads."""
+    """An open_clip model folder with the tiny CLIP model of the golden data."""
     folder = tmp_path_factory.mktemp(request.param)
     config = json.loads((GOLDEN / "clip" / "config.json").read_text())
     model = {**config, "quick_gelu": request.param == "quickgelu"}
@@ -41,7 +41,7 @@ def tiny(request, tmp_path_factory):
 
 with np.load(GOLDEN / "clip" / "clip_golden.npz") as file:
     ARRAYS = file.files
-CLIP_NAMES = named("(.+)__cos_gelu", ARRAYS)
+CLIP_NAMES = matching_names("(.+)__cos_gelu", ARRAYS)
 
 
 @pytest.mark.parametrize("clip", CLIP_NAMES)
@@ -72,11 +72,11 @@ def test_raw_features(tiny, recorded):
     np.testing.assert_allclose(arrays["text"], recorded[f"text_raw_{activation}"][0], atol=1e-4)
 
 
-@pytest.mark.parametrize("key", named(r"(pre\d+_pil_.+)", ARRAYS))
+@pytest.mark.parametrize("key", matching_names(r"(pre\d+_pil_.+)", ARRAYS))
 def test_preprocessing_matches_the_reference(recorded, key):
     size, _, clip = key.removeprefix("pre").split("_", 2)
     fitted = image_transform_v2(PreprocessCfg(size=int(size), mean=(0, 0, 0), std=(1, 1, 1)), is_train=False)
     expected = recorded[key].reshape(-1, int(size), int(size), 3)
-    for frame, picture in zip(read_clip(clip), expected, strict=False):
+    for frame, expected_pixels in zip(read_clip(clip), expected, strict=False):
         pixels = 255 * fitted(Image.fromarray(frame)).permute(1, 2, 0)
-        np.testing.assert_array_equal(pixels.round().numpy(), picture)
+        np.testing.assert_array_equal(pixels.round().numpy(), expected_pixels)

@@ -10,12 +10,12 @@ import pytest
 from metrics.aggregation.drift import DRIFTS, segment_starts, vde
 from metrics.aggregation.helios import eight_frames_at_both_ends, rating
 from tests.conftest import golden
-from tests.parity.clips import named
+from tests.parity.clips import matching_names
 
 DRIFT = json.loads(golden("quality", "drift.json", travels=False).read_text(encoding="utf-8"))
 
 with np.load(golden("quality", "aesthetic.npz", travels=False)) as _file:
-    AESTHETIC = {clip: _file[f"{clip}__per_frame"] for clip in named("(.+)__per_frame", _file.files)}
+    AESTHETIC = {clip: _file[f"{clip}__per_frame"] for clip in matching_names("(.+)__per_frame", _file.files)}
 
 
 def mean_window(series):
@@ -40,8 +40,8 @@ def test_definitions_on_given_series(name):
 
 @pytest.mark.parametrize("case", DRIFT["vde"], ids=lambda case: f"{case['kind']}-{case['weights']}")
 def test_video_drift_error(case):
-    found = vde(case["chunk_scores"], case["weights"])
-    assert found == pytest.approx(float(case["vde"]), rel=1e-6, abs=1e-6)  # "inf" is a text in the file
+    actual = vde(case["chunk_scores"], case["weights"])
+    assert actual == pytest.approx(float(case["vde"]), rel=1e-6, abs=1e-6)  # the file stores "inf" as a string
 
 
 def test_infinite_drift_error_is_undefined():
@@ -60,8 +60,8 @@ def test_helios_aesthetic_drift_of_the_golden_scores(clip):
     case = DRIFT["helios_aesthetic"][clip]
     scores = AESTHETIC[clip].astype(np.float64) / 10
     assert len(scores) == case["frames"]
-    found = DRIFTS["start_end_15"].read(mean_window(scores), len(scores), 10.0)
-    assert found == pytest.approx(case["drift"], abs=1e-5)  # the golden scores are recomputed ones, within 2e-7
+    actual = DRIFTS["start_end_15"].read(mean_window(scores), len(scores), 10.0)
+    assert actual == pytest.approx(case["drift"], abs=1e-5)  # the golden scores were recomputed, to within 2e-7
 
 
 @pytest.mark.parametrize("dimension", DRIFT["helios_ratings_long"])

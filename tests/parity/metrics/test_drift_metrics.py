@@ -27,8 +27,8 @@ def test_color_drift(name: str) -> None:
     expected = COLORS["clips"][name]
     assert result.value == pytest.approx(100 * (1 - expected["whole"]["l1"] / 2), abs=1e-6)
     for end in (1, 8):
-        own = ColorDrift().window(result.series, 0, end)
-        assert own == pytest.approx(100 * (1 - expected[f"end_{end}"]["l1"] / 2), abs=1e-6)
+        window_value = ColorDrift().window(result.series, 0, end)
+        assert window_value == pytest.approx(100 * (1 - expected[f"end_{end}"]["l1"] / 2), abs=1e-6)
     assert ColorDrift().window(result.series, 1, 4) is None
 
 
@@ -86,7 +86,7 @@ def test_motion_drift(given_flow, name):
 def test_chunk_discontinuity(given_flow, name):
     motion = JUMPS[name]["mean_flow_per_pair"]
     positions = [0]
-    for step in motion:  # there and back again, so that every place is a grey level
+    for step in motion:  # reverse at the end of the range, so that every position is a valid gray level
         positions.append(positions[-1] + (step if positions[-1] + step < 256 else -step))
     for jumps, expected in JUMPS[name]["score_by_k"].items():
         result = score_positions(ChunkDiscontinuity(jumps=int(jumps)), 8.0, positions, side=16)

@@ -35,14 +35,14 @@ def test_psnr_uses_the_mean_squared_error(name: str) -> None:
     assert value == (IDENTICAL_PSNR if name == "equal" else pytest.approx(expected["own_whole"]["psnr"], rel=1e-6))
     assert parts["mean_of_frames"] == pytest.approx(expected["scripts"]["teacache"]["psnr"], abs=1e-3)
     for window in expected["own_windows_1s"]:
-        own = Psnr().window({"error": errors.tolist()}, *window["frames"])
-        assert own == (IDENTICAL_PSNR if window["psnr"] == "inf" else pytest.approx(window["psnr"], rel=1e-6))
+        score = Psnr().window({"error": errors.tolist()}, *window["frames"])
+        assert score == (IDENTICAL_PSNR if window["psnr"] == "inf" else pytest.approx(window["psnr"], rel=1e-6))
 
 
 def test_the_two_videos_may_come_in_different_chunks(monkeypatch: pytest.MonkeyPatch) -> None:
-    whole, _, _ = score_clip("noisy", Psnr(str(REFERENCE)))
-    monkeypatch.setattr(reader, "CHUNK_PIXELS", 0)  # one frame at a time, as where frames are large
-    assert score_clip("noisy", Psnr(str(REFERENCE)))[0] == whole
+    expected, _, _ = score_clip("noisy", Psnr(str(REFERENCE)))
+    monkeypatch.setattr(reader, "CHUNK_PIXELS", 0)  # one frame at a time, as for large frames
+    assert score_clip("noisy", Psnr(str(REFERENCE)))[0] == expected
 
 
 @pytest.mark.parametrize("name", VALUES["pairs"])
@@ -54,9 +54,9 @@ def test_ssim_has_a_gaussian_window_and_no_border(name: str) -> None:
 
 
 def test_ssim_does_not_depend_on_the_strip_height(monkeypatch: pytest.MonkeyPatch) -> None:
-    whole, _, _ = score_clip("noisy", Ssim(str(REFERENCE)))
+    expected, _, _ = score_clip("noisy", Ssim(str(REFERENCE)))
     monkeypatch.setattr(fidelity, "SSIM_STRIP_ROWS", 7)
-    assert score_clip("noisy", Ssim(str(REFERENCE)))[0] == pytest.approx(whole, rel=1e-12)
+    assert score_clip("noisy", Ssim(str(REFERENCE)))[0] == pytest.approx(expected, rel=1e-12)
 
 
 @pytest.mark.parametrize("package", ["here", "missing"])

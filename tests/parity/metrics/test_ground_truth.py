@@ -23,7 +23,7 @@ SCENE = parse("a striped red square sliding left and right on sand, the camera p
 
 
 def mean_flow_errors(estimator, weights, clips):
-    """Return the mean errors of an estimator by reading."""
+    """Return the mean errors of an estimator, by column."""
     rows = [row for clip in range(clips) for row in measure_flow_error(estimator, weights, clip)]
     return pd.DataFrame(rows).mean(numeric_only=True)
 
@@ -41,11 +41,11 @@ def test_toy_raft_is_more_accurate_than_dis():
 
 def test_true_integer_flow_has_no_warp_error():
     clip = Clip(parse("a red square standing still on sand, the camera pans left"), 5)
-    step = 2.0 / clip.flow(0, 1)[0][0, 0, 0]  # so many frames that the ground moves by two pixels
+    step = 2.0 / clip.flow(0, 1)[0][0, 0, 0]  # the time in which the background moves by two pixels
     frames = torch.from_numpy(clip.render_at(np.array([0.0, step]))).permute(0, 3, 1, 2)
-    true = torch.from_numpy(clip.flow(0, step)[0])[None]
-    true[:, :, 12:] = torch.nan  # the square is below
-    numbers = pair_numbers(frames[:1], frames[1:], true)
+    true_flow = torch.from_numpy(clip.flow(0, step)[0])[None]
+    true_flow[:, :, 12:] = torch.nan  # exclude the rows that contain the square
+    numbers = pair_numbers(frames[:1], frames[1:], true_flow)
     assert int(numbers.known[0]) == 12 * 62
     assert float(numbers.warp_error[0]) < 0.01
 
@@ -69,16 +69,16 @@ def compute_scores(fault, num_frames=64):
 
 
 def test_seams_are_seen_by_the_seam_metric_and_not_by_scuts():
-    sound, jumping = compute_scores(Fault("seam", 0, 16, 16)), compute_scores(Fault("seam", 2, 16, 16))
-    assert jumping["scuts"].value == sound["scuts"].value == 0
-    assert jumping["seams"].value > 1.3 * sound["seams"].value
+    clean, jumping = compute_scores(Fault("seam", 0, 16, 16)), compute_scores(Fault("seam", 2, 16, 16))
+    assert jumping["scuts"].value == clean["scuts"].value == 0
+    assert jumping["seams"].value > 1.3 * clean["seams"].value
 
 
 def test_freezing_is_seen_by_stillness_and_not_by_the_warp_error():
-    sound, frozen = compute_scores(Fault("freeze", 0)), compute_scores(Fault("freeze", 48, 16))
-    assert frozen["stillness"].value > 70 > sound["stillness"].value
+    clean, frozen = compute_scores(Fault("freeze", 0)), compute_scores(Fault("freeze", 48, 16))
+    assert frozen["stillness"].value > 70 > clean["stillness"].value
     assert frozen["stillness"].parts["flag"] == "frozen"
-    assert frozen["mawe"].parts["mean_warp_error"] < 0.5 * sound["mawe"].parts["mean_warp_error"]
+    assert frozen["mawe"].parts["mean_warp_error"] < 0.5 * clean["mawe"].parts["mean_warp_error"]
 
 
 def test_warp_error_increases_with_flicker():

@@ -15,7 +15,7 @@ from metrics.flow.resizing import resize_frames
 from metrics.flow.warping import forward_warp, pair_numbers
 from metrics.motion.mawe import Mawe
 from tests.conftest import golden
-from tests.parity.clips import named, read_clip
+from tests.parity.clips import matching_names, read_clip
 from tests.parity.goldens import official_mawe
 
 GOLDEN = golden("metrics")
@@ -36,7 +36,7 @@ def load(name):
 
 
 def get_clip_name(name, data):
-    """Return the clip of a file: the one it names, or its own name; "resized_CLIP_SIZE" where there is a size."""
+    """Return the name of the clip that a golden file refers to. Resized cases are named "resized_CLIP_SIZE"."""
     if "clip" in data:
         return str(data["clip"])
     return name.removeprefix("resized_").rsplit("_", 1)[0] if "size" in data else name
@@ -50,7 +50,7 @@ def test_clips_match_the_hashes_of_the_goldens():
 
 
 class ReplayedFlow:
-    """A flow estimator that replays a flow."""
+    """A flow estimator that returns precomputed flow."""
 
     device = "cpu"
 
@@ -137,7 +137,7 @@ def test_splat_corner_cases():
 
 
 def fill_seeded(seed, expected_sha256):
-    """A raft_large with the golden's weights: made by the rule the goldens ship with, checked by hash."""
+    """Return a raft_large with the seeded weights of the golden data, verified by their hash."""
     spec = importlib.util.spec_from_file_location("raft_fill", GOLDEN / "raft_fill.py")
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
@@ -152,7 +152,7 @@ def fill_seeded(seed, expected_sha256):
 def test_seeded_raft_large():
     data = load("raft_large_seeded")
     model = fill_seeded(int(data["weights_seed"]), str(data["weights_sha256"]))
-    for clip in named("(.+)__flow", data):
+    for clip in matching_names("(.+)__flow", data):
         size = tuple(int(s) for s in data[f"{clip}__size"])
         frames = resize_frames(read_clip(clip)[data[f"{clip}__frames"]], size)
         stream = RaftFlow(model).stream()

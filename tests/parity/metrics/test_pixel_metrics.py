@@ -29,22 +29,22 @@ def scores(name, **metrics):
 @pytest.mark.parametrize("clip", EXPOSURE)
 def test_exposure(clip):
     expected = EXPOSURE[clip]
-    found = scores(clip, exposure=Exposure())["exposure"]
-    assert found.value == pytest.approx(expected["value"], abs=1e-4)  # 100 times a share: 1e-6 of it
-    assert found.parts["frames_per_end"] == expected["portion_frames"]
+    actual = scores(clip, exposure=Exposure())["exposure"]
+    assert actual.value == pytest.approx(expected["value"], abs=1e-4)  # in percent, so 1e-6 as a fraction
+    assert actual.parts["frames_per_end"] == expected["portion_frames"]
     for name, change in expected["delta"].items():
-        assert found.parts[f"{name}_change"] == pytest.approx(change, abs=1e-6), name
+        assert actual.parts[f"{name}_change"] == pytest.approx(change, abs=1e-6), name
     for name, slope in expected["slope_per_10s"].items():
-        assert found.parts[f"{name}_per_10s"] == pytest.approx(slope, abs=1e-6), name
+        assert actual.parts[f"{name}_per_10s"] == pytest.approx(slope, abs=1e-6), name
     for name, series in expected["series"].items():
-        np.testing.assert_allclose(found.series[name], series, atol=1e-6, err_msg=name)
+        np.testing.assert_allclose(actual.series[name], series, atol=1e-6, err_msg=name)
 
 
 @pytest.mark.parametrize("clip", FLICKER)
 def test_flickering(clip):
-    found = scores(clip, flickering=Flickering())["flickering"]
-    np.testing.assert_allclose(found.series["difference"], FLICKER[clip]["pair_mae"], atol=1e-5)
-    assert found.value == pytest.approx(FLICKER[clip]["score"], abs=1e-7)
+    actual = scores(clip, flickering=Flickering())["flickering"]
+    np.testing.assert_allclose(actual.series["difference"], FLICKER[clip]["pair_mae"], atol=1e-5)
+    assert actual.value == pytest.approx(FLICKER[clip]["score"], abs=1e-7)
 
 
 @pytest.mark.parametrize("clip", REPETITION)
@@ -53,26 +53,26 @@ def test_collapse_towards_the_first_frames(clip):
     unit_scale = np.sqrt(frames[0].size) / 255
     for sinks in (1, 3):
         expected = REPETITION[clip][f"sink_{sinks}"]
-        found = scores(clip, it=SinkCollapse(sink_frames=sinks))["it"]
-        np.testing.assert_allclose(np.array(found.series["distance"]) * unit_scale, expected["distance"], atol=1e-6)
-        assert found.value == pytest.approx(expected["drop_percent"], abs=1e-6)
-        assert found.parts["frame"] == expected["drop_frame"]
+        actual = scores(clip, it=SinkCollapse(sink_frames=sinks))["it"]
+        np.testing.assert_allclose(np.array(actual.series["distance"]) * unit_scale, expected["distance"], atol=1e-6)
+        assert actual.value == pytest.approx(expected["drop_percent"], abs=1e-6)
+        assert actual.parts["frame"] == expected["drop_frame"]
 
 
 @pytest.mark.parametrize("clip", REPETITION)
 def test_repetition_by_lag(clip):
     expected = REPETITION[clip]["lags"]
     frames = read_clip(clip)
-    found = lag_distances(frames)
-    np.testing.assert_allclose(found, expected["rms_levels_by_lag"], atol=1e-6)
+    actual = lag_distances(frames)
+    np.testing.assert_allclose(actual, expected["rms_levels_by_lag"], atol=1e-6)
     shortest = min(16, len(frames) // 3)
-    assert shortest + int(found[shortest:].argmin()) == expected["best_lag"]
+    assert shortest + int(actual[shortest:].argmin()) == expected["best_lag"]
 
 
 @pytest.mark.parametrize("clip", REPETITION)
 def test_norepeat_at_given_periods(clip):
     for expected in REPETITION[clip]["norepeat"]:
-        found = norepeat(read_clip(clip), expected["expected"], expected["radius"])
-        assert (found.start, found.length) == (expected["start"], expected["length"])
-        assert found.l2 == pytest.approx(expected["mean_l2_unit_scale"], abs=1e-6)
-        assert found.rms_levels == pytest.approx(expected["mean_rms_levels"], abs=1e-6)
+        actual = norepeat(read_clip(clip), expected["expected"], expected["radius"])
+        assert (actual.start, actual.length) == (expected["start"], expected["length"])
+        assert actual.l2 == pytest.approx(expected["mean_l2_unit_scale"], abs=1e-6)
+        assert actual.rms_levels == pytest.approx(expected["mean_rms_levels"], abs=1e-6)

@@ -90,5 +90,5 @@ def test_frame_rate_hardly_matters():
     native = probe(path).fps
     expected = score_both(frames, native)
     for fps in (8.0, 15.0, 25.0, 30.0):
-        shown = (np.arange(int(len(frames) * fps / native)) * native / fps).astype(int)
-        assert_close(score_both(frames[shown], fps), expected)
+        indices = (np.arange(int(len(frames) * fps / native)) * native / fps).astype(int)
+        assert_close(score_both(frames[indices], fps), expected)

@@ -20,11 +20,11 @@ from metrics.scoring import VideoScorer
 from tests.conftest import golden, handed
 from tests.parity.clips import clip_path
 
-FACTS = json.loads(golden("quality", "transnet.json", travels=False).read_text(encoding="utf-8"))
+REFERENCES = json.loads(golden("quality", "transnet.json", travels=False).read_text(encoding="utf-8"))
 SCENES = json.loads(golden("quality", "transnet_scenes.json", travels=False).read_text(encoding="utf-8"))
 CLIPS = [
     pytest.param(name, marks=pytest.mark.slow if facts["frames"] >= 150 else ())
-    for name, facts in FACTS.items()
+    for name, facts in REFERENCES.items()
     if not name.startswith("_") and (facts["frames"] < 150 or facts["cuts_at_0_1"])
 ]
 """The tested clips. Long clips without a cut are skipped, because they add no coverage."""
@@ -44,7 +44,7 @@ def metric():
 def split_into_shots(probabilities, threshold=0.5):
     """Return each shot's first and last frame, as in the official code (soCzech/TransNetV2, predictions_to_scenes).
 
-    Frames inside of a transition belong to no shot; a shot that the video ends inside of a transition is not listed.
+    Frames within a transition belong to no shot. A transition at the end of the video starts no new shot.
     """
     high = np.asarray(probabilities) > threshold
     rises = [int(i) + 1 for i in np.flatnonzero(high[1:] & ~high[:-1])]
@@ -64,26 +64,26 @@ def rgb24(path, chunk=7):
     """Decode frames as the goldens did, with the library's color conversion instead of ours."""
     with av.open(str(path)) as container:
         frames = (frame.to_ndarray(format="rgb24") for frame in container.decode(container.streams.video[0]))
-        while held := list(itertools.islice(frames, chunk)):
-            yield np.stack(held)
+        while batch := list(itertools.islice(frames, chunk)):
+            yield np.stack(batch)
 
 
 @pytest.mark.parametrize("name", CLIPS)
 def test_probabilities_cuts_and_shots(metric, expected, name):
-    facts = FACTS[name]
+    reference = REFERENCES[name]
     scorer, digest = VideoScorer({"tcuts": metric}, "", 10.0), hashlib.sha256()
     for frames in rgb24(find_clip(name)):
         scorer.update(frames)
         digest.update(b"".join(resize_frame(frame).tobytes() for frame in frames))
     score = scorer.compute()["tcuts"]
-    many = scorer.tables[ShotBoundaries()]["many"]
-    assert digest.hexdigest() == facts["frames48x27_sha256"]
+    many_hot = scorer.tables[ShotBoundaries()]["many"]
+    assert digest.hexdigest() == reference["frames48x27_sha256"]
     np.testing.assert_allclose(score.series["probability"], expected[f"{name}__single"], atol=1e-4)
-    np.testing.assert_allclose(many, expected[f"{name}__many"], atol=1e-4)
-    assert score.series["cuts"] == facts["cuts_first_frame"]
-    assert score.value == len(facts["cuts_first_frame"])
-    assert [list(shot) for shot in split_into_shots(score.series["probability"])] == facts["scenes"]
-    assert cut_boundaries(score.series["probability"], 0.1) == facts["cuts_at_0_1"]
+    np.testing.assert_allclose(many_hot, expected[f"{name}__many"], atol=1e-4)
+    assert score.series["cuts"] == reference["cuts_first_frame"]
+    assert score.value == len(reference["cuts_first_frame"])
+    assert [list(shot) for shot in split_into_shots(score.series["probability"])] == reference["scenes"]
+    assert cut_boundaries(score.series["probability"], 0.1) == reference["cuts_at_0_1"]
 
 
 @pytest.mark.parametrize(("probabilities", "expected_shots"), SCENES)
@@ -112,7 +112,7 @@ def test_a_single_frame_has_no_value(metric):
 
 
 def test_frames_come_from_our_video_reader():
-    """The package's own reader takes the largest stream of this file and finds 390 frames."""
+    """The reader of the TransNetV2 package would select the largest stream of this file, which has 390 frames."""
     with av.open(str(handed("clips", "nasa_13013_multistream.mp4"))) as container:
         assert len(container.streams.video) == 2
     assert sum(len(c) for c in read_frames(handed("clips", "nasa_13013_multistream.mp4"))) == 325

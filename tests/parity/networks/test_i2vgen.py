@@ -11,7 +11,7 @@ from torch import Tensor
 
 from baselines.i2vgen_xl.network import double_image_latents
 from generators.components.lvdm_keys import convert_lvdm_keys
-from tests.parity.goldens import Golden, attention_levels, block_types, captured, relative
+from tests.parity.goldens import Golden, attention_levels, block_types, capture_outputs, relative_error
 
 _I2VGEN_PREFIXES = {
     "context_embedding.": "context_embedding.",
@@ -70,7 +70,7 @@ def test_i2vgen_xl() -> None:
         "mid.time_embedding_mlp_out": unet.time_embedding,
         "mid.middle_block_last_resblock": unet.mid_block,
     }
-    outputs = captured(modules)
+    outputs = capture_outputs(modules)
     frames = io["x"].shape[2]
     planes = torch.arange(1, frames) / (frames - 1)
     position_planes = planes[None, None, :, None, None].expand(*io["x"].shape[:2], -1, *io["x"].shape[3:])
@@ -86,4 +86,4 @@ def test_i2vgen_xl() -> None:
         golden.check(name, ours)
     handle.remove()
     error_without_doubling = golden.config["sensitivity_rel_l2"]["image_branch_added_only_once"]
-    assert relative(run(), io["out"]) == pytest.approx(error_without_doubling, rel=0.01)
+    assert relative_error(run(), io["out"]) == pytest.approx(error_without_doubling, rel=0.01)

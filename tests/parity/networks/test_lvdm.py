@@ -9,7 +9,7 @@ from baselines.dynamicrafter_xl.network import DynamiCrafterUNet
 from baselines.dynamicrafter_xl.resampler import Resampler, convert_resampler_keys
 from baselines.freenoise.windows import enable_windowed_attention, reschedule_noise
 from baselines.networks.videocrafter import VideoCrafterUNet, convert_videocrafter_keys
-from tests.parity.goldens import Golden, captured
+from tests.parity.goldens import Golden, capture_outputs
 
 
 def lvdm_arguments(constructor: dict[str, object]) -> dict[str, object]:
@@ -35,7 +35,7 @@ def test_videocrafter2() -> None:
     network = load_videocrafter(golden)
     unet, has_attention = network.unet, lvdm_arguments(golden.constructor)["attention_levels"]
     finest, coarsest = unet.down_blocks[0], unet.up_blocks[0]
-    outputs = captured(
+    outputs = capture_outputs(
         {
             "mid.time_and_fps_embedding_mlp_out": unet.time_embedding.time,
             "mid.initial_temporal_transformer": unet.transformer_in,
@@ -57,7 +57,7 @@ def test_freenoise_windows() -> None:
     io = golden.io
     golden.check("out_without_windows", network(io["x"], io["timesteps"], io["context"], io["fps"]))
     enable_windowed_attention(network, golden.config["window"], golden.config["stride"])
-    outputs = captured(
+    outputs = capture_outputs(
         {
             "mid.initial_temporal_transformer": network.unet.transformer_in,
             "mid.middle_block": network.unet.mid_block,
@@ -69,7 +69,7 @@ def test_freenoise_windows() -> None:
 
 
 def test_freenoise_noise_rescheduling_is_exact() -> None:
-    golden = Golden("freenoise", holds="noise_rescheduling.safetensors", travels=True)
+    golden = Golden("freenoise", required_file="noise_rescheduling.safetensors", travels=True)
     noise = load_file(golden.folder / "noise_rescheduling.safetensors")
     ours = reschedule_noise(noise["noise"], noise["shuffled_indices"], golden.config["window"])
     assert torch.equal(ours, noise["rescheduled"])
@@ -82,7 +82,7 @@ def test_dynamicrafter() -> None:
         **lvdm_arguments(golden.constructor), default_fps=golden.constructor["default_fs"]
     ).eval()
     network.load_state_dict(convert_videocrafter_keys(golden.weights()))
-    outputs = captured(
+    outputs = capture_outputs(
         {
             "mid.time_and_fps_embedding_mlp_out": network.unet.time_embedding.time,
             "mid.middle_block": network.unet.mid_block,
@@ -114,7 +114,7 @@ def test_dynamicrafter_resampler() -> None:
     ).eval()
     network.load_state_dict(convert_resampler_keys(golden.weights()))
     projection = network.projection
-    outputs = captured({"mid.proj_in": projection.proj_in, "mid.layer0_attention": projection.layers[0].attn})
+    outputs = capture_outputs({"mid.proj_in": projection.proj_in, "mid.layer0_attention": projection.layers[0].attn})
     golden.check("image_tokens", network(golden.io["clip_tokens"]))
     for name, ours in outputs.items():
         golden.check(name, ours)

@@ -12,7 +12,7 @@ from torch import Tensor
 from baselines.opensora.rectified_flow import guided_velocity, sample, sampling_timesteps, transform_timesteps
 from baselines.opensora.stdit3 import STDiT3, STDiT3Config, drop_duplicate_freqs
 from baselines.opensora.vae import TemporalVAE, TemporalVAEConfig
-from tests.parity.goldens import Golden, assert_near, captured
+from tests.parity.goldens import Golden, assert_near, capture_outputs
 
 
 @pytest.fixture(scope="module")
@@ -40,7 +40,7 @@ def run_transformer(network: STDiT3, io: dict[str, Tensor], x_mask: Tensor | Non
 
 def test_stdit3_output_and_intermediates(transformer: STDiT3) -> None:
     golden = Golden("opensora12_stdit3")
-    outputs = captured(
+    outputs = capture_outputs(
         {
             "mid.t_embedder": transformer.t_embedder,
             "mid.spatial_block_0": transformer.spatial_blocks[0],

@@ -11,7 +11,7 @@ from torch import Tensor
 
 from baselines.opensora_plan.transformer import InpaintTransformer, fold_mask, inpainting_mask
 from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig
-from tests.parity.goldens import Golden, captured
+from tests.parity.goldens import Golden, capture_outputs
 
 
 @pytest.fixture(scope="module")
@@ -27,7 +27,7 @@ def test_inpaint_output_and_intermediates(inpaint: InpaintTransformer) -> None:
     golden = Golden("opensoraplan12_inpaint")
     io = golden.io
     batch, _, frames = io["latents"].shape[:3]
-    outputs = captured(
+    outputs = capture_outputs(
         {
             "mid.pos_embed_mask_projected": inpaint.pos_embed_mask[1],
             "mid.pos_embed_masked_video_projected": inpaint.pos_embed_masked_video[1],
@@ -99,7 +99,7 @@ def test_causal_vae_intermediates() -> None:
     levels = find_numbers(golden.io, rf"frames{frames}\.mid\.encoder_down_(\d+)$")
     assert levels
     modules = {f"frames{frames}.mid.encoder_down_{level}": vae.encoder.down[level].downsample for level in levels}
-    outputs = captured(modules | {f"frames{frames}.mid.decoder_mid_attention": vae.decoder.mid.attn_1})
+    outputs = capture_outputs(modules | {f"frames{frames}.mid.decoder_mid_attention": vae.decoder.mid.attn_1})
     with torch.no_grad():
         vae.encode(golden.io[f"frames{frames}.x"])
         vae.decode(golden.io[f"frames{frames}.z"])

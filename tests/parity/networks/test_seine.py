@@ -5,7 +5,7 @@ from __future__ import annotations
 import torch
 
 from baselines.seine.network import SeineUNet, convert_seine_keys
-from tests.parity.goldens import Golden, captured
+from tests.parity.goldens import Golden, capture_outputs
 
 
 @torch.no_grad()
@@ -31,7 +31,7 @@ def test_seine() -> None:
         "mid.down0_temporal_attention0": temporal_attention,
         "mid.down0_attention0": first_transformer,
     }
-    outputs = captured(modules)
+    outputs = capture_outputs(modules)
     outputs["out"] = network(io["sample"], io["timestep"], io["encoder_hidden_states"])
     assert outputs.keys() == io.keys() - {"sample", "timestep", "encoder_hidden_states"}
     outputs["mid.time_embedding"] = outputs["mid.time_embedding"][::frames]  # ours repeats it for every frame

@@ -15,7 +15,7 @@ from torch import Tensor
 from generators.streaming_t2v.blending import ChunkedDenoising, LatentChunk, split_into_chunks
 from generators.streaming_t2v.sdedit import SDEdit, nearest_timestep, refiner_sigmas, solver_sigmas
 from tests.conftest import golden_folders
-from tests.parity.goldens import relative
+from tests.parity.goldens import relative_error
 
 FOLDERS = golden_folders("streamingt2v*/blending.safetensors")
 
@@ -44,8 +44,8 @@ class Recorded:
         return unconditional, conditional
 
     def noise(self, step: int, chunk: LatentChunk) -> Tensor:
-        whole: Tensor = self.data["noise"][0] if step < 0 else self.data["sde_noise"][step]
-        return whole[:, chunk.start : chunk.start + chunk.latents.shape[1]]
+        video_noise: Tensor = self.data["noise"][0] if step < 0 else self.data["sde_noise"][step]
+        return video_noise[:, chunk.start : chunk.start + chunk.latents.shape[1]]
 
     def threshold(self, step: int, boundary: int) -> int:
         return int(self.data["offsets"][step, boundary])
@@ -64,7 +64,7 @@ def test_schedule(recorded: Recorded) -> None:
     schedule = refiner_sigmas()
     torch.testing.assert_close(schedule, data["schedule_sigmas"], atol=1e-6, rtol=0)
     sigmas = solver_sigmas(schedule, recorded.denoiser.start, recorded.denoiser.steps)
-    assert relative(sigmas, data["solver_sigmas"]) < 1e-5
+    assert relative_error(sigmas, data["solver_sigmas"]) < 1e-5
     assert [nearest_timestep(schedule, float(sigma)) for sigma in sigmas[:-1]] == data["model_t"].tolist()
 
 
@@ -72,12 +72,12 @@ def test_first_network_call(recorded: Recorded) -> None:
     chunk = next(recorded.chunks())
     frames = chunk.latents.shape[1]
     scaled = chunk.latents / math.sqrt(1 + recorded.denoiser.sigmas[0] ** 2)
-    assert relative(scaled, recorded.data["model_input"][0][:, :frames]) < 1e-5
-    assert relative(recorded.denoiser.predict(chunk, 0).latents, recorded.data["chunk_x0"][0, 0]) < 1e-5
+    assert relative_error(scaled, recorded.data["model_input"][0][:, :frames]) < 1e-5
+    assert relative_error(recorded.denoiser.predict(chunk, 0).latents, recorded.data["chunk_x0"][0, 0]) < 1e-5
 
 
 @pytest.mark.parametrize("run", ["lock_step", "wavefront"])
 def test_refined_latents(recorded: Recorded, run: str) -> None:
     process = recorded.process
     result = torch.cat([process.new_frames(chunk) for chunk in getattr(process, run)(recorded.chunks())], dim=1)
-    assert relative(result, recorded.data["result"][0]) < 1e-5
+    assert relative_error(result, recorded.data["result"][0]) < 1e-5

@@ -23,14 +23,14 @@ FILE = golden("streamingt2v", "checkpoint_keys.json")
 
 
 @pytest.fixture(scope="module")
-def listed() -> list[dict[str, Any]]:
+def official_keys() -> list[dict[str, Any]]:
     keys: list[dict[str, Any]] = json.loads(FILE.read_text())["keys"]
     return keys
 
 
 @pytest.fixture(scope="module")
-def released(listed: list[dict[str, Any]]) -> dict[str, Tensor]:
-    return {entry["key"]: torch.empty(entry["shape"], device="meta") for entry in listed}
+def official_state(official_keys: list[dict[str, Any]]) -> dict[str, Tensor]:
+    return {entry["key"]: torch.empty(entry["shape"], device="meta") for entry in official_keys}
 
 
 @pytest.fixture(scope="module")
@@ -39,10 +39,10 @@ def modules() -> dict[str, torch.nn.Module]:
 
 
 def test_every_tensor_is_mapped_or_listed_as_unused(
-    released: dict[str, Tensor], modules: dict[str, torch.nn.Module]
+    official_state: dict[str, Tensor], modules: dict[str, torch.nn.Module]
 ) -> None:
-    assert len(released) == 3407
-    mapped = map_checkpoint(released)
+    assert len(official_state) == 3407
+    mapped = map_checkpoint(official_state)
     for name, module in modules.items():
         check_state_dict(module.state_dict(), mapped[name], name)
     expected = {
@@ -52,18 +52,20 @@ def test_every_tensor_is_mapped_or_listed_as_unused(
             "logit_scale",
         )
     }  # fmt: skip
-    assert {name for name in released if any(re.fullmatch(pattern, name) for pattern in UNUSED_KEYS)} == expected
+    assert {name for name in official_state if any(re.fullmatch(pattern, name) for pattern in UNUSED_KEYS)} == expected
     attention_parts = 32 * 2 * 2  # in_proj weight and bias of 32 layers become three tensors each
-    assert sum(map(len, mapped.values())) + len(expected) - attention_parts == len(released)
+    assert sum(map(len, mapped.values())) + len(expected) - attention_parts == len(official_state)
 
 
-def test_trainable_parameters_match_the_official_ones(listed: list[dict[str, Any]], modules: dict[str, Any]) -> None:
+def test_trainable_parameters_match_the_official_ones(
+    official_keys: list[dict[str, Any]], modules: dict[str, Any]
+) -> None:
     network = modules["network"]
     assert isinstance(network, StreamingNetwork)
     set_trainable(network, "released")
     rows = {row.part: row for row in parameter_table(network)}
     counts: Counter[str] = Counter()
-    for entry in listed:
+    for entry in official_keys:
         if entry["trained"]:
             counts[entry["key"].split(".")[0]] += torch.Size(entry["shape"]).numel()
     assert rows["APM: anchor MLP"].trained == counts["resampler"] == 22_299_904
@@ -76,11 +78,11 @@ def test_trainable_parameters_match_the_official_ones(listed: list[dict[str, Any
 
 
 def test_wrong_checkpoint_error_names_the_tensors(
-    released: dict[str, Tensor], modules: dict[str, torch.nn.Module]
+    official_state: dict[str, Tensor], modules: dict[str, torch.nn.Module]
 ) -> None:
     with pytest.raises(CheckpointError, match=r"1 tensors do not belong to StreamingT2V: optimizer\.state"):
-        map_checkpoint(released | {"optimizer.state": torch.zeros(1)})
-    corrupt = dict(released)
+        map_checkpoint(official_state | {"optimizer.state": torch.zeros(1)})
+    corrupt = dict(official_state)
     del corrupt["base_model.cross_attention_merger_mid_block.temporal_transformer.norm.bias"]
     corrupt["unet.conv_in.weight"] = torch.empty(320, 8, 3, 3, device="meta")
     corrupt["base_model.down_blocks.9.what.weight"] = torch.empty(1, device="meta")
@@ -102,8 +104,8 @@ def test_converted_image_encoder_matches_open_clip() -> None:
         projection_dim=12, hidden_act="gelu",
     )  # fmt: skip
     converted = CLIPVisionModelWithProjection(config).eval()
-    released = {f"image_encoder.model.visual.{key}": tensor for key, tensor in reference.state_dict().items()}
-    state = map_checkpoint(released)["image_encoder"]
+    official = {f"image_encoder.model.visual.{key}": tensor for key, tensor in reference.state_dict().items()}
+    state = map_checkpoint(official)["image_encoder"]
     check_state_dict(converted.state_dict(), state, "open_clip")
     converted.load_state_dict(state)
     pixels = torch.randn(2, 3, 32, 32)

@@ -14,8 +14,8 @@ from metrics.vbench.consistency import BackgroundConsistency, SubjectConsistency
 from metrics.vbench.long import BackgroundConsistencyLong, SubjectConsistencyLong, clip_spans, fuse_scores, remap_score
 from metrics.vbench.long_tables import BACKGROUND, SUBJECT
 from tests.conftest import golden
-from tests.parity.clips import clip_path, clips_in, named
-from tests.parity.quality_networks import NETWORKS, clip_tower, fill_golden_weights
+from tests.parity.clips import clip_path, clips_in, matching_names
+from tests.parity.quality_networks import NETWORKS, fill_golden_weights, write_clip_model
 
 LONG = json.loads(golden("quality", "vbench_long.json", travels=False).read_text(encoding="utf-8"))
 TABLES = json.loads(golden("quality", "vbench_long_tables.json", travels=False).read_text(encoding="utf-8"))
@@ -49,9 +49,9 @@ def transformers(tmp_path_factory):
             net["mlp_ratio"] * net["embed_dim"],
             scaled=net.get("layer_scale", False),
         )
-        network, (digest, _), facts = fill_golden_weights(transformer, name)
-        if name == "dino":  # DINOv2's fingerprint counts its mask token, which nothing here reads
-            assert digest == facts["weights_sha256"]
+        network, (digest, _), description = fill_golden_weights(transformer, name)
+        if name == "dino":  # DINOv2's fingerprint includes its mask token, which our model omits
+            assert digest == description["weights_sha256"]
         folder = tmp_path_factory.mktemp(name)
         save_file(network.state_dict(), folder / "model.safetensors")
         (folder / "config.json").write_text(json.dumps({"num_heads": net["num_heads"]}))
@@ -61,14 +61,14 @@ def transformers(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def clip_folder(tmp_path_factory):
-    return clip_tower(tmp_path_factory.mktemp("clip"), "clip_b32")
+    return write_clip_model(tmp_path_factory.mktemp("clip"), "clip_b32")
 
 
 @pytest.mark.parametrize("case", clips_in("consistency_given.npz", "(.+)__features"))
 def test_the_formula_on_given_features(case):
-    given = load("consistency_given.npz")
-    found = consistency(**similarities(given[f"{case}__features"]))
-    assert found == pytest.approx(float(given[f"{case}__score"]), abs=1e-6)
+    arrays = load("consistency_given.npz")
+    actual = consistency(**similarities(arrays[f"{case}__features"]))
+    assert actual == pytest.approx(float(arrays[f"{case}__score"]), abs=1e-6)
 
 
 @pytest.mark.parametrize("clip", clips_in("subject.npz", "(.+)__features"))
@@ -95,13 +95,13 @@ def test_background_consistency(clip_folder, clip):
 
 
 def test_preprocessed_pixels_match_vbench(clip_folder):
-    for file, see in (
+    for file, preprocess in (
         ("subject.npz", lambda frames: preprocess_frames(frames, "vbench", "cpu")),
         ("background.npz", BackgroundConsistency(weights=clip_folder).features()[0].load().pixels),
     ):
         expected = load(file)
-        for clip in named("(.+)__pixels_shape", expected):
-            pixels = see(next(read_frames(clip_path(clip), chunk=1)))[0]
+        for clip in matching_names("(.+)__pixels_shape", expected):
+            pixels = preprocess(next(read_frames(clip_path(clip), chunk=1)))[0]
             assert tuple(pixels.shape) == tuple(expected[f"{clip}__pixels_shape"])
             np.testing.assert_allclose(pixels[:, :8, :8], expected[f"{clip}__pixels_first_8x8"], atol=1e-4)
             low, high = expected[f"{clip}__pixels_minmax"]
@@ -125,9 +125,9 @@ def test_fractional_frame_rates_are_rounded_down():
 def test_remapping_and_fusion(name, table):
     np.testing.assert_allclose(table, TABLES[name], atol=1e-8)
     case = LONG["remap"][f"{name}_consistency"]
-    for clip_to_clip, mapped, both in case["rows_clip2clip_mapped_fused"]:
+    for clip_to_clip, mapped, fused in case["rows_clip2clip_mapped_fused"]:
         assert remap_score(clip_to_clip, table) == pytest.approx(mapped, abs=1e-6)
-        assert fuse_scores(case["inclip"], clip_to_clip, table, published_zero=True) == pytest.approx(both, abs=1e-6)
+        assert fuse_scores(case["inclip"], clip_to_clip, table, published_zero=True) == pytest.approx(fused, abs=1e-6)
 
 
 def test_a_total_collapse_between_clips_is_not_missing():
@@ -152,11 +152,11 @@ def test_long_consistencies(transformers, clip_folder, clip):
             continue
         in_clip = [entry["inclip"] for entry in entries]
         np.testing.assert_allclose(score.series["in_clip"], in_clip, atol=1e-5, err_msg=name)
-        for part, theirs in (("clip_to_clip", "clip2clip"), ("mapped", "mapped")):
-            alone = len(entries) == 1  # upstream writes 0 where there is no second clip to compare with
-            expected = None if alone else pytest.approx(entries[0][theirs], abs=1e-5)
+        for part, vbench_key in (("clip_to_clip", "clip2clip"), ("mapped", "mapped")):
+            single_clip = len(entries) == 1  # VBench reports 0 if there is no second clip
+            expected = None if single_clip else pytest.approx(entries[0][vbench_key], abs=1e-5)
             assert score.parts[part] == expected, name
-        # Upstream's entries are per clip; the mean over the clips of a video is what it means to print.
+        # VBench has one entry per clip. The score of a video is their mean.
         assert score.value == pytest.approx(np.mean([entry["fused_dev_flag"] for entry in entries]), abs=1e-5), name
         assert score.parts["in_clip"] == pytest.approx(np.mean([e["fused_no_dev_flag"] for e in entries]), abs=1e-5)
 

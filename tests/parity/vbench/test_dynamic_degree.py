@@ -24,7 +24,7 @@ from metrics.vbench.dynamic_degree import (
     threshold,
 )
 from tests.conftest import golden
-from tests.parity.clips import clip_path, clips_in, named, read_clip
+from tests.parity.clips import clip_path, clips_in, matching_names, read_clip
 from tests.parity.quality_networks import NETWORKS
 
 PAIRS = 4
@@ -43,17 +43,17 @@ def expected():
 def test_scores_of_given_flow(expected, clip):
     with np.load(golden("metrics", "mawe", f"{clip}.npz")) as file:
         flows = torch.from_numpy(file["flow"].astype(np.float32))
-    top5, top2 = (mean_top_magnitudes(flows, share).tolist() for share in (0.05, 0.02))
+    top5, top2 = (mean_top_magnitudes(flows, fraction).tolist() for fraction in (0.05, 0.02))
     np.testing.assert_allclose(top5, expected[f"given__{clip}__top5"], rtol=1e-6, atol=1e-9)
     np.testing.assert_allclose(top2, expected[f"given__{clip}__top2"], rtol=1e-6, atol=1e-9)
     height, width = flows.shape[-2:]
-    for every in map(int, named(rf"given__{clip}__every(\d+)__decision", expected)):
-        limit, needed = expected[f"given__{clip}__every{every}__threshold_count"]
-        taken = top5[::every]
+    for stride in map(int, matching_names(rf"given__{clip}__every(\d+)__decision", expected)):
+        limit, needed = expected[f"given__{clip}__every{stride}__threshold_count"]
+        sampled = top5[::stride]
         assert threshold(height, width) == pytest.approx(limit)
-        assert round(4 * (len(taken) + 1) / 16) == needed
-        answer = is_dynamic(taken, len(taken) + 1, threshold(height, width))
-        assert answer == bool(expected[f"given__{clip}__every{every}__decision"])
+        assert round(4 * (len(sampled) + 1) / 16) == needed
+        decision = is_dynamic(sampled, len(sampled) + 1, threshold(height, width))
+        assert decision == bool(expected[f"given__{clip}__every{stride}__decision"])
     static = is_static(top2, (0.0, 0.0), len(top2) + 1, threshold(height, width, 3))
     assert static == bool(expected[f"given__{clip}__static_without_wrap_pairs"])
 
@@ -67,9 +67,9 @@ def test_sampling_thresholds_and_decisions():
         assert threshold(height, width, 3) == pytest.approx(static)
         assert round(4 * frames / 16) == count
         assert round(2 * frames / 16) == static_count
-    for scores, frames, answer in SAMPLING["dynamic_decisions_256"]:
+    for scores, frames, decision in SAMPLING["dynamic_decisions_256"]:
         tops = [float("nan") if score is None else score for score in scores]
-        assert is_dynamic(tops, frames, threshold(256, 256)) == answer
+        assert is_dynamic(tops, frames, threshold(256, 256)) == decision
 
 
 @pytest.fixture(scope="module")
@@ -105,7 +105,7 @@ def test_raft_end_to_end(expected, network, clip):
 
 @pytest.mark.slow
 def test_flow_of_the_first_pair(expected, network):
-    for clip in named("raft__(.+)__flow_pair0", expected):
+    for clip in matching_names("raft__(.+)__flow_pair0", expected):
         path = clip_path(clip)
         frames = np.concatenate(list(read_frames(path)))[:: sampling_step(probe(path).fps)][:2]
         pixels = pad_to_multiple(torch.from_numpy(frames).permute(0, 3, 1, 2), 8)
@@ -118,7 +118,7 @@ def test_flow_of_the_first_pair(expected, network):
 @pytest.mark.slow
 def test_the_static_filter_through_the_network(expected, network):
     """The last two pairs go from the first frame to the last and back. Most other frames are skipped."""
-    for clip in named("raft__(.+)__static_filter_top2", expected):
+    for clip in matching_names("raft__(.+)__static_filter_top2", expected):
         frames, tops = read_clip(clip), expected[f"raft__{clip}__static_filter_top2"]
         pass_ = StaticPairsPass(network)
         pass_.update(frames[: PAIRS - 2])

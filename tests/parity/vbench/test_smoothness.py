@@ -32,47 +32,47 @@ def amt():
     return InterpolationErrors(str(FOLDER / "weights.safetensors")).load().begin("")
 
 
-def pictures(frames):
+def to_padded_images(frames):
     return pad_to_multiple(frames.permute(0, 3, 1, 2), 16).float() / 255
 
 
 @pytest.fixture(scope="module")
-def found(io, amt):
+def intermediates(io, amt):
     """The network's intermediate activations, keyed by their names in the golden files."""
-    made = io["out"][0].permute(1, 2, 0)
-    fitting = [clip for clip in CONFIG["clips"] if io[f"{clip}.interpolated"][0].shape == made.shape]
-    clip = min(fitting, key=lambda clip: float((io[f"{clip}.interpolated"][0] / 255 - made).abs().mean()))
+    output_frame = io["out"][0].permute(1, 2, 0)
+    fitting = [clip for clip in CONFIG["clips"] if io[f"{clip}.interpolated"][0].shape == output_frame.shape]
+    clip = min(fitting, key=lambda clip: float((io[f"{clip}.interpolated"][0] / 255 - output_frame).abs().mean()))
     out = {}
     modules = {name: module for name, module in amt._network.named_modules() if name.count(".") < 2}
     with inputs_and_outputs(modules, out), torch.inference_mode():
-        before, after = pictures(io[f"{clip}.frames"][:3:2]).split(1)
-        seen = {"out": amt._network(before, after)}
-    shifted = out["feat_encoder"][0][0][:1]  # both frames, one behind the other
-    seen["mid.mean"] = (before - shifted).mean().view(1, 1, 1, 1)
-    seen["mid.fmap0"] = out["feat_encoder"][1][:1]
-    seen |= {f"mid.encoder0_{number}": maps[:1] for number, maps in enumerate(out["encoder"][1], start=1)}
+        before, after = to_padded_images(io[f"{clip}.frames"][:3:2]).split(1)
+        activations = {"out": amt._network(before, after)}
+    shifted = out["feat_encoder"][0][0][:1]  # the first of the two frames in the batch
+    activations["mid.mean"] = (before - shifted).mean().view(1, 1, 1, 1)
+    activations["mid.fmap0"] = out["feat_encoder"][1][:1]
+    activations |= {f"mid.encoder0_{number}": maps[:1] for number, maps in enumerate(out["encoder"][1], start=1)}
     correlation = out["update4"][0][1]
-    seen["mid.correlation_0"] = correlation.forward[0][FIRST_ROW:, 0]
-    seen["mid.correlation_3"] = correlation.forward[3][:, 0]
-    seen["mid.correlation_back_0"] = correlation.backward[0][FIRST_ROW:, 0]
+    activations["mid.correlation_0"] = correlation.forward[0][FIRST_ROW:, 0]
+    activations["mid.correlation_3"] = correlation.forward[3][:, 0]
+    activations["mid.correlation_back_0"] = correlation.backward[0][FIRST_ROW:, 0]
     for name, (_, output) in out.items():
         if isinstance(output, LevelEstimate):
-            seen |= {f"mid.{name}_flows": output.flows, f"mid.{name}_features": output.features}
+            activations |= {f"mid.{name}_flows": output.flows, f"mid.{name}_features": output.features}
     for level in (4, 3, 2):
-        seen[f"mid.lookup{level}"] = out[f"update{level}.convc1"][0][0]
-        seen[f"mid.lookup{level}_flows"] = out[f"update{level}.convf1"][0][0]
+        activations[f"mid.lookup{level}"] = out[f"update{level}.convc1"][0][0]
+        activations[f"mid.lookup{level}_flows"] = out[f"update{level}.convf1"][0][0]
     names = ("flows0", "flows1", "masks", "residuals")
-    seen |= {f"mid.{name}": part for name, part in zip(names, out["decoder1"][1], strict=True)}
-    seen["mid.candidates"], seen["mid.combined"] = out["comb_block"][0][0], out["comb_block"][1]
-    return seen
+    activations |= {f"mid.{name}": part for name, part in zip(names, out["decoder1"][1], strict=True)}
+    activations["mid.candidates"], activations["mid.combined"] = out["comb_block"][0][0], out["comb_block"][1]
+    return activations
 
 
 @pytest.mark.parametrize("name", [name for name in CONFIG["shapes"] if name == "out" or name.startswith("mid.")])
-def test_intermediates(io, found, name):
+def test_intermediates(io, intermediates, name):
     step = CONFIG["steps"].get(name, 1)
-    ours = found[name][..., ::step, ::step]
+    ours = intermediates[name][..., ::step, ::step]
     if name in ("mid.correlation_0", "mid.correlation_back_0"):
-        ours = found[name][: len(io[name])]
+        ours = intermediates[name][: len(io[name])]
     assert_near(ours, io[name], LIMITS["rel_l2"], name)
 
 
@@ -80,8 +80,8 @@ def test_intermediates(io, found, name):
 def test_interpolated_frames_and_scores(io, amt, clip):
     frames = io[f"{clip}.frames"].numpy()
     expected = io[f"{clip}.interpolated"].numpy()
-    made = np.stack([amt.between(frames[2 * p], frames[2 * p + 2]) for p in range(len(expected))])
-    steps = np.abs(made - expected)
+    output = np.stack([amt.between(frames[2 * p], frames[2 * p + 2]) for p in range(len(expected))])
+    steps = np.abs(output - expected)
     assert steps.max() <= 1
     assert (steps > 0).mean() <= 1e-3
 
@@ -97,5 +97,5 @@ def test_interpolated_frames_and_scores(io, amt, clip):
 @pytest.mark.parametrize("name", [name for name in CONFIG["shapes"] if name.endswith(".padded_frame0")])
 def test_padding_replicates_both_borders(io, name):
     frames = io[f"{name.partition('.')[0]}.frames"]
-    ours = (pictures(frames[:1])[0] * 255).round().to(torch.uint8).permute(1, 2, 0)
+    ours = (to_padded_images(frames[:1])[0] * 255).round().to(torch.uint8).permute(1, 2, 0)
     assert torch.equal(ours, io[name])

@@ -17,7 +17,7 @@ from metrics.scoring import VideoScorer
 from metrics.vbench.text import AppearanceStyle, OverallConsistency
 from tests.conftest import golden
 from tests.parity.clips import clip_path
-from tests.parity.goldens import assert_near, inputs_and_outputs, relative
+from tests.parity.goldens import assert_near, inputs_and_outputs, relative_error
 
 FOLDER = golden("vbench", "viclip", "io.safetensors", travels=False).parent
 CONFIG = json.loads((FOLDER / "config.json").read_text(encoding="utf-8"))
@@ -86,18 +86,18 @@ def test_intermediates(io, viclip):
     tower, step = viclip.vision_encoder, STEPS["mid.patches"]
     parts = {"patches": tower.conv1, "tokens": tower.ln_pre, "block0": tower.transformer.resblocks[0]}
     parts["last"] = tower.transformer
-    ran = []
+    calls = []
     for clip in CONFIG["clips"]:
         frames, out = load_frames(clip, io), {}
         with inputs_and_outputs(parts, out):
             viclip.video(viclip.crops(frames[sample_frame_indices(len(frames))]).numpy())
-        ran.append(out | {"patches": out["patches"][1][0, :, :, ::step, ::step]})
-    out = min(ran, key=lambda out: relative(out["patches"], io["mid.patches"]))
+        calls.append(out | {"patches": out["patches"][1][0, :, :, ::step, ::step]})
+    out = min(calls, key=lambda out: relative_error(out["patches"], io["mid.patches"]))
     assert_near(out["patches"], io["mid.patches"], LIMITS["rel_l2"])
-    found = {"tokens_before_norm": out["tokens"][0][0], "tokens": out["tokens"][1], "block0": out["block0"][1]}
+    actual = {"tokens_before_norm": out["tokens"][0][0], "tokens": out["tokens"][1], "block0": out["block0"][1]}
     with torch.inference_mode():
-        found["last"] = tower.ln_post(out["last"][1])
-    for name, tokens in found.items():
+        actual["last"] = tower.ln_post(out["last"][1])
+    for name, tokens in actual.items():
         expected = io[f"mid.{name}"]
         assert_near(tokens[0, : len(expected)], expected, LIMITS["rel_l2"], name)
 
@@ -139,10 +139,10 @@ def test_appearance_style(io, styled_io, clip):
         score = scorer.compute()["it"]
         np.testing.assert_allclose(score.series["score"], styled_io[f"{clip}.frame_scores"][number], atol=1e-5)
         assert score.value == pytest.approx(float(styled_io[f"{clip}.scores"][number]), abs=LIMITS["scores"])
-        found = scorer.tables[feature]
-        assert_near(torch.from_numpy(found["image"]), styled_io[f"{clip}.image_features"], LIMITS["rel_l2"])
-        assert_near(torch.from_numpy(found["style"]), styled_io["text.features"][number], LIMITS["rel_l2"])
-        assert found["scale"] == pytest.approx(float(styled_io["logit_scale_exp"]))
+        actual = scorer.tables[feature]
+        assert_near(torch.from_numpy(actual["image"]), styled_io[f"{clip}.image_features"], LIMITS["rel_l2"])
+        assert_near(torch.from_numpy(actual["style"]), styled_io["text.features"][number], LIMITS["rel_l2"])
+        assert actual["scale"] == pytest.approx(float(styled_io["logit_scale_exp"]))
 
 
 @pytest.mark.parametrize("clip", APPEARANCE["scores"])

@@ -14,8 +14,8 @@ CASES = json.loads(golden("vbench", "final_scores.json", travels=False).read_tex
 @pytest.mark.parametrize("name", CASES)
 def test_totals_match_the_vbench_script(name):
     case = CASES[name]
-    found = compute_vbench_totals(case["raw"])
+    actual = compute_vbench_totals(case["raw"])
     for total, parts in (("quality", QUALITY), ("semantic", SEMANTIC), ("total", tuple(DIMENSIONS))):
         missing = tuple(dimension for dimension in parts if dimension not in case["raw"])
-        assert found[total].missing == missing
-        assert found[total].value == (None if missing else pytest.approx(case[total], abs=1e-12))
+        assert actual[total].missing == missing
+        assert actual[total].value == (None if missing else pytest.approx(case[total], abs=1e-12))

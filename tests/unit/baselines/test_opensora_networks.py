@@ -273,9 +273,9 @@ def test_causal_vae_does_not_depend_on_later_frames() -> None:
     for module in vae.modules():
         if isinstance(module, torch.nn.GroupNorm):
             module.forward = lambda x: x  # type: ignore[method-assign]
-    ours, theirs = vae.encode(video)[0], vae.encode(other)[0]
-    torch.testing.assert_close(ours[:, :, :2], theirs[:, :, :2])
-    assert not torch.allclose(ours[:, :, 2], theirs[:, :, 2])
+    ours, changed_latents = vae.encode(video)[0], vae.encode(other)[0]
+    torch.testing.assert_close(ours[:, :, :2], changed_latents[:, :, :2])
+    assert not torch.allclose(ours[:, :, 2], changed_latents[:, :, 2])
 
 
 def test_causal_vae_reports_an_unknown_layer() -> None:

@@ -69,9 +69,9 @@ def test_steps_agree_with_diffusers(
     generator = torch.Generator().manual_seed(0)
     for index, timestep in enumerate(schedule.timesteps):
         latents, output, noise = torch.randn(3, 1, 4, 2, 3, 3, generator=generator)
-        theirs = scheduler.step(output, timestep, latents, eta=eta, variance_noise=noise).prev_sample
+        expected = scheduler.step(output, timestep, latents, eta=eta, variance_noise=noise).prev_sample
         ours = ddim_step(schedule, index, latents, output, prediction, eta, noise)
-        torch.testing.assert_close(ours, theirs, rtol=2e-4, atol=2e-4)
+        torch.testing.assert_close(ours, expected, rtol=2e-4, atol=2e-4)
 
 
 def exact_epsilon(latents: Tensor, signal: float, scale: float) -> Tensor:

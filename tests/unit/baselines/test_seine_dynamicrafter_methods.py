@@ -182,9 +182,9 @@ def test_pad_modes_differ_from_the_second_chunk_on(
             dynamicrafter(dynamicrafter_weights, encoders, **wide, pad="every_chunk"),
         ),
     ]:
-        ours, theirs = generate_video(once), generate_video(every)
-        np.testing.assert_array_equal(ours[:3], theirs[:3])
-        assert (ours[3:] != theirs[3:]).any()
+        padded_once, padded_every_chunk = generate_video(once), generate_video(every)
+        np.testing.assert_array_equal(padded_once[:3], padded_every_chunk[:3])
+        assert (padded_once[3:] != padded_every_chunk[3:]).any()
 
 
 def test_encoders_match_transformers(encoders: Path) -> None:
@@ -307,8 +307,14 @@ def ldm_name(key: str) -> str:
     key = re.sub(r"up_blocks\.(\d)\.upsamplers\.0", lambda match: f"up.{3 - int(match[1])}.upsample", key)
     key = re.sub(r"mid_block\.resnets\.(\d)", lambda match: f"mid.block_{int(match[1]) + 1}", key)
     key = key.replace("mid_block.attentions.0", "mid.attn_1").replace("conv_norm_out", "norm_out")
-    for ours, theirs in [("to_q", "q"), ("to_k", "k"), ("to_v", "v"), ("to_out.0", "proj_out"), ("group_norm", "norm")]:
-        key = key.replace(f"attn_1.{ours}.", f"attn_1.{theirs}.")
+    for diffusers_name, ldm in [
+        ("to_q", "q"),
+        ("to_k", "k"),
+        ("to_v", "v"),
+        ("to_out.0", "proj_out"),
+        ("group_norm", "norm"),
+    ]:
+        key = key.replace(f"attn_1.{diffusers_name}.", f"attn_1.{ldm}.")
     return key.replace("conv_shortcut", "nin_shortcut")
 
 

@@ -180,14 +180,14 @@ def test_only_tensors_that_differ_from_the_base_are_stored(tmp_path: Path) -> No
     with torch.no_grad():
         next(network.cam.temporal_blocks[1].parameters()).add_(1)
     network.save_pretrained(tmp_path, base=state)
-    again = StreamingSTDiT3.load(tmp_path, torch.float32, "cpu", state)
-    assert again.config == SIZES
-    assert all(torch.equal(value, again.state_dict()[name]) for name, value in network.state_dict().items())
+    reloaded = StreamingSTDiT3.load(tmp_path, torch.float32, "cpu", state)
+    assert reloaded.config == SIZES
+    assert all(torch.equal(value, reloaded.state_dict()[name]) for name, value in network.state_dict().items())
     stored = torch.tensor((tmp_path / "diffusion_pytorch_model.safetensors").stat().st_size)
     added_parameters = sum(
         p.numel() for name, p in network.named_parameters() if name.split(".")[0] not in ("base", "cam")
     )
-    assert stored < 4 * added_parameters + 40_000  # names and the one changed tensor
+    assert stored < 4 * added_parameters + 40_000  # allow for the header and one changed tensor
     with pytest.raises(CheckpointError, match="pass the base model"):
         StreamingSTDiT3.load(tmp_path, torch.float32, "cpu")
     other = {name: value + 1 for name, value in state.items()}
@@ -234,9 +234,9 @@ def test_untrained_method_generates_the_same_video_as_opensora(tmp_path: Path) -
     network, state = toy_network(replace(toy_memory_config(transformer.config), known_latents=5))
     network.save_pretrained(tmp_path / "network", base=state)
     ours = generate(StreamingOpenSora(**SETTINGS, memories=str(tmp_path), image_weights="mini:svd"))
-    theirs = generate(OpenSora(**SETTINGS))
-    assert [len(chunk) for chunk in ours] == [len(chunk) for chunk in theirs]
-    assert all(np.array_equal(a, b) for a, b in zip(ours, theirs, strict=True))
+    expected = generate(OpenSora(**SETTINGS))
+    assert [len(chunk) for chunk in ours] == [len(chunk) for chunk in expected]
+    assert all(np.array_equal(a, b) for a, b in zip(ours, expected, strict=True))
 
 
 def test_image_encoder_is_extracted_from_the_official_checkpoint(
@@ -302,16 +302,16 @@ def test_training_reduces_the_loss_and_exports_a_working_model(task: StreamingOp
     assert all(torch.equal(network.state_dict()[name], state[name]) for name in frozen)
     adapter = StreamingOpenSora(**SETTINGS, memories=str(tmp_path / "streaming_opensora"), image_weights="mini:svd")
     chunks = generate(adapter)
-    assert [len(chunk) for chunk in chunks] == [25, 19]  # 34 frames, of which 9 are given, and the rest
+    assert [len(chunk) for chunk in chunks] == [25, 19]  # a window of 34 minus 9 known frames, then the rest
     assert all(np.array_equal(a, b) for a, b in zip(chunks, generate(adapter), strict=True))
 
 
 def test_the_command_takes_the_options_of_release_0_2_0(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     shutil.copytree(WEIGHTS_DIR / "opensora" / "transformer", tmp_path / "weights" / "opensora" / "transformer")
     seen: list[Any] = []
-    monkeypatch.setattr("baselines.streaming_opensora.training.load_windows", lambda *given: seen.extend(given))
+    monkeypatch.setattr("baselines.streaming_opensora.training.load_windows", lambda *args: seen.extend(args))
     monkeypatch.setattr("generators.mini.train.train", lambda task, *_: seen.append(task.recipe) or ())
-    monkeypatch.setattr("generators.mini.train.torch", Mock())  # its switches are those of the whole process
+    monkeypatch.setattr("generators.mini.train.torch", Mock())  # keep torch's global settings unchanged
     line = "train --steps 5 --batch 2 --learning-rate 0.5 --known-latents 5 --seed 7 --cache cache --weights weights"
     monkeypatch.setattr("sys.argv", line.split())
     monkeypatch.chdir(tmp_path)
@@ -368,8 +368,8 @@ def test_training_windows_are_encoded_once(tmp_path: Path, monkeypatch: pytest.M
     video = torch.stack([torch.from_numpy(clip.render_at(begin + np.arange(51))) for clip, _, begin in scenes])
     with torch.no_grad():
         clips = encode_preceding_frames(vae, video).transpose(1, 2).half()
-        again = vae.spatial_vae.encode(to_video_tensor(video[1, :4].numpy()), None)
-    torch.testing.assert_close(clips[1:, :4].float().transpose(1, 2), again, atol=1e-2, rtol=0)
+        reencoded = vae.spatial_vae.encode(to_video_tensor(video[1, :4].numpy()), None)
+    torch.testing.assert_close(clips[1:, :4].float().transpose(1, 2), reencoded, atol=1e-2, rtol=0)
     captions = [caption for _, caption, _ in scenes]
     library = LatentDataset(clips, captions, randn(2, 1, 96), randn(1, 4, 8, 8), [""], 1.0)
     views = ConditioningCache(randn(0), randn(0), randn(2, 4, 96), randn(96))
@@ -382,8 +382,8 @@ def test_training_windows_are_encoded_once(tmp_path: Path, monkeypatch: pytest.M
     assert loaded.tokens.shape == (2, 28, 64)
     assert 0.5 < float(loaded.latents.float().std()) < 1.5
     error = (loaded.known - loaded.latents[:, :, :3]).float().square().mean()
-    assert float(error) < 0.5 * float(loaded.latents.float().var())  # the same frames, seen once more
-    monkeypatch.setattr(windows, "load_toy_vae", None)  # the second time nothing is encoded
+    assert float(error) < 0.5 * float(loaded.latents.float().var())  # the same frames, encoded again
+    monkeypatch.setattr(windows, "load_toy_vae", None)  # the second call must not encode anything
     assert torch.equal(load_windows(sizes, tmp_path, WEIGHTS_DIR).memory, loaded.memory)
 
 

@@ -37,10 +37,10 @@ pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't
 def small_dataset(monkeypatch: pytest.MonkeyPatch) -> None:
     """Replace the dataset, which takes minutes to encode, with two random clips."""
     generator = torch.Generator().manual_seed(0)
-    clips, looks, stills = (
+    clips, embeddings, stills = (
         torch.randn(shape, generator=generator).half() for shape in [(2, 25, 4, 8, 8), (2, 5, 96), (2, 4, 8, 8)]
     )
-    small = LatentDataset(clips, [CIRCLE, SQUARE], looks, stills, [CIRCLE, SQUARE], 1.0)
+    small = LatentDataset(clips, [CIRCLE, SQUARE], embeddings, stills, [CIRCLE, SQUARE], 1.0)
     monkeypatch.setattr("generators.mini.denoising.load_latent_dataset", lambda *_: small)
 
 
@@ -176,11 +176,11 @@ def test_only_the_conditioning_frames_are_read(name: str, num_conditioning: int)
     assert method.conditioning_frames == num_conditioning
     start_chunk = render_first_chunk(CIRCLE)
     (reference,) = generate_chunks(method, CIRCLE, start_chunk)
-    for back in (num_conditioning, num_conditioning + 1):
+    for offset in (num_conditioning, num_conditioning + 1):
         frames = start_chunk.frames.copy()
-        frames[-back] = 255 - frames[-back]
+        frames[-offset] = 255 - frames[-offset]
         (changed,) = generate_chunks(method, CIRCLE, InitialChunk(frames, frames))
-        assert (reference != changed).any() == (back == num_conditioning)
+        assert (reference != changed).any() == (offset == num_conditioning)
 
 
 @pytest.mark.parametrize("name", METHODS)
@@ -196,10 +196,10 @@ def test_prompt_affects_the_video(name: str) -> None:
 def test_freenoise_generates_the_background_of_the_prompt() -> None:
     method = build_method("freenoise_animatediff", num_inference_steps=6)
     means = [
-        generate_chunks(method, f"a red circle spinning {where}", render_first_chunk(CIRCLE))[0][:, :12].mean(
+        generate_chunks(method, f"a red circle spinning {background}", render_first_chunk(CIRCLE))[0][:, :12].mean(
             axis=(0, 1, 2)
         )
-        for where in ("on grass", "at sea")
+        for background in ("on grass", "at sea")
     ]
     assert means[0][1] > means[0][2]  # grass is greener than blue
     assert means[1][2] > means[1][1]  # the sea is bluer than green

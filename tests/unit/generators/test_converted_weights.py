@@ -23,7 +23,7 @@ from tests.unit.generators.streaming_t2v.test_checkpoint import tiny_unet
 
 
 @pytest.fixture
-def released(tmp_path: Path) -> Path:
+def official_checkpoint(tmp_path: Path) -> Path:
     file = tmp_path / "model.ckpt"
     file.write_bytes(b"released")
     return file
@@ -45,9 +45,12 @@ def convert_and_read(file: Path, weights_dir: str) -> None:
     assert (convert_once(file, weights_dir, convert_slowly) / "unet" / "config.json").read_bytes() == b"released"
 
 
-def test_only_one_of_several_processes_converts(released: Path, tmp_path: Path) -> None:
+def test_only_one_of_several_processes_converts(official_checkpoint: Path, tmp_path: Path) -> None:
     context = multiprocessing.get_context("fork")
-    processes = [context.Process(target=convert_and_read, args=(released, str(tmp_path / "weights"))) for _ in range(4)]
+    processes = [
+        context.Process(target=convert_and_read, args=(official_checkpoint, str(tmp_path / "weights")))
+        for _ in range(4)
+    ]
     for process in processes:
         process.start()
     for process in processes:
@@ -57,24 +60,24 @@ def test_only_one_of_several_processes_converts(released: Path, tmp_path: Path) 
 
 
 def test_copies_go_to_the_weights_dir_and_cached_ones_are_reused(
-    released: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    official_checkpoint: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "home"))
-    cached = convert_once(released, "", convert_slowly)
+    cached = convert_once(official_checkpoint, "", convert_slowly)
     assert cached.parent == tmp_path / "home" / "longvideo-bench"
-    assert convert_once(released, str(tmp_path / "weights"), fail_if_called) == cached
+    assert convert_once(official_checkpoint, str(tmp_path / "weights"), fail_if_called) == cached
     shutil.rmtree(cached)
-    folder = convert_once(released, str(tmp_path / "weights"), convert_slowly)
+    folder = convert_once(official_checkpoint, str(tmp_path / "weights"), convert_slowly)
     assert folder.parent == tmp_path / "weights" / "longvideo-bench"
-    assert convert_once(released, str(tmp_path / "weights"), fail_if_called) == folder
-    released.write_bytes(b"another release")
-    assert convert_once(released, str(tmp_path / "weights"), convert_slowly) != folder
+    assert convert_once(official_checkpoint, str(tmp_path / "weights"), fail_if_called) == folder
+    official_checkpoint.write_bytes(b"another release")
+    assert convert_once(official_checkpoint, str(tmp_path / "weights"), convert_slowly) != folder
 
 
-def test_unfinished_conversion_is_not_reused(released: Path, tmp_path: Path) -> None:
-    folder = convert_once(released, str(tmp_path), convert_slowly)
+def test_unfinished_conversion_is_not_reused(official_checkpoint: Path, tmp_path: Path) -> None:
+    folder = convert_once(official_checkpoint, str(tmp_path), convert_slowly)
     folder.rename(folder.with_name(f"{folder.name}.unfinished"))
-    assert convert_once(released, str(tmp_path), convert_slowly) == folder
+    assert convert_once(official_checkpoint, str(tmp_path), convert_slowly) == folder
     assert list(folder.parent.glob("[!.]*")) == [folder]
 
 
@@ -102,17 +105,17 @@ def fail_halfway(self: UNet3DConditionModel, folder: Path) -> None:
 
 
 def test_unwritable_folder_is_skipped_or_reported(
-    released: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    official_checkpoint: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "weights").write_text("a file where the folder should be")
     monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "home"))
     assert (
-        convert_once(released, str(tmp_path / "weights"), convert_slowly).parent
+        convert_once(official_checkpoint, str(tmp_path / "weights"), convert_slowly).parent
         == tmp_path / "home" / "longvideo-bench"
     )
     monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "weights"))
     with pytest.raises(
         MissingWeightsError, match=r"model\.ckpt cannot be converted into .*weights/longvideo-bench"
     ) as error:
-        convert_once(released, str(tmp_path / "weights"), convert_slowly)
+        convert_once(official_checkpoint, str(tmp_path / "weights"), convert_slowly)
     assert "make that folder writable" in str(error.value)

@@ -45,5 +45,5 @@ def test_only_the_first_import_counts_as_loading(tmp_path: Path, monkeypatch: py
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["freenoise", "freenoise_animatediff", "opensora", "opensora_plan", "seine", "svd"])
 def test_importing_diffusers_counts_as_loading(name: str) -> None:
-    done = subprocess.run([sys.executable, "-c", FIRST_CHUNK, name], capture_output=True, text=True, check=True)
-    assert float(done.stdout) == 1
+    result = subprocess.run([sys.executable, "-c", FIRST_CHUNK, name], capture_output=True, text=True, check=True)
+    assert float(result.stdout) == 1

@@ -54,10 +54,10 @@ def create_files(folder: Path, entry: Weights) -> Path:
 
 
 def create_in_cache(cache: Path, entry: Weights) -> Path:
-    place = cache / ("models--" + entry.repository.replace("/", "--"))
-    (place / "refs").mkdir(parents=True)
-    (place / "refs" / "main").write_text("0" * 40)
-    return create_files(place / "snapshots" / ("0" * 40), entry)
+    repository_folder = cache / ("models--" + entry.repository.replace("/", "--"))
+    (repository_folder / "refs").mkdir(parents=True)
+    (repository_folder / "refs" / "main").write_text("0" * 40)
+    return create_files(repository_folder / "snapshots" / ("0" * 40), entry)
 
 
 def test_every_table_1_model_and_metric_is_listed() -> None:

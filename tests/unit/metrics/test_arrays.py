@@ -125,11 +125,11 @@ def test_arrays_iterators_and_files_give_the_same_score(tmp_path: Path) -> None:
     path = tmp_path / "a.mkv"
     with VideoWriter(path, 8.0) as video:
         video.write(frames)
-    chosen = [Mawe(flow="dis", size=0)]
-    of_file = score(path, metrics=chosen)["mawe"]
+    selected = [Mawe(flow="dis", size=0)]
+    of_file = score(path, metrics=selected)["mawe"]
     assert of_file.value is not None
     for form in (frames, iter(frames), (frames[i : i + 7] for i in range(0, 20, 7)), frames[:, :, ::-1][:, :, ::-1]):
-        assert score_frames(form, 8, metrics=chosen)["mawe"] == of_file
+        assert score_frames(form, 8, metrics=selected)["mawe"] == of_file
 
 
 @pytest.mark.parametrize(
@@ -157,9 +157,9 @@ def test_invalid_frame_rate_is_rejected(fps: Any) -> None:
 
 def test_assumed_frame_rate_is_passed_to_metrics() -> None:
     frames = make_moving_frames(20)
-    chosen = [DynamicDegree(flow="mini", flow_weights=str(resolve_weights("mini:raft")))]
-    assert score_frames(frames, 10, metrics=chosen)["dynamic_degree"].value is not None
-    assert "no frame rate" in score_frames(frames, AssumedFps(10), metrics=chosen)["dynamic_degree"].reason
+    selected = [DynamicDegree(flow="mini", flow_weights=str(resolve_weights("mini:raft")))]
+    assert score_frames(frames, 10, metrics=selected)["dynamic_degree"].value is not None
+    assert "no frame rate" in score_frames(frames, AssumedFps(10), metrics=selected)["dynamic_degree"].reason
 
 
 @pytest.mark.parametrize("num_frames", [1, 0, -1])
@@ -175,8 +175,8 @@ def test_corrupt_file_triggers_a_warning() -> None:
 
 def test_prompt_schedule_survives_copying_and_pickling() -> None:
     text = PromptSchedule("rain", ((2, "sunshine"),))
-    for again in (copy.copy(text), copy.deepcopy(text), pickle.loads(pickle.dumps(text))):
-        assert (again, again.changes) == (text, text.changes)
+    for duplicate in (copy.copy(text), copy.deepcopy(text), pickle.loads(pickle.dumps(text))):
+        assert (duplicate, duplicate.changes) == (text, text.changes)
 
 
 def test_profile_gives_the_same_scores_as_bench(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -187,17 +187,17 @@ def test_profile_gives_the_same_scores_as_bench(tmp_path: Path, monkeypatch: pyt
     Path("prompt.txt").write_text("a red circle on sand\n")
     names = ["mawe", "clip", "exposure"]
     table = bench.score("a.mkv", Path("prompt.txt"), profile="mini", metrics=names, cache=False)
-    told = dict(zip(table.metric, table.value, strict=True))
-    here = score_frames(frames, fps=8, prompt="a red circle on sand", metrics=names, profile="mini")
-    assert {name: result.value for name, result in here.items()} == told
+    expected = dict(zip(table.metric, table.value, strict=True))
+    scores = score_frames(frames, fps=8, prompt="a red circle on sand", metrics=names, profile="mini")
+    assert {name: result.value for name, result in scores.items()} == expected
     assert list(score_frames(frames, fps=8, profile="mini")) == list(load_profile("mini").run.metrics)
 
 
 def test_missing_weights_skip_only_the_affected_metric(tmp_path: Path) -> None:
     frames = make_moving_frames(4)
-    lacking = ClipScore(weights=str(tmp_path))
+    without_weights = ClipScore(weights=str(tmp_path))
     with pytest.warns(UserWarning, match="clip is not scored: CLIP"):
-        result = score_frames(frames, fps=8, metrics=["scuts", lacking, "exposure"])
+        result = score_frames(frames, fps=8, metrics=["scuts", without_weights, "exposure"])
     assert [(name, s.value is None) for name, s in result.items()] == [
         ("scuts", False),
         ("clip", True),
@@ -205,7 +205,7 @@ def test_missing_weights_skip_only_the_affected_metric(tmp_path: Path) -> None:
     ]
     assert "open_clip_config.json" in result["clip"].reason
     with pytest.raises(WeightsError, match=r"open_clip_config\.json"):
-        score_frames(frames, fps=8, metrics=[lacking])
+        score_frames(frames, fps=8, metrics=[without_weights])
 
 
 def test_unknown_profile_is_named_in_the_error() -> None:

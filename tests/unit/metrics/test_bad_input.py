@@ -100,20 +100,20 @@ def test_small_frames_have_no_dynamic_degree(metrics):
 
 
 def test_frames_too_small_for_optical_flow_are_rejected():
-    for flow, weights, words in (("dis", "", "at least 12 pixels"), ("mini", RAFT, "at least 64 pixels")):
+    for flow, weights, message in (("dis", "", "at least 12 pixels"), ("mini", RAFT, "at least 64 pixels")):
         scorer = VideoScorer({"mawe": Mawe(flow=flow, flow_weights=weights, size=0)}, "", FPS)
-        with pytest.raises(SettingError, match=words):
+        with pytest.raises(SettingError, match=message):
             scorer.update(make_moving_frames(8, side=8))
 
 
 def make_feature_tables(image):
     """Return the feature tables of a 30-frame video with these CLIP features."""
-    draw = np.random.default_rng(0)
-    pairs = {name: draw.random(29) for name in ("warp_error", "flow_change")}
+    rng = np.random.default_rng(0)
+    pairs = {name: rng.random(29) for name in ("warp_error", "flow_change")}
     return {
         FlowStatistics(flow="dis", size=0): pairs,
-        FrameStatistics("colour"): {"colour": draw.random((30, 3))},
-        FrameStatistics("difference"): {"difference": draw.random(29)},
+        FrameStatistics("colour"): {"colour": rng.random((30, 3))},
+        FrameStatistics("difference"): {"difference": rng.random(29)},
         ClipFeatures(weights="unread"): {
             "image": image,
             "text": np.ones(4, np.float32),
@@ -176,7 +176,7 @@ def test_drift_is_defined_for_valid_videos_and_explained_otherwise(name):
     assert (without_rate is None) == definition.in_seconds
     if definition.in_seconds:
         assert "no frame rate" in why_undefined(definition, 100, 0.0)
-    # No value on the first quarter: Theil-Sen reads what is left, every other definition needs all of it.
+    # The first quarter is undefined. Theil-Sen uses the remaining values; all other definitions need every window.
     late = definition.read(lambda start, stop: None if start < 25 else 1.0, 100, 10.0)
     assert (late is None) == (name != "slope_10s")
     assert "undefined on one of the compared windows" in why_undefined(definition, 100, 10.0)

@@ -30,8 +30,8 @@ def score_in_chunks(metric, frames, chunk):
 
 
 def test_consistency_does_not_depend_on_chunking():
-    draw = np.random.default_rng(0)
-    frames = np.concatenate([draw.integers(0, 256, (1, 48, 64, 3), np.uint8).repeat(6, 0) for _ in range(2)])
+    rng = np.random.default_rng(0)
+    frames = np.concatenate([rng.integers(0, 256, (1, 48, 64, 3), np.uint8).repeat(6, 0) for _ in range(2)])
     metric = SubjectConsistency(weights=ENCODER)
     whole = score_in_chunks(metric, frames, 12)
     assert whole == score_in_chunks(metric, frames, 5)
@@ -77,10 +77,10 @@ def test_dinov2_features_match_transformers(tmp_path, kind, swiglu):
     sizes = {"hidden_size": 32, "num_hidden_layers": 1, "num_attention_heads": 2, "image_size": 518}
     network = kind(Dinov2Config(**sizes, use_swiglu_ffn=swiglu, initializer_range=0.5)).eval()
     network.save_pretrained(tmp_path)
-    pictures = torch.rand(2, 3, 224, 224)
+    images = torch.rand(2, 3, 224, 224)
     with torch.inference_mode():
-        expected = network.base_model(pixel_values=pictures).pooler_output
-        torch.testing.assert_close(load_dino(str(tmp_path), "cpu")(pictures), expected)
+        expected = network.base_model(pixel_values=images).pooler_output
+        torch.testing.assert_close(load_dino(str(tmp_path), "cpu")(images), expected)
 
 
 def test_dinov2_with_missing_weights_is_rejected(tmp_path):
@@ -140,7 +140,7 @@ def test_background_consistency_uses_vbench_preprocessing(tmp_path):
 
 
 def make_constant_clip_series(num_frames, fps=10.0):
-    """The series of a video whose clips are all alike, inside and among each other."""
+    """Return the series of a video whose similarities within and between clips are constant."""
     spans = clip_spans(num_frames, fps)
     starts, stops = ([float(edge) for edge in edges] for edges in zip(*spans, strict=True))
     between = [0.95] * (len(spans) - 1)

@@ -38,7 +38,7 @@ def count_extra_waits(gpu: FakeCudaMode, run: Callable[[int], object]) -> Counte
 
 
 def write_tiny_viclip(folder: Path) -> str:
-    """Write weights of ViCLIP in a tiny size, and returns their path."""
+    """Write the weights of a tiny ViCLIP, and return their path."""
     sizes = {"width": 28, "layers": 1, "heads": 2, "text_width": 8, "text_layers": 1, "text_heads": 2, "features": 12}
     (folder / "config.json").write_text(json.dumps(sizes))
     torch.manual_seed(0)
@@ -56,12 +56,12 @@ def test_metrics_copy_results_from_the_gpu_only_at_the_end(tmp_path: Path) -> No
         "dynamic": DynamicDegree(flow="mini", flow_weights=RAFT, device="cuda"),
         "overall": OverallConsistency(write_tiny_viclip(tmp_path), device="cuda"),
     }
-    draw = np.random.default_rng(0)  # frames that come again are not computed again
+    rng = np.random.default_rng(0)  # new frames each time, because repeated frames are cached
 
     def score(batches: int) -> None:
         scorer = VideoScorer(metrics, "a red disc", 64.0)  # the dynamic degree looks at every eighth frame
         for _ in range(batches):
-            scorer.update(draw.integers(0, 256, (16, 48, 80, 3), np.uint8))
+            scorer.update(rng.integers(0, 256, (16, 48, 80, 3), np.uint8))
         assert scorer.compute()["mawe"].value is not None
 
     with simulated_gpu() as gpu:
@@ -70,9 +70,9 @@ def test_metrics_copy_results_from_the_gpu_only_at_the_end(tmp_path: Path) -> No
 
 def test_patches_are_extracted_on_the_device() -> None:
     with simulated_gpu() as gpu:
-        pictures = torch.zeros(1, 3, 48, 80, device="cuda")
+        images = torch.zeros(1, 3, 48, 80, device="cuda")
         gpu.waits.clear()
-        patch_tokens(pictures)
+        patch_tokens(images)
         assert gpu.waits == Counter()
 
 

@@ -92,7 +92,7 @@ def test_a_cut_near_an_edge_counts_in_one_segment(metric, cut):
     result = [window(0, 100), window(100, 200), window(200, 240)]
     assert sum(result) == window(0, 240) == 3
     if cut >= 100:
-        assert result == [1, 2, 0]  # it belongs to what it begins
+        assert result == [1, 2, 0]  # a cut belongs to the segment that it starts
 
 
 @pytest.mark.parametrize(

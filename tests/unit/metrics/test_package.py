@@ -39,8 +39,8 @@ def test_metric_classes_import_without_heavy_libraries():
         "assert [c().info.name for c in classes] == list(metrics.BUILT_IN)\n"
         "print([m for m in ('torch', 'cv2', 'av', 'scenedetect', 'open_clip', 'PIL') if m in sys.modules])"
     )
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert done.stdout.strip() == "[]"
+    result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert result.stdout.strip() == "[]"
 
 
 def test_feature_identity_does_not_import_torch():
@@ -50,8 +50,8 @@ def test_feature_identity_does_not_import_torch():
         "(flow,) = Mawe(flow='mini', flow_weights='nowhere').features()\n"
         "print('mini' in flow.identity(''), 'torch' in sys.modules)"
     )
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert done.stdout.strip() == "True False"
+    result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert result.stdout.strip() == "True False"
 
 
 def test_unknown_metric_error_lists_available_metrics():
@@ -62,6 +62,6 @@ def test_unknown_metric_error_lists_available_metrics():
 def test_gpu_profile_falls_back_to_the_cpu(monkeypatch):
     from bench.planning.scoring_settings import build_profile_metrics
 
-    for there, device in ((False, "cpu"), (True, "cuda")):
-        monkeypatch.setattr("torch.cuda.is_available", lambda there=there: there)
+    for has_gpu, device in ((False, "cpu"), (True, "cuda")):
+        monkeypatch.setattr("torch.cuda.is_available", lambda has_gpu=has_gpu: has_gpu)
         assert build_profile_metrics("gate", ["stillness"])["stillness"].device == device

@@ -12,17 +12,17 @@ from metrics.aggregation.drift import DRIFTS, bind_window
 @metric(name="grey", title="Grey", unit="0..255", better="lower", version="1")
 @dataclass
 class MeanGray(PerFrame):
-    """Mean grey level, undefined for black frames; it records its batch sizes."""
+    """Mean gray level, undefined for black frames. The metric records its batch sizes."""
 
     gain: float = 1.0
 
     def __post_init__(self):
-        self.together = []
+        self.batch_sizes = []
 
     def measure(self, frames):
-        self.together.append(len(frames))
-        grey = self.gain * frames.mean(axis=(1, 2, 3))
-        return np.where(grey > 0, grey, np.nan)
+        self.batch_sizes.append(len(frames))
+        gray = self.gain * frames.mean(axis=(1, 2, 3))
+        return np.where(gray > 0, gray, np.nan)
 
 
 def make_flat_video(levels):
@@ -49,7 +49,7 @@ def test_subclass_gets_series_windows_and_drift():
 def test_batch_size_does_not_depend_on_chunking(pieces):
     metric = MeanGray()
     assert score_in_pieces(metric, make_flat_video(range(1, 36)), pieces).value == 18
-    assert metric.together == [16, 16, 3]
+    assert metric.batch_sizes == [16, 16, 3]
 
 
 def test_undefined_score_has_a_reason():

@@ -41,10 +41,10 @@ def test_exposure_detects_brightening_but_not_a_temporary_change():
     ramp = np.linspace(0, 60, 100)[:, None, None, None]
     bright = np.clip(MOVING + ramp, 0, 255).astype(np.uint8)
     dip = np.clip(MOVING + 60 * np.sin(np.linspace(0, np.pi, 100))[:, None, None, None] ** 8, 0, 255).astype(np.uint8)
-    sound, brightened, dipped = (compute_scores(frames)["exposure"] for frames in (MOVING, bright, dip))
-    assert brightened.value > sound.value + 15
+    clean, brightened, dipped = (compute_scores(frames)["exposure"] for frames in (MOVING, bright, dip))
+    assert brightened.value > clean.value + 15
     assert brightened.parts["luma_change"] > 0.15
-    assert dipped.value == pytest.approx(sound.value, abs=1)
+    assert dipped.value == pytest.approx(clean.value, abs=1)
 
 
 def test_frozen_video_has_perfect_flickering_and_no_repetition():
@@ -56,9 +56,9 @@ def test_frozen_video_has_perfect_flickering_and_no_repetition():
 
 
 def test_return_to_the_first_frames_is_a_collapse_at_that_frame():
-    fallen = MOVING.copy()
-    fallen[60:70] = MOVING[:10]
-    result = compute_scores(fallen)["collapse"]
+    collapsed = MOVING.copy()
+    collapsed[60:70] = MOVING[:10]
+    result = compute_scores(collapsed)["collapse"]
     assert result.value == pytest.approx(100)
     assert result.parts["frame"] == 60
     assert compute_scores(MOVING)["collapse"].value < 60

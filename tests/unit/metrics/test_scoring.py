@@ -38,9 +38,9 @@ TINY_CLIP = {
 
 def make_random_walk(num_frames, height=64, width=64, seed=0):
     """Frames of a texture under a wandering window, with one exact duplicate and one cut."""
-    draw = np.random.default_rng(seed)
-    texture = draw.integers(0, 256, (40, 40, 3), dtype=np.uint8).repeat(4, 0).repeat(4, 1)
-    y, x = np.cumsum(draw.integers(0, 3, (2, num_frames)), axis=1) % 90
+    rng = np.random.default_rng(seed)
+    texture = rng.integers(0, 256, (40, 40, 3), dtype=np.uint8).repeat(4, 0).repeat(4, 1)
+    y, x = np.cumsum(rng.integers(0, 3, (2, num_frames)), axis=1) % 90
     frames = np.stack([texture[j : j + height, i : i + width] for j, i in zip(y, x, strict=True)])
     if num_frames > 6:
         frames[4] = frames[3]
@@ -270,14 +270,14 @@ def test_preprocessing_defaults_to_the_models_training_setting(weights, tmp_path
     described = {"model_cfg": TINY_CLIP, "preprocess_cfg": {"resize_mode": resize_mode}}
     (tmp_path / "open_clip_config.json").write_text(json.dumps(described))
     frames = make_random_walk(2, 50, 90)
-    own, named = (
+    default, explicit = (
         compute_scores({"clip": ClipScore(weights=str(tmp_path), preprocess=p)}, frames)["clip"] for p in ("", mode)
     )
-    assert own == named
-    assert own.parts["preprocess"] == mode
-    theirs = open_clip.create_model_and_transforms(f"local-dir:{tmp_path}", require_pretrained=True)[2]
+    assert default == explicit
+    assert default.parts["preprocess"] == mode
+    reference = open_clip.create_model_and_transforms(f"local-dir:{tmp_path}", require_pretrained=True)[2]
     network = ClipFeatures(weights=str(tmp_path)).load()
-    assert torch.equal(network.prepare(frames)[0], theirs(Image.fromarray(frames[0])))
+    assert torch.equal(network.prepare(frames)[0], reference(Image.fromarray(frames[0])))
 
 
 @pytest.mark.parametrize(

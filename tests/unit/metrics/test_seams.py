@@ -17,9 +17,9 @@ WITHOUT_CLIP = Seams(flow="dis", size=128, clip_model="")
 
 
 def make_pan(num_frames, jump_every=0, jump=24, side=96):
-    """A texture panning two pixels a frame, which jumps at every multiple of `jump_every`."""
-    draw = np.random.default_rng(1)
-    texture = draw.integers(0, 256, (40, 400, 3), dtype=np.uint8).repeat(4, 0).repeat(4, 1)
+    """A texture panning two pixels per frame, which jumps at every multiple of `jump_every`."""
+    rng = np.random.default_rng(1)
+    texture = rng.integers(0, 256, (40, 400, 3), dtype=np.uint8).repeat(4, 0).repeat(4, 1)
     x = 2 * np.arange(num_frames)
     if jump_every:
         x += jump * (np.arange(num_frames) // jump_every)
@@ -65,8 +65,8 @@ def test_periodic_jumps_are_found_in_an_hour_long_video():
 
 
 def test_noise_gives_no_boundary_guess():
-    draw = np.random.default_rng(0)
-    guesses = [guess_boundaries({"warp_error": draw.gamma(4.0, size=239)}, {"warp_error": 1.0}) for _ in range(20)]
+    rng = np.random.default_rng(0)
+    guesses = [guess_boundaries({"warp_error": rng.gamma(4.0, size=239)}, {"warp_error": 1.0}) for _ in range(20)]
     assert sum(guess is not None for guess in guesses) <= 1
 
 
@@ -78,7 +78,7 @@ def test_noise_gives_no_boundary_guess():
     ],
 )
 def test_known_seams_of_real_videos_show_clearly(file, seams, control, tmp_path):
-    cache = FeatureCache(tmp_path)  # one flow pass for all three readings
+    cache = FeatureCache(tmp_path)  # one flow pass for all three scores
     at_seams, elsewhere, undeclared = (
         score_file(handed("clips") / file, {"seams": WITHOUT_CLIP}, seams=s, cache=cache).scores["seams"]
         for s in (seams, control, ())
@@ -121,7 +121,9 @@ def test_both_ends_are_read_from_the_series():
     series = {"cosine": cosine}
     window = bind_window(metric, series)
     assert first_and_last_5s(window, 120, fps=8.0) == pytest.approx((30, 10))
-    assert first_and_last_5s(window, 70, fps=8.0) == pytest.approx((30, 25))  # 40 frames an end: ten are in both
+    assert first_and_last_5s(window, 70, fps=8.0) == pytest.approx(
+        (30, 25)
+    )  # the two 40-frame windows overlap by ten frames
     assert first_and_last_5s(window, 39, fps=8.0) is None
 
 

@@ -47,7 +47,7 @@ def test_score_ignores_chunking_and_windows_use_whole_triplets(checkpoint):
     assert metric.window(score.series, 3, 6) is None
     assert (
         score_in_chunks(metric, frames[:6], 6).series["error"] == score.series["error"][:2]
-    )  # the last frame has no neighbour
+    )  # the last frame has no neighbor
 
 
 def test_at_most_three_frames_are_buffered(checkpoint):
@@ -87,9 +87,9 @@ def test_invalid_weight_files_are_rejected_without_running_code(tmp_path, capsys
         "other.pth": ({"state_dict": {"layer.weight": torch.zeros(2)}}, "does not contain AMT-S's weights"),
         "more.pth": ({"epoch": 3}, "not a plain state dict"),
     }
-    for name, (content, words) in cases.items():
+    for name, (content, message) in cases.items():
         torch.save(content, tmp_path / name)
-        with pytest.raises(WeightsError, match=words):
+        with pytest.raises(WeightsError, match=message):
             MotionSmoothness(str(tmp_path / name)).begin("", 8.0)
     assert capsys.readouterr().out == ""
     with pytest.raises(WeightsError, match="fetch vbench"):

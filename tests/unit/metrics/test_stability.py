@@ -76,8 +76,8 @@ def test_a_brief_disturbance_does_not_set_the_onset_of_a_later_failure():
 def test_stable_time_is_the_onset_or_the_capped_length():
     clean = make_still(0, 10)
     faulty = degrade(clean, "darkening", 4, 6)
-    held, failed = score_frames(StableTime(), clean), score_frames(StableTime(), faulty)
-    assert (held.value, held.parts["capped"]) == (10, True)
+    stable, failed = score_frames(StableTime(), clean), score_frames(StableTime(), faulty)
+    assert (stable.value, stable.parts["capped"]) == (10, True)
     assert (failed.value, failed.parts["capped"]) == (score_frames(Degradation(), faulty).parts["onset_seconds"], False)
     assert StableTime().window(failed.series, 0, 24) == 3
 
@@ -141,10 +141,10 @@ def test_cached_features_are_not_reused_at_another_frame_rate(tmp_path):
     scorer = VideoScorer(metrics, "", FPS)
     scorer.update(make_still(0, 2))
     scorer.compute()
-    kept = CachedFeatures(FeatureCache(tmp_path), "video", "")
-    kept.keep(scorer.tables, {})
-    assert kept.find(metrics, FPS).keys() == scorer.tables.keys()
-    assert kept.find(metrics, 2 * FPS) == {}
+    cached = CachedFeatures(FeatureCache(tmp_path), "video", "")
+    cached.keep(scorer.tables, {})
+    assert cached.find(metrics, FPS).keys() == scorer.tables.keys()
+    assert cached.find(metrics, 2 * FPS) == {}
 
 
 @pytest.fixture

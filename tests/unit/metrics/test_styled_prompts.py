@@ -64,10 +64,10 @@ def test_prompt_schedule_with_a_style_is_rejected(tmp_path: Path) -> None:
 def test_adding_a_style_triggers_rescoring(tmp_path: Path) -> None:
     clip = golden("metrics", "clips", "zoom.mkv")
     manifest = tmp_path / "videos.jsonl"
-    wanted = {"metrics": "appearance_style", "profile": "mini", "out": str(tmp_path / "run"), "method": "ours"}
+    options = {"metrics": "appearance_style", "profile": "mini", "out": str(tmp_path / "run"), "method": "ours"}
     manifest.write_text(json.dumps({"path": str(clip), "prompt": TEXT}))
-    before = score(manifest=str(manifest), frames=4, **wanted)
+    before = score(manifest=str(manifest), frames=4, **options)
     assert before.value.isna().all()
     assert "the prompt has no style" in before.reason.iloc[0]
     manifest.write_text(json.dumps({"path": str(clip), "prompt": TEXT, "style": STYLE}))
-    assert score(manifest=str(manifest), frames=4, **wanted).value.notna().all()
+    assert score(manifest=str(manifest), frames=4, **options).value.notna().all()

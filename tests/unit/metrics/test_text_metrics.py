@@ -17,7 +17,7 @@ from metrics.features.networks import ViClipFeatures
 from metrics.features.viclip import ViClip, ViClipConfig, sample_frame_indices
 from metrics.scoring import VideoScorer
 from metrics.vbench.text import AppearanceStyle, OverallConsistency
-from tests.parity.seeded import fill
+from tests.parity.seeded import fill_seeded_weights
 
 CLIP = str(resolve_weights("mini:clip_score"))
 SIZES = {"width": 28, "layers": 1, "heads": 2, "text_width": 8, "text_layers": 1, "text_heads": 2, "features": 12}
@@ -27,7 +27,9 @@ SIZES = {"width": 28, "layers": 1, "heads": 2, "text_width": 8, "text_layers": 1
 def checkpoint(tmp_path_factory):
     """A tiny checkpoint in the official format, with its sizes in config.json."""
     folder = tmp_path_factory.mktemp("viclip")
-    torch.save({"model": fill(ViClip(ViClipConfig(**SIZES)), "viclip").state_dict()}, folder / "released.pth")
+    torch.save(
+        {"model": fill_seeded_weights(ViClip(ViClipConfig(**SIZES)), "viclip").state_dict()}, folder / "released.pth"
+    )
     (folder / "config.json").write_text(json.dumps(SIZES | {"model_type": "of someone else"}))
     return str(folder / "released.pth")
 
@@ -50,8 +52,8 @@ def test_score_does_not_depend_on_chunking_or_spooling(checkpoint, monkeypatch):
     assert -1 < whole.value < 1
     monkeypatch.setattr(viclip, "MAX_BUFFERED_FRAMES", 3)
     assert compute_scores({"it": metric}, "a red ball", frames, 3)[0]["it"] == whole
-    chosen = frames[sample_frame_indices(20)]
-    assert compute_scores({"it": metric}, "a red ball", chosen)[0]["it"].value == whole.value
+    sampled = frames[sample_frame_indices(20)]
+    assert compute_scores({"it": metric}, "a red ball", sampled)[0]["it"].value == whole.value
     assert compute_scores({"it": metric}, "a red ball", frames[::-1])[0]["it"].value != whole.value
 
 
@@ -111,8 +113,8 @@ def test_style_is_part_of_the_cache_key_and_survives_copying():
     (feature,) = AppearanceStyle(weights=CLIP).features()
     names = {feature.identity(prompt) for prompt in ("a boat", text, StyledPrompt("a boat", "by Hokusai"))}
     assert len(names) == 3
-    for again in (copy.deepcopy(text), pickle.loads(pickle.dumps(text))):
-        assert (again, again.style) == (text, text.style)
+    for duplicate in (copy.deepcopy(text), pickle.loads(pickle.dumps(text))):
+        assert (duplicate, duplicate.style) == (text, text.style)
 
 
 def test_missing_weights_are_reported_before_the_first_frame():

@@ -12,9 +12,9 @@ from generators.mini.renderer import Clip
 FRAMES = 16
 
 
-def classify_rendered_clip(text: str, seed: int) -> tuple[str, str]:
+def classify_rendered_clip(prompt: str, seed: int) -> tuple[str, str]:
     """Render a prompt and classify its object and camera motion from the ground-truth flow."""
-    scene = parse(text)
+    scene = parse(prompt)
     clip = Clip(scene, seed)
     flow = np.stack([clip.flow(t)[0] for t in range(FRAMES - 1)]).astype(float)
     return classify_motion(clip.render(0, FRAMES), flow, scene)
@@ -45,9 +45,9 @@ def test_color_mask_selects_only_the_matching_object() -> None:
     scene = parse("a red circle standing still and a striped white cross standing still at sea")
     clip = Clip(scene, 5)
     frame, layers = clip.render(0, 1)[0], clip.layers(0.0)
-    for number, thing in enumerate(scene.things, start=1):
+    for number, scene_object in enumerate(scene.things, start=1):
         other = scene.things[2 - number].colour
-        mask = segment_color(frame, thing.colour, scene.background, [other])
+        mask = segment_color(frame, scene_object.colour, scene.background, [other])
         assert (mask & (layers == number)).sum() > 0.9 * (layers == number).sum()
-        mistaken = (mask & (layers == 3 - number)).sum()  # edges, which blend with the background
-        assert mistaken < 0.1 * (layers == 3 - number).sum()
+        misclassified = (mask & (layers == 3 - number)).sum()  # edges, which blend with the background
+        assert misclassified < 0.1 * (layers == 3 - number).sum()

@@ -36,7 +36,7 @@ RISING = [[0, 1, 2, 3, 4, 5], [3, 4, 6, 8, 9, 11], [5, 6, 7, 9, 12, 14]]
         (RISING, HIGHER, "rewards"),
         ([[-v for v in curve] for curve in RISING], HIGHER, "sees"),
         ([[v, v, v, v, v, v] for v in (0, 3, 5)], LOWER, "blind"),
-        ([[100 * start + 0.01 * dose for dose in range(6)] for start in range(4)], LOWER, "faint"),
+        ([[100 * start + 0.01 * severity for severity in range(6)] for start in range(4)], LOWER, "faint"),
         ([[0, 1, 2, None, None, None]] * 3, LOWER, "undefined"),
         ([[0, -1, 3, 2, 1, 3]] * 2 + [[0, 1, 2, 3, 4, -1]], LOWER, "in part"),
         ([[5, 4, 3, 2, 1, 0]] * 9 + [[0, 1, 2, 3, 4, 5]], LOWER, "rewards"),  # worse in exactly a tenth

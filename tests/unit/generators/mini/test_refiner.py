@@ -75,7 +75,7 @@ def test_degraded_frames_are_8_bit_and_deterministic() -> None:
 
 
 def test_pairs_are_cached(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pairs_module, "parallel_map", map)  # no processes
+    monkeypatch.setattr(pairs_module, "parallel_map", map)  # run in this process
     tiny_vae().save_pretrained(tmp_path / REFINER_VAE)
     pairs = load_pairs(2, tmp_path / "cache", tmp_path)
     assert pairs.clean.shape == pairs.degraded.shape == (2, CHUNK_FRAMES, 4, REFINED_SIZE // 8, REFINED_SIZE // 8)
@@ -128,7 +128,7 @@ def test_training_reduces_the_loss_and_exports_a_loadable_refiner(
     clean = torch.randn(2, 1, 4, 16, 16, generator=generator).expand(-1, 2, -1, -1, -1)  # nothing moves
     degraded = clean + 0.3 * torch.randn(clean.shape, generator=generator)
     pairs = RefinerPairs(clean.half(), degraded.half(), ["a red circle spinning on grass"] * 2)
-    monkeypatch.setattr(module, "load_pairs", lambda *given: pairs)
+    monkeypatch.setattr(module, "load_pairs", lambda *args: pairs)
     task = RefinerTask(clips=2)
     task.recipe = replace(task.recipe, steps=24, batch=2, ema_decay=0.5)
     run_training(task, tmp_path / "cache", tmp_path / "weights")

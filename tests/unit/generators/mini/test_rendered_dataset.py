@@ -23,7 +23,7 @@ def test_frames_match_their_seeds_and_are_cached(tmp_path: Path, monkeypatch: py
     assert np.array_equal(frames.clips[1].numpy(), clip.render_at(start_time + np.arange(4)))
     assert frames.clip_captions[1] == caption
     assert not torch.equal(frames.stills[0], frames.clips[0, 0])
-    monkeypatch.setattr(rendered, "parallel_map_ranges", None)  # the second time nothing is rendered
+    monkeypatch.setattr(rendered, "parallel_map_ranges", None)  # the second call must not render anything
     assert torch.equal(rendered.load_rendered_dataset(tmp_path).clips, frames.clips)
 
 

@@ -89,27 +89,27 @@ def test_lock_step_matches_equation_8() -> None:
     for step in range(solver.num_steps):
         chunks = [solver.advance(solver.predict(chunk, step), step) for chunk in chunks]
         for left, right in pairwise(chunks):
-            kept = denoising.thresholds(step, left.index)
-            right.latents[:, :kept] = left.latents[:, 5 : 5 + kept]
-            left.latents[:, 5 + kept :] = right.latents[:, kept:3]
+            threshold = denoising.thresholds(step, left.index)
+            right.latents[:, :threshold] = left.latents[:, 5 : 5 + threshold]
+            left.latents[:, 5 + threshold :] = right.latents[:, threshold:3]
     assert all(torch.equal(a.latents, b.latents) for a, b in zip(result, chunks, strict=True))
 
 
 def test_the_wavefront_holds_a_bounded_number_of_chunks() -> None:
     denoising = make_process("released", 3, overlap=2)
-    taken = 0
-    held = []
+    num_consumed = 0
+    num_buffered = []
 
     def counted() -> Iterator[LatentChunk]:
-        nonlocal taken
+        nonlocal num_consumed
         for chunk in noisy_chunks(denoising, iter(random_latents(200)), 6):
-            taken += 1
+            num_consumed += 1
             yield chunk
 
     for yielded, _ in enumerate(denoising.wavefront(counted()), start=1):
-        held.append(taken - yielded + 1)
-    assert yielded == taken == len(chunk_ranges(200, 6, 2))
-    assert max(held) == denoising.solver.num_steps + 1
+        num_buffered.append(num_consumed - yielded + 1)
+    assert yielded == num_consumed == len(chunk_ranges(200, 6, 2))
+    assert max(num_buffered) == denoising.solver.num_steps + 1
 
 
 @pytest.mark.parametrize(("mode", "count"), [("paper", 9), ("released", 8)])
@@ -119,8 +119,8 @@ def test_thresholds_are_uniform_over_their_range(mode: Blending, count: int) -> 
     frequencies = drawn.bincount(minlength=count) / len(drawn)
     assert len(frequencies) == count
     assert float((frequencies - 1 / count).abs().max()) < 0.025
-    again = random_thresholds(mode, 8, seed=1)
-    assert [again(3, boundary) for boundary in range(5)] == [thresholds(3, boundary) for boundary in range(5)]
+    repeated = random_thresholds(mode, 8, seed=1)
+    assert [repeated(3, boundary) for boundary in range(5)] == [thresholds(3, boundary) for boundary in range(5)]
 
 
 def test_overlap_agreement_in_each_mode() -> None:

@@ -135,12 +135,12 @@ def test_only_the_memories_read_the_first_chunk(weights: Path) -> None:
     first = start()
     runners = {name: build(weights, name) for name in ("streaming_t2v", "no_apm", "no_cam")}
     plain = {name: next(runner.generate(request(), first)) for name, runner in runners.items()}
-    for frame, sees in ((0, {"streaming_t2v", "no_cam"}), (15, {"streaming_t2v", "no_apm"}), (3, set())):
+    for frame, readers in ((0, {"streaming_t2v", "no_cam"}), (15, {"streaming_t2v", "no_apm"}), (3, set())):
         changed = first.base.copy()
         changed[frame] = 255 - changed[frame]
         for name, runner in runners.items():
             other = next(runner.generate(request(), InitialChunk(changed, changed)))
-            assert np.array_equal(plain[name], other) == (name not in sees), (frame, name)
+            assert np.array_equal(plain[name], other) == (name not in readers), (frame, name)
 
 
 def test_no_new_frames(weights: Path) -> None:
@@ -152,8 +152,8 @@ def test_stream_resumes_from_a_saved_state(weights: Path) -> None:
     initial_state = stage.begin(to_tensor(start().base), seed=7)
     windows = list(stage.stream("a red ball", initial_state, 24))
     stored = windows[0].state
-    again = StreamState(stored.frames.clone(), stored.anchor.clone(), stored.generator.clone())
-    rest = list(stage.stream("a red ball", again, 16))
+    restored = StreamState(stored.frames.clone(), stored.anchor.clone(), stored.generator.clone())
+    rest = list(stage.stream("a red ball", restored, 16))
     assert len(windows) == 3
     assert torch.equal(torch.cat([w.frames for w in rest]), torch.cat([w.frames for w in windows[1:]]))
 
@@ -281,11 +281,11 @@ def test_refiner_guidance_scale_of_one_disables_guidance(weights: Path) -> None:
     """Both scales give the conditional prediction, but a scale of exactly 1 needs only one branch."""
     refiner = build(weights)._refiner
     small = to_tensor(start().base)
-    off, barely = (
+    off, minimal = (
         torch.cat(list(replace(refiner, guidance_scale=scale).refine(small, "a ball", 64, 96, seed=0)))
         for scale in (1.0, 1.0 + 1e-6)
     )
-    assert torch.allclose(off, barely, atol=1e-3)
+    assert torch.allclose(off, minimal, atol=1e-3)
 
 
 def test_refining_a_single_clip(weights: Path) -> None:
@@ -325,14 +325,14 @@ def test_only_a_larger_video_is_refined(weights: Path) -> None:
 
 
 def test_placement_round_trip() -> None:
-    place = Placement(720, 720, 720, 1280)
-    assert place.top_left == (0, 280)
+    placement = Placement(720, 720, 720, 1280)
+    assert placement.top_left == (0, 280)
     frames = torch.rand(1, 3, 720, 720) * 2 - 1
-    canvas = place.enlarge(frames)
+    canvas = placement.enlarge(frames)
     assert canvas.shape == (1, 3, 720, 1280)
-    assert torch.equal(place.crop(canvas), frames)
+    assert torch.equal(placement.crop(canvas), frames)
     assert bool((canvas[..., :280] == -1).all())
-    enlarged = place.crop(place.enlarge(torch.rand(1, 3, 256, 256) * 2 - 1))
+    enlarged = placement.crop(placement.enlarge(torch.rand(1, 3, 256, 256) * 2 - 1))
     assert enlarged.shape == (1, 3, 720, 720)
     assert float(enlarged.abs().max()) <= 1
 

@@ -21,14 +21,14 @@ PLAIN = {**RAFT_MINI, "mask_hidden": None, "gru_kernels": [[3, 3]], "gru_padding
 
 
 def make_moving_frames(num_frames, side, seed=0, step=(2, 1)):
-    """A smooth texture that moves `step` pixels (x, y) a frame."""
-    draw = torch.Generator().manual_seed(seed)
-    coarse = torch.rand(1, 3, side // 4, side // 4, generator=draw)
+    """A smooth texture that moves `step` pixels (x, y) per frame."""
+    generator = torch.Generator().manual_seed(seed)
+    coarse = torch.rand(1, 3, side // 4, side // 4, generator=generator)
     margin = 4 * num_frames * max(step)
     fine = torch.nn.functional.interpolate(coarse, size=side + margin, mode="bicubic", align_corners=False)
-    picture = fine.clamp(0, 1).mul(255).byte()[0].permute(1, 2, 0).numpy()
+    texture = fine.clamp(0, 1).mul(255).byte()[0].permute(1, 2, 0).numpy()
     starts = [((num_frames - i) * step[0], (num_frames - i) * step[1]) for i in range(num_frames)]
-    return np.stack([picture[y : y + side, x : x + side] for x, y in starts])
+    return np.stack([texture[y : y + side, x : x + side] for x, y in starts])
 
 
 def estimate_flow(estimator, frames):
@@ -49,9 +49,9 @@ def make_seeded_raft(build):
 def test_streaming_raft_matches_torchvision(build):
     model = make_seeded_raft(build)
     frames = resize_frames(make_moving_frames(3, 128), 0)
-    pictures = frames.float() / 127.5 - 1
+    images = frames.float() / 127.5 - 1
     with torch.inference_mode():
-        expected = model(pictures[:-1], pictures[1:])[-1]
+        expected = model(images[:-1], images[1:])[-1]
     difference = (estimate_flow(RaftFlow(model), frames) - expected).abs().max()
     assert difference < 1e-4 * max(1.0, float(expected.abs().max()))
 
@@ -113,12 +113,12 @@ def test_running_out_of_memory_halves_the_batch_and_changes_nothing(monkeypatch)
     monkeypatch.setattr("metrics.flow.raft_streaming._pairs_per_batch", lambda frames: 6)
     sanitized = RaftFlow.flow
 
-    def tight(self, pictures, *rest):
-        if len(pictures) > 2:
+    def flow_with_little_memory(self, images, *rest):
+        if len(images) > 2:
             raise torch.OutOfMemoryError("no memory")
-        return sanitized(self, pictures, *rest)
+        return sanitized(self, images, *rest)
 
-    monkeypatch.setattr(RaftFlow, "flow", tight)
+    monkeypatch.setattr(RaftFlow, "flow", flow_with_little_memory)
     torch.testing.assert_close(estimate_flow(RaftFlow(model), frames), expected, atol=1e-4, rtol=0)
 
 
@@ -183,7 +183,7 @@ def test_weights_that_do_not_match_the_config_are_rejected(tmp_path):
     ],
 )
 def test_missing_weights_say_what_to_do(monkeypatch, flow, weights, message):
-    monkeypatch.setitem(sys.modules, "ptlflow", None)  # as where it is not installed
+    monkeypatch.setitem(sys.modules, "ptlflow", None)  # simulate that it is not installed
     with pytest.raises(WeightsError, match=message):
         load_estimator(flow, weights)
 
@@ -236,11 +236,11 @@ class _Shift(torch.nn.Module):
 @pytest.fixture
 def fake_ptlflow(monkeypatch):
     """Minimal fakes of ptlflow and of its logger, which records its calls."""
-    quiet = []
-    logger = types.SimpleNamespace(disable=quiet.append, enable=quiet.remove)
+    disabled_loggers = []
+    logger = types.SimpleNamespace(disable=disabled_loggers.append, enable=disabled_loggers.remove)
 
     def get_model(name, ckpt_path=None):
-        assert quiet == ["ptlflow"], "its log lines would break into the display"
+        assert disabled_loggers == ["ptlflow"], "its log lines would break into the display"
         assert ckpt_path is None, "a name of a checkpoint would be looked up on the network"
         if name != "shift":
             raise ValueError(f"unknown model {name}")

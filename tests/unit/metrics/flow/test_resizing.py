@@ -11,8 +11,8 @@ from torch.nn import functional
 from metrics.flow import resizing
 from metrics.flow.resizing import interpolate_exactly, resize_frames
 
-# Of the frames below, first noise, then black and white, as release 56d0f12 resized them with one thread of torch.
-RELEASED = {
+# Hashes of the noise frames and the black-and-white frames, as resized by release 56d0f12 with one torch thread.
+EXPECTED_DIGESTS = {
     ((48, 83), (72, 72)): ("5e79f83c7bb4", "0cb844a2ebd7"),
     ((72, 128), (72, 72)): ("e4d2d99140a0", "7479638913ea"),
     ((90, 51), (60, 60)): ("26e71468f434", "ee44c799caeb"),
@@ -27,12 +27,12 @@ def make_binary_frames(size, seed=35):
     return noise, (noise > 127).astype(np.uint8) * np.uint8(255)
 
 
-@pytest.mark.parametrize(("before", "after"), RELEASED)
+@pytest.mark.parametrize(("before", "after"), EXPECTED_DIGESTS)
 @pytest.mark.parametrize("opencv", [True, False])
 def test_output_matches_earlier_releases(monkeypatch, before, after, opencv):
-    if not opencv:  # as where it weighs pixels in another way
+    if not opencv:  # simulate an OpenCV build that interpolates differently
         monkeypatch.setattr(resizing, "opencv_agrees", lambda *sizes: False)
-    for frames, digest in zip(make_binary_frames(before), RELEASED[before, after], strict=True):
+    for frames, digest in zip(make_binary_frames(before), EXPECTED_DIGESTS[before, after], strict=True):
         resized = resize_frames(frames, after).permute(0, 2, 3, 1).numpy()
         assert hashlib.sha256(resized.tobytes()).hexdigest()[:12] == digest
 
@@ -40,29 +40,29 @@ def test_output_matches_earlier_releases(monkeypatch, before, after, opencv):
 def test_output_does_not_depend_on_thread_count():
     before = torch.get_num_threads()
     frames = make_binary_frames((480, 832))[1][:1]
-    found = []
+    results = []
     try:
         for threads in (1, 2, 8):
             torch.set_num_threads(threads)
             cv2.setNumThreads(threads)
-            found.append(resize_frames(frames, 720))
+            results.append(resize_frames(frames, 720))
     finally:
         torch.set_num_threads(before)
         cv2.setNumThreads(-1)
-    assert torch.equal(found[0], found[1])
-    assert torch.equal(found[0], found[2])
+    assert torch.equal(results[0], results[1])
+    assert torch.equal(results[0], results[2])
 
 
 @pytest.mark.parametrize("size", [(61, 97), (97, 61), (40, 200), (3, 5), (1, 1)])
 def test_opencv_matches_the_exact_interpolation(size):
     for frames in make_binary_frames((60, 90), seed=1):
         assert resizing.opencv_agrees((60, 90), size)
-        places = np.arange(3 * size[0] * size[1], dtype=np.int32)
-        plain = np.stack([np.rint(interpolate_exactly(frame, places, *size)).reshape(*size, 3) for frame in frames])
-        plain = torch.from_numpy(plain.astype(np.uint8)).permute(0, 3, 1, 2)
-        assert torch.equal(resize_frames(frames, size), plain)
+        indices = np.arange(3 * size[0] * size[1], dtype=np.int32)
+        expected = np.stack([np.rint(interpolate_exactly(frame, indices, *size)).reshape(*size, 3) for frame in frames])
+        expected = torch.from_numpy(expected.astype(np.uint8)).permute(0, 3, 1, 2)
+        assert torch.equal(resize_frames(frames, size), expected)
         near = functional.interpolate(torch.from_numpy(frames).permute(0, 3, 1, 2).float(), size, mode="bilinear")
-        assert (near - plain).abs().max() < 0.51
+        assert (near - expected).abs().max() < 0.51
 
 
 def test_intel_ipp_setting_is_restored():

@@ -34,12 +34,12 @@ def warp_by_loop(image, flow):
     st.sampled_from([0.0, 0.4, 2.0, 50.0]),
 )
 def test_equals_a_loop_over_pixels(height, width, seed, scale):
-    draw = np.random.default_rng(seed)
-    image = draw.integers(0, 256, (3, height, width), dtype=np.uint8)
-    flow = (np.round(draw.normal(0, scale, (2, height, width)) * 2) / 2).astype(np.float32)  # many exact halves
-    flow[draw.random(flow.shape) < 0.05] = np.nan
-    flow[draw.random(flow.shape) < 0.05] = np.inf
-    flow[draw.random(flow.shape) < 0.05] = -3e38
+    rng = np.random.default_rng(seed)
+    image = rng.integers(0, 256, (3, height, width), dtype=np.uint8)
+    flow = (np.round(rng.normal(0, scale, (2, height, width)) * 2) / 2).astype(np.float32)  # many exact halves
+    flow[rng.random(flow.shape) < 0.05] = np.nan
+    flow[rng.random(flow.shape) < 0.05] = np.inf
+    flow[rng.random(flow.shape) < 0.05] = -3e38
     warped, known = forward_warp(torch.from_numpy(image)[None], torch.from_numpy(flow)[None])
     expected, expected_known = warp_by_loop(image, flow)
     np.testing.assert_array_equal(known[0].numpy(), expected_known)
@@ -47,15 +47,15 @@ def test_equals_a_loop_over_pixels(height, width, seed, scale):
 
 
 def test_batched_warp_equals_individual_warps():
-    draw = torch.Generator().manual_seed(0)
-    left, right = torch.randint(0, 256, (2, 3, 3, 16, 16), generator=draw, dtype=torch.uint8)
-    flow = torch.randn(3, 2, 16, 16, generator=draw)
-    together = pair_numbers(left, right, flow)
+    generator = torch.Generator().manual_seed(0)
+    left, right = torch.randint(0, 256, (2, 3, 3, 16, 16), generator=generator, dtype=torch.uint8)
+    flow = torch.randn(3, 2, 16, 16, generator=generator)
+    batched = pair_numbers(left, right, flow)
     for i in range(3):
-        alone = pair_numbers(left[i : i + 1], right[i : i + 1], flow[i : i + 1])
-        assert together.warp_error[i] == alone.warp_error[0]
-        assert together.motion[i] == alone.motion[0]
-        assert together.known[i] == alone.known[0]
+        single = pair_numbers(left[i : i + 1], right[i : i + 1], flow[i : i + 1])
+        assert batched.warp_error[i] == single.warp_error[0]
+        assert batched.motion[i] == single.motion[0]
+        assert batched.known[i] == single.known[0]
 
 
 def test_pair_without_covered_pixels_has_zero_error():

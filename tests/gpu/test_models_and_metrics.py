@@ -35,7 +35,7 @@ REFINED = {"streaming_t2v": "streaming_t2v_refined"}
 
 FAST_SETTINGS: dict[str, dict[str, Any]] = {
     "streaming_t2v": {"refiner_steps": 1}
-    | {f"{what}_{side}": 64 for what in ("canvas", "refined") for side in ("height", "width")},
+    | {f"{prefix}_{side}": 64 for prefix in ("canvas", "refined") for side in ("height", "width")},
     "opensora_plan": {"num_frames": 13},
 }
 """Settings that make the tests faster."""
