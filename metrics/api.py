@@ -93,8 +93,8 @@ class PromptSchedule(str):
         changes: The first frame and the text of each later prompt, in frame order.
 
     Example:
-        >>> text = PromptSchedule("rain", ((2, "sunshine"),))
-        >>> text.upper(), text.texts, text.active_text_index(4)
+        >>> prompt = PromptSchedule("rain", ((2, "sunshine"),))
+        >>> prompt.upper(), prompt.texts, prompt.active_text_index(4)
         ('RAIN', ('rain', 'sunshine'), [0, 0, 1, 1])
     """
 
@@ -127,8 +127,8 @@ class StyledPrompt(str):
     """A prompt together with the phrase that names its style. As a string it equals the whole prompt.
 
     Example:
-        >>> text = StyledPrompt("a boat, Van Gogh style", "Van Gogh style")
-        >>> text.upper(), text.style
+        >>> prompt = StyledPrompt("a boat, Van Gogh style", "Van Gogh style")
+        >>> prompt.upper(), prompt.style
         ('A BOAT, VAN GOGH STYLE', 'Van Gogh style')
     """
 

@@ -119,7 +119,7 @@ class StreamingOpenSoraTask(TrainingTask):
         def predict(noisy: Tensor, times: Tensor) -> Any:
             dropped = torch.rand(batch, generator=random.noise) < 0.1
             tokens = torch.where(dropped[:, None, None], self.null_prompt, data.tokens[rows])[:, None]
-            image = torch.where(dropped[:, None], data.grey, data.anchors[rows, anchors])
+            image = torch.where(dropped[:, None], data.gray, data.anchors[rows, anchors])
             return network(noisy, times, active, memory, image, Text(tokens, data.mask[rows]), video)
 
         return flow_loss(predict, clean, active, random.noise), {}
@@ -157,7 +157,7 @@ class FlowWindows:
         tokens: Caption embeddings [N, L, C].
         mask: Caption mask [N, L]: 1 for a token, 0 for padding.
         anchors: Image embeddings of earlier frames, [N, anchors, W].
-        grey: Image embedding [W] of a mid-gray image, which replaces a dropped anchor.
+        gray: Image embedding [W] of a mid-gray image, which replaces a dropped anchor.
     """
 
     latents: Tensor
@@ -166,7 +166,7 @@ class FlowWindows:
     tokens: Tensor
     mask: Tensor
     anchors: Tensor
-    grey: Tensor
+    gray: Tensor
 
 
 def load_windows(sizes: MemoryConfig, cache: Path, weights: Path) -> FlowWindows:
@@ -186,13 +186,13 @@ def load_windows(sizes: MemoryConfig, cache: Path, weights: Path) -> FlowWindows
     encoder = encoder.requires_grad_(False).to(settings.device)
     tokens, mask = encode_captions(encoder, build_t5_tokenizer(), dataset.clip_captions[:count])
     return FlowWindows(
-        **latents, tokens=tokens, mask=mask, anchors=conditioning.anchors.float(), grey=conditioning.grey.float()
+        **latents, tokens=tokens, mask=mask, anchors=conditioning.anchors.float(), gray=conditioning.grey.float()
     )
 
 
 def render_preceding_frames(numbers: Sequence[int], frames: int) -> Frames:
     """Render the frames that precede each of the dataset clips `numbers`: [len(numbers), frames, 64, 64, 3]."""
-    return np.stack([clip.render_at(begin + np.arange(-frames, 0)) for clip, _, begin in map(dataset_clip, numbers)])
+    return np.stack([clip.render_at(start + np.arange(-frames, 0)) for clip, _, start in map(dataset_clip, numbers)])
 
 
 @torch.no_grad()
@@ -202,8 +202,8 @@ def _encode_dataset(weights: Path, clips: Tensor, before: int) -> dict[str, Tens
     if before:
         preceding = np.concatenate(parallel_map_ranges(partial(render_preceding_frames, frames=before), len(clips)))
     parts: dict[str, list[Tensor]] = {"latents": [], "known": [], "memory": []}
-    for begin in range(0, len(clips), ENCODING_BATCH_SIZE):
-        batch = slice(begin, begin + ENCODING_BATCH_SIZE)
+    for start in range(0, len(clips), ENCODING_BATCH_SIZE):
+        batch = slice(start, start + ENCODING_BATCH_SIZE)
         images = clips[batch, :NUM_FRAMES].float().transpose(1, 2)
         if preceding is not None:
             images = torch.cat([encode_preceding_frames(vae, torch.as_tensor(preceding[batch])), images], dim=2)

@@ -45,13 +45,13 @@ def draw_contact_sheet(videos: Sequence[Frames], path: Path, columns: int = 8, s
     sheet.resize((sheet.width * scale, sheet.height * scale), Image.Resampling.NEAREST).save(path)
 
 
-def generate_first_chunks(rng: np.random.Generator, count: int, two_things: float) -> list[tuple[Scene, Frames]]:
+def generate_first_chunks(rng: np.random.Generator, count: int, two_object_rate: float) -> list[tuple[Scene, Frames]]:
     """Sample random scenes and generate their first chunks with the `mini` profile.
 
-    `two_things` is the probability that a scene has two objects.
+    `two_object_rate` is the probability that a scene has two objects.
     """
     model = FirstChunk(**load_profile("mini").first_chunk)
-    scenes = [random_scene(rng, two_things) for _ in range(count)]
+    scenes = [random_scene(rng, two_object_rate) for _ in range(count)]
     requests = [Request(caption(scene), seed, 16, SIZE, SIZE, FPS) for seed, scene in enumerate(scenes)]
     return [(scene, model.draw(request).frames) for scene, request in zip(scenes, requests, strict=True)]
 
@@ -68,7 +68,7 @@ def main() -> None:
         draw_loss_curve(log, log.parent.with_suffix(".png"))
     rng = np.random.default_rng(0)
     draw_contact_sheet([Clip(random_scene(rng, 0.3), seed).render(0, 48) for seed in range(6)], out / "world.png")
-    scenes, chunks = zip(*generate_first_chunks(rng, 8, two_things=0.2), strict=True)
+    scenes, chunks = zip(*generate_first_chunks(rng, 8, two_object_rate=0.2), strict=True)
     draw_contact_sheet(chunks, out / "first-chunks.png")
     (out / "first-chunks.txt").write_text("\n".join(map(caption, scenes)) + "\n", encoding="utf-8")
 

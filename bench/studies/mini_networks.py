@@ -112,7 +112,7 @@ def evaluate_rendered_motion(count: int = 120) -> Iterator[Measurement]:
 
 def evaluate_first_chunks(count: int = 192) -> Iterator[Measurement]:
     """Yield the attribute and motion accuracy of `count` generated first chunks."""
-    videos = generate_first_chunks(np.random.default_rng(HELD_OUT_SEED + 3), count, two_things=0)
+    videos = generate_first_chunks(np.random.default_rng(HELD_OUT_SEED + 3), count, two_object_rate=0)
     yield from _measure_attribute_accuracy(
         "generated first chunks", videos, {"colour": 80, "shape": 90, "background": 80}
     )
@@ -122,7 +122,7 @@ def evaluate_first_chunks(count: int = 192) -> Iterator[Measurement]:
 def evaluate_object_pairs(count: int = 32) -> Iterator[Measurement]:
     """Yield the percentage of generated two-object first chunks in which both colors are visible in every frame."""
     both_visible = []
-    for scene, frames in generate_first_chunks(np.random.default_rng(HELD_OUT_SEED + 5), count, two_things=1):
+    for scene, frames in generate_first_chunks(np.random.default_rng(HELD_OUT_SEED + 5), count, two_object_rate=1):
         colors = {scene_object.colour for scene_object in scene.things}
         masks = [
             segment_color(frame, color, scene.background, [*colors - {color}]) for frame in frames for color in colors
@@ -134,7 +134,7 @@ def evaluate_object_pairs(count: int = 32) -> Iterator[Measurement]:
 def _render_clips(seed: int, count: int) -> Videos:
     """Render `count` clips of 16 frames with one object each."""
     rng = np.random.default_rng(seed)
-    scenes = [random_scene(rng, two_things=0) for _ in range(count)]
+    scenes = [random_scene(rng, two_object_rate=0) for _ in range(count)]
     return [(scene, Clip(scene, int(rng.integers(2**31))).render(0, 16)) for scene in scenes]
 
 

@@ -71,7 +71,7 @@ def sample_flow_batch(rng: np.random.Generator, count: int) -> tuple[Tensor, Ten
     """
     pairs, flows, object_masks = [], [], []
     for _ in range(count):
-        clip, _ = random_clip(rng, two_things=0.4)
+        clip, _ = random_clip(rng, two_object_rate=0.4)
         t = rng.uniform(0, 200)
         step = 1.0 if rng.random() < 0.85 else rng.uniform(-3, 3)
         pairs.append(clip.render_at(np.array([t, t + step])))

@@ -69,9 +69,9 @@ def sample_cuts(rng: np.random.Generator, count: int) -> tuple[int, ...]:
 
 
 def _sample_clips(rng: np.random.Generator, count: int, new_background: bool) -> list[Clip]:
-    scenes: list[Scene] = [random_scene(rng, two_things=0.4)]
+    scenes: list[Scene] = [random_scene(rng, two_object_rate=0.4)]
     while len(scenes) < count:
-        scenes.append(change_background(scenes[-1], rng) if new_background else random_scene(rng, two_things=0.4))
+        scenes.append(change_background(scenes[-1], rng) if new_background else random_scene(rng, two_object_rate=0.4))
     return [Clip(scene, int(rng.integers(2**31))) for scene in scenes]
 
 

@@ -39,7 +39,7 @@ def measure_flow_error(estimator: str, weights: str, clip: int) -> Rows:
         clip: The index of the clip, which seeds its content.
     """
     rng = np.random.default_rng([128, clip])
-    video = Clip(random_scene(rng, two_things=0.4), int(rng.integers(2**31)))
+    video = Clip(random_scene(rng, two_object_rate=0.4), int(rng.integers(2**31)))
     start = int(rng.integers(0, 200))
     frames = resize_frames(video.render(start, start + PAIRS_PER_CLIP + 1), FLOW_SIZE)
     truth = [video.flow(start + pair, size=FLOW_SIZE) for pair in range(PAIRS_PER_CLIP)]

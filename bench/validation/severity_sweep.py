@@ -96,7 +96,7 @@ def create_fault(kind: str, strength: float) -> Fault:
 def sample_scene(stream: int, number: int) -> tuple[Scene, int]:
     """Return a random scene and its rendering seed. Each experiment uses its own `stream` of scenes."""
     rng = np.random.default_rng([stream, number])
-    return random_scene(rng, two_things=0.4), int(rng.integers(2**31))
+    return random_scene(rng, two_object_rate=0.4), int(rng.integers(2**31))
 
 
 def _score(metrics: Mapping[str, Metric], number: int, fault: Fault) -> dict[str, Score]:

@@ -100,7 +100,7 @@ class FaultyClip:
         self.num_frames = num_frames
         self.fault = fault
         self._clip = Clip(scene, seed)
-        self._other = _overlay_clip(scene, seed, fault.kind)
+        self._overlay = _overlay_clip(scene, seed, fault.kind)
         self.times = _source_times(fault, num_frames)
         self._opacity = _overlay_opacity(fault, num_frames)
         self._shift = _color_shift(fault, num_frames, seed)
@@ -114,9 +114,9 @@ class FaultyClip:
         part = slice(start, stop)
         frames: Frames = self._clip.render_at(self.times[part])
         opacity = self._opacity[part, None, None, None]
-        if self._other is not None and opacity.any():
-            other = self._other.render_at(self.times[part])
-            frames = _to_uint8(frames + opacity * (other.astype(np.float32) - frames))
+        if self._overlay is not None and opacity.any():
+            overlay = self._overlay.render_at(self.times[part])
+            frames = _to_uint8(frames + opacity * (overlay.astype(np.float32) - frames))
         if self._shift[part].any():
             frames = _to_uint8(frames + self._shift[part, None, None, :])
         return _blur(frames, self._sigma[part]) if self._sigma[part].any() else frames
@@ -165,10 +165,9 @@ def change_background(scene: Scene, rng: np.random.Generator) -> Scene:
 def change_first_object(scene: Scene, rng: np.random.Generator) -> Scene:
     """Return the scene with another shape and color for its first object, avoiding low-contrast colors."""
     scene_object = scene.things[0]
-    used_colors = {t.colour for t in scene.things} | {
-        c for c, background in grammar.LOW_CONTRAST_PAIRS if background == scene.background
-    }
-    color = str(rng.choice([c for c in grammar.COLORS if c not in used_colors]))
+    used_colors = {other.colour for other in scene.things}
+    low_contrast = {color for color, background in grammar.LOW_CONTRAST_PAIRS if background == scene.background}
+    color = str(rng.choice([c for c in grammar.COLORS if c not in used_colors | low_contrast]))
     shape = str(rng.choice([s for s in grammar.SHAPES if s != scene_object.shape]))
     return replace(scene, things=(replace(scene_object, colour=color, shape=shape), *scene.things[1:]))
 

@@ -122,15 +122,15 @@ def _split_objects(text: str) -> list[str]:
     return re.split(r" and (?=an? )", text)
 
 
-def random_scene(rng: np.random.Generator, two_things: float = 0.2) -> Scene:
-    """Sample a scene. With probability `two_things`, it has two objects of different colors and shapes.
+def random_scene(rng: np.random.Generator, two_object_rate: float = 0.2) -> Scene:
+    """Sample a scene. With probability `two_object_rate`, it has two objects of different colors and shapes.
 
     Every scene has motion: if all objects stand still, the camera moves. A spinning circle is always striped, because
     the rotation of a plain circle is invisible.
     """
     background = str(rng.choice(BACKGROUNDS))
     visible = [color for color in COLORS if (color, background) not in LOW_CONTRAST_PAIRS]
-    count = 2 if rng.random() < two_things else 1
+    count = 2 if rng.random() < two_object_rate else 1
     colors = rng.choice(visible, size=count, replace=False)
     shapes = rng.choice(SHAPES, size=count, replace=False)
     objects = tuple(_random_object(rng, str(color), str(shape)) for color, shape in zip(colors, shapes, strict=True))

@@ -99,9 +99,9 @@ class Clip:
         """
         times = np.asarray(times, dtype=np.float32)
         sx, sy = _pixel_grid(size)
-        image = self._background.paint(*self._camera.ground(times).to_texture(sx, sy))
+        image = self._background.paint(*self._camera.background_pose(times).to_texture(sx, sy))
         for scene_object in self._objects:
-            pose = self._camera.carry(scene_object.pose(times), times)
+            pose = self._camera.apply(scene_object.pose(times), times)
             u, v = pose.to_texture(sx, sy)
             pixels = pose.scale[:, None, None] * np.float32(size / SIZE)  # output pixels per texture pixel
             coverage = np.clip(0.5 - scene_object.distance(u, v) * pixels, 0, 1)[..., None]
@@ -128,10 +128,10 @@ class Clip:
         """
         time0, time1 = (np.array([time], dtype=np.float32) for time in (t, t + step))
         sx, sy = _pixel_grid(size)
-        tx, ty = self._camera.ground(time1).to_screen(*self._camera.ground(time0).to_texture(sx, sy))
+        tx, ty = self._camera.background_pose(time1).to_screen(*self._camera.background_pose(time0).to_texture(sx, sy))
         layer = np.zeros(sx.shape, dtype=np.int8)
         for index, scene_object in enumerate(self._objects, start=1):
-            pose0, pose1 = (self._camera.carry(scene_object.pose(time), time) for time in (time0, time1))
+            pose0, pose1 = (self._camera.apply(scene_object.pose(time), time) for time in (time0, time1))
             u, v = pose0.to_texture(sx, sy)
             visible = scene_object.distance(u, v) < 0
             bx, by = pose1.to_screen(u, v)
@@ -139,19 +139,19 @@ class Clip:
             ty = np.where(visible, by, ty)
             layer = np.where(visible, np.int8(index), layer)
         limit = SIZE / 2 - 0.5
-        occluded = (np.abs(tx) > limit) | (np.abs(ty) > limit) | (self._top(tx, ty, time1) != layer)
+        occluded = (np.abs(tx) > limit) | (np.abs(ty) > limit) | (self._top_layer(tx, ty, time1) != layer)
         scale = np.float32(size / SIZE)
         return (np.stack([tx - sx, ty - sy], axis=1)[0] * scale).astype(np.float32), occluded[0]
 
     def layers(self, t: float, size: int = SIZE) -> NDArray[np.int8]:
         """Return the visible layer per pixel at time t, int8 [size, size]: 0 = background, 1 and 2 = objects."""
-        layers: NDArray[np.int8] = self._top(*_pixel_grid(size), np.array([t], dtype=np.float32))[0]
+        layers: NDArray[np.int8] = self._top_layer(*_pixel_grid(size), np.array([t], dtype=np.float32))[0]
         return layers
 
-    def _top(self, sx: FloatArray, sy: FloatArray, times: FloatArray) -> NDArray[np.int8]:
+    def _top_layer(self, sx: FloatArray, sy: FloatArray, times: FloatArray) -> NDArray[np.int8]:
         layer = np.zeros(sx.shape, dtype=np.int8)
         for index, scene_object in enumerate(self._objects, start=1):
-            inside = scene_object.distance(*self._camera.carry(scene_object.pose(times), times).to_texture(sx, sy)) < 0
+            inside = scene_object.distance(*self._camera.apply(scene_object.pose(times), times).to_texture(sx, sy)) < 0
             layer = np.where(inside, np.int8(index), layer)
         return layer
 
@@ -166,13 +166,13 @@ def _pixel_grid(size: int) -> tuple[FloatArray, FloatArray]:
 def _place_objects(scene: Scene, rng: np.random.Generator) -> list[tuple[float, float, float]]:
     """Return (x, y, radius) of each object. One object is large and central; two are side by side without touching."""
 
-    def near(x: float) -> tuple[float, float]:
+    def jitter(x: float) -> tuple[float, float]:
         return x + rng.uniform(-3, 3), rng.uniform(-4, 4)
 
     if len(scene.things) == 1:
-        return [(*near(0), rng.uniform(12.5, 15.5))]
+        return [(*jitter(0), rng.uniform(12.5, 15.5))]
     side = 16 if rng.random() < 0.5 else -16
-    return [(*near(-side), rng.uniform(9, 10.5)), (*near(side), rng.uniform(9, 10.5))]
+    return [(*jitter(-side), rng.uniform(9, 10.5)), (*jitter(side), rng.uniform(9, 10.5))]
 
 
 class _Camera:
@@ -180,7 +180,7 @@ class _Camera:
 
     def __init__(self, move: str, rng: np.random.Generator) -> None:
         speed = rng.uniform(0.7, 1.3)
-        self.drift = {"pans left": speed, "pans right": -speed}.get(move, 0.0)
+        self.pan_speed = {"pans left": speed, "pans right": -speed}.get(move, 0.0)
         self.zoom = 0.18 if move == "zooms in and out" else 0.0
         self.period = rng.uniform(36, 52)
         self.phase = rng.uniform(0, 2 * np.pi)
@@ -189,12 +189,12 @@ class _Camera:
         phase = np.sin(2 * np.pi * times / self.period + self.phase)
         return np.asarray(1 + self.zoom * phase, np.float32)
 
-    def ground(self, times: FloatArray) -> Pose:
+    def background_pose(self, times: FloatArray) -> Pose:
         zoom = self._zoom(times)
         zero = np.zeros_like(times)
-        return Pose((self.drift * times * zoom).astype(np.float32), zero, zero, zoom)
+        return Pose((self.pan_speed * times * zoom).astype(np.float32), zero, zero, zoom)
 
-    def carry(self, pose: Pose, times: FloatArray) -> Pose:
+    def apply(self, pose: Pose, times: FloatArray) -> Pose:
         zoom = self._zoom(times)
         return Pose(pose.x * zoom, pose.y * zoom, pose.angle, pose.scale * zoom)
 
@@ -263,21 +263,21 @@ class _AnimatedObject:
         self.color = np.array(OBJECT_COLORS[spec.colour], np.float32)
         self.period = rng.uniform(28, 40)
         self.phase = rng.uniform(0, 2 * np.pi)
-        self.turn = float(rng.choice([-1.0, 1.0]))
+        self.direction = float(rng.choice([-1.0, 1.0]))
         self.tilt = rng.uniform(-0.2, 0.2)
-        self.reach = min(12.0, 27.0 - self.radius) if abs(self.x) < 8 else 8.0
+        self.amplitude = min(12.0, 27.0 - self.radius) if abs(self.x) < 8 else 8.0
 
     def pose(self, times: FloatArray) -> Pose:
-        phase = 2 * np.pi * times / self.period * self.turn + self.phase
+        phase = 2 * np.pi * times / self.period * self.direction + self.phase
         sin, cos = np.sin(phase), np.cos(phase)
         dx, dy, angle, grow = (np.zeros_like(times) for _ in range(4))
         match self.spec.motion:
             case "bouncing up and down":
-                dy = self.reach * 1.3 * sin
+                dy = self.amplitude * 1.3 * sin
             case "sliding left and right":
-                dx = self.reach * sin
+                dx = self.amplitude * sin
             case "circling around":
-                dx, dy = 0.8 * self.reach * cos, 0.8 * self.reach * sin
+                dx, dy = 0.8 * self.amplitude * cos, 0.8 * self.amplitude * sin
             case "spinning":
                 angle = phase
             case "growing and shrinking":
@@ -315,7 +315,7 @@ class _AnimatedObject:
         return np.asarray(shade[..., None] * self.color, np.float32)
 
 
-def random_clip(rng: np.random.Generator, two_things: float = 0.2) -> tuple[Clip, str]:
+def random_clip(rng: np.random.Generator, two_object_rate: float = 0.2) -> tuple[Clip, str]:
     """Sample a random clip, and return it with its caption."""
-    scene = random_scene(rng, two_things)
+    scene = random_scene(rng, two_object_rate)
     return Clip(scene, int(rng.integers(2**31))), caption(scene)

@@ -39,8 +39,8 @@ def convert_once(checkpoint: Path, weights_dir: str, write: Callable[[Path, Path
     Raises:
         MissingWeightsError: the output folder is not writable, or the disk is full.
     """
-    status = checkpoint.resolve().stat()
-    identity = f"{checkpoint.resolve()}\n{status.st_size}\n{status.st_mtime_ns}"
+    file_stat = checkpoint.resolve().stat()
+    identity = f"{checkpoint.resolve()}\n{file_stat.st_size}\n{file_stat.st_mtime_ns}"
     name = f"{checkpoint.stem}-{hashlib.sha256(identity.encode()).hexdigest()[:16]}"
     roots = dict.fromkeys(Path(root) for root in (weights_dir, constants.HF_HOME) if root)
     cache_dirs = [root / "longvideo-bench" for root in roots]
@@ -57,7 +57,7 @@ def convert_once(checkpoint: Path, weights_dir: str, write: Callable[[Path, Path
     except (OSError, SafetensorError) as cause:
         raise MissingWeightsError(
             f"{checkpoint} cannot be converted into {cache_dir} ({cause}): make that folder writable and "
-            f"leave about {status.st_size / 1e9:.1f} GB free there, or choose another --weights-dir or HF_HOME"
+            f"leave about {file_stat.st_size / 1e9:.1f} GB free there, or choose another --weights-dir or HF_HOME"
         ) from cause
     return target
 

@@ -181,7 +181,9 @@ def slope_10s(window: WindowValue, num_frames: int, fps: float) -> float | None:
     values = [window(*bounds) for bounds in _windows_of_2s(num_frames, fps)]
     points = [(i, value) for i, value in enumerate(values) if value is not None]
     slope = theil_sen([i for i, _ in points], [value for _, value in points])
-    return None if slope is None else 10.0 * slope * fps / round(WINDOW_SECONDS * fps)  # windows are whole frames
+    return (
+        None if slope is None else 10.0 * slope * fps / round(WINDOW_SECONDS * fps)
+    )  # window lengths are rounded to whole frames
 
 
 def vde(scores: Sequence[float], weights: Literal["linear", "log"] = "linear") -> float:

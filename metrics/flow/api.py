@@ -43,7 +43,7 @@ class FlowStream(Protocol):
 
 
 class FlowEstimator(Protocol):
-    """A loaded flow estimator; its frames have to be on `device`."""
+    """A loaded flow estimator. Its input frames must be on `device`."""
 
     device: str
 

@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 
 RAFT_MINI: Mapping[str, Any] = MappingProxyType(
     {
-        "feature_layers": [24, 24, 32, 48, 64],  # the last one is the depth of the correlated features
+        "feature_layers": [24, 24, 32, 48, 64],  # the last entry is the number of correlated channels
         "feature_norm": "instance",  # or "batch" or "none"
-        "context_layers": [16, 16, 24, 32, 80],  # the last one is hidden state plus context
+        "context_layers": [16, 16, 24, 32, 80],  # the last entry is the hidden size plus the context size
         "context_norm": "batch",
-        "corr_levels": 3,  # frames need at least 8 * 2 ** corr_levels pixels a side
+        "corr_levels": 3,  # frames need at least 8 * 2 ** corr_levels pixels per side
         "corr_radius": 3,
         "motion_corr_layers": [64, 40],
         "motion_flow_layers": [32, 16],
@@ -32,7 +32,7 @@ RAFT_MINI: Mapping[str, Any] = MappingProxyType(
         "gru_kernels": [[1, 5], [5, 1]],
         "gru_paddings": [[0, 2], [2, 0]],
         "flow_head_hidden": 48,
-        "mask_hidden": 40,  # None for bilinear upsampling in place of a convex one
+        "mask_hidden": 40,  # None for bilinear upsampling instead of convex upsampling
         "updates": 3,
     }
 )
@@ -91,7 +91,7 @@ def build_raft(config: Mapping[str, Any]) -> RAFT:
     if set(config) != set(RAFT_MINI) or config["updates"] < 1:
         raise SettingError(f"a RAFT configuration needs the entries {', '.join(RAFT_MINI)}, and updates of 1 or more")
     norms = {"instance": nn.InstanceNorm2d, "batch": nn.BatchNorm2d, "none": None}
-    masked = config["mask_hidden"] is not None
+    has_mask_predictor = config["mask_hidden"] is not None
     try:
         model: RAFT = raft._raft(
             feature_encoder_layers=config["feature_layers"],
@@ -109,9 +109,9 @@ def build_raft(config: Mapping[str, Any]) -> RAFT:
             recurrent_block_kernel_size=[tuple(kernel) for kernel in config["gru_kernels"]],
             recurrent_block_padding=[tuple(padding) for padding in config["gru_paddings"]],
             flow_head_hidden_size=config["flow_head_hidden"],
-            use_mask_predictor=masked,
+            use_mask_predictor=has_mask_predictor,
             mask_predictor=raft.MaskPredictor(in_channels=config["hidden"], hidden_size=config["mask_hidden"])
-            if masked
+            if has_mask_predictor
             else None,
         )
     except (KeyError, ValueError, RuntimeError) as error:
@@ -175,7 +175,7 @@ def load_pretrained_raft(network: str, weights: str = "") -> RAFT:
     fetch = f"run `python -m bench fetch {release.metric}` with internet access, or " if release.metric else ""
     advice = (
         f"{fetch}get {release.file_name} ({release.megabytes} MB, SHA-256 starting {release.sha256_prefix}) from "
-        f"{release.url} and put it into {find_torch_checkpoints()}, or name the file as `flow_weights`"
+        f"{release.url} and put it into {find_torch_checkpoints()}, or set `flow_weights` to the file"
     )
     file = require_torchvision_file(release.file_name, weights, advice)
 

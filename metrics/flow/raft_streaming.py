@@ -87,7 +87,7 @@ class RaftFlow:
             for gru, terms in zip(self._grus, context_terms, strict=True):
                 hidden = gru.step(hidden, motion, terms)
             coordinates = coordinates + model.update_block.flow_head(hidden)
-        model.corr_block.corr_pyramid = []  # a third of a gigabyte at 720 x 720
+        model.corr_block.corr_pyramid = []  # free it: about 0.3 GB at 720 x 720
         mask = None if model.mask_predictor is None else model.mask_predictor(hidden)
         with torch.autocast(frames.device.type, enabled=False):  # only the network runs in half precision
             return upsample(coordinates - start, mask)

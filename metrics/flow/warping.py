@@ -93,7 +93,7 @@ def pair_numbers(left: Tensor, right: Tensor, flow: Tensor) -> PairNumbers:
     num_pixels = left.shape[2] * left.shape[3]
     warped, known = forward_warp(left, flow)
     difference = (right.to(torch.int32) - warped.to(torch.int32)).square_().sum(dim=1)
-    squared = torch.where(known, difference, 0).flatten(1).sum(dim=1)  # int32 summed into int64
+    squared = torch.where(known, difference, 0).flatten(1).sum(dim=1)  # int32 values, summed in int64
     count = known.flatten(1).sum(dim=1)
     denominator = torch.where(count > 0, count, num_pixels) * channels
     squared_length = flow.square().sum(dim=1)

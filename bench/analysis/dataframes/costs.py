@@ -87,11 +87,11 @@ def video_costs(record: Record) -> dict[str, float | None]:
 def includes_loading(record: Record) -> bool:
     """Return whether a video's times include loading the weights.
 
-    This is so for an external program that starts once per video. Such programs have no recorded peak memory.
+    This is the case for an external program that starts once per video. Such programs have no recorded peak memory.
     """
     cost = record.cost
-    earlier = record.release.startswith(LOADING_IN_TIMES) and bool(cost.get("loading_seconds"))
-    return bool(cost.get("cold")) and (earlier or cost.get("peak_rss_mb", 0.0) is None)
+    from_early_release = record.release.startswith(LOADING_IN_TIMES) and bool(cost.get("loading_seconds"))
+    return bool(cost.get("cold")) and (from_early_release or cost.get("peak_rss_mb", 0.0) is None)
 
 
 def hardware_name(record: Record) -> str:
@@ -108,8 +108,8 @@ def hardware_name(record: Record) -> str:
     device = record.machine.get("device", "")
     node = record.machine.get("node", "")
     if device.startswith("cuda"):
-        named = re.search(r"\((.+)\)", device)
-        return named[1] if named else f"GPU of {node}"
+        gpu_name = re.search(r"\((.+)\)", device)
+        return gpu_name[1] if gpu_name else f"GPU of {node}"
     return record.machine.get("processor") or (f"processor of {node}" if node else UNKNOWN_HARDWARE)
 
 

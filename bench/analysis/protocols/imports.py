@@ -132,7 +132,9 @@ def load_results(path: Path) -> ResultsFile:
     try:
         content = read_json(path)
     except StoreError as error:
-        raise ConfigError(f"--import {path}: cannot be read ({error.__cause__ or 'no JSON object'})") from error
+        raise ConfigError(
+            f"--import {path}: cannot be read ({error.__cause__ or 'it is not a JSON object'})"
+        ) from error
     return read_results(content, path.name)
 
 
@@ -254,7 +256,7 @@ def _match_videos(results: ResultsFile, records: Sequence[Record]) -> dict[str, 
             if len(best) > 1:
                 models = " and ".join(record.method for record in best[:2])
                 raise ConfigError(
-                    f"--import {results.file}: {parts[0]} is a video of {models}. Use --import MODEL=FILE"
+                    f"--import {results.file}: {parts[0]} matches videos of both {models}. Use --import MODEL=FILE"
                 )
             if best:
                 matched.setdefault(dimension, {})[best[0].key] = value

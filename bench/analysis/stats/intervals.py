@@ -119,7 +119,7 @@ def summarize_rows(
         ValueError: The number of columns differs from the length of `clusters`.
     """
     if values.shape[1] != len(clusters):
-        raise ValueError(f"{values.shape[1]} values of {len(clusters)} videos")
+        raise ValueError(f"expected one prompt per video, got {len(clusters)} prompts for {values.shape[1]} videos")
     codes = cluster_codes(clusters)
     summaries: dict[int, Summary] = {}
     for rows, defined in group_rows_by_mask(np.isfinite(values)):

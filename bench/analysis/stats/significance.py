@@ -125,16 +125,16 @@ def _run_tests(first: Array, second: Array, prompts: Sequence[Hashable]) -> list
         if defined.any()
     ]
     results = [PairedTest(None, None, None, None, 0, exact=True)] * len(first)
-    for rows, x in groups:
-        p_values, exact = sign_flip_p(x, num_tests)
-        stds = x.std(axis=1, ddof=1).tolist() if x.shape[1] > 1 else [None] * len(rows)
-        for row, mean, p, std in zip(rows, x.mean(axis=1).tolist(), p_values, stds, strict=True):
+    for rows, batch in groups:
+        p_values, exact = sign_flip_p(batch, num_tests)
+        stds = batch.std(axis=1, ddof=1).tolist() if batch.shape[1] > 1 else [None] * len(rows)
+        for row, mean, p, std in zip(rows, batch.mean(axis=1).tolist(), p_values, stds, strict=True):
             mean = 0.0 if std is not None and abs(mean) <= ROUNDING * std else mean
-            results[row] = PairedTest(mean, None, None, p, x.shape[1], exact, std)
+            results[row] = PairedTest(mean, None, None, p, batch.shape[1], exact, std)
     corrected = holm([test.p for test in results])
     levels = _holm_levels([test.p for test in results])
-    for rows, x in groups:
-        for row, (low, high) in zip(rows, _invert_test(x, levels[rows], num_tests), strict=True):
+    for rows, batch in groups:
+        for row, (low, high) in zip(rows, _invert_test(batch, levels[rows], num_tests), strict=True):
             results[row] = replace(results[row], low=low, high=high, p_holm=corrected[row])
     return results
 

@@ -261,7 +261,7 @@ def test_every_caption_fits_the_text_encoder(tmp_path: Path) -> None:
     tokenizer, rng = toy_t5.build_t5_tokenizer(), np.random.default_rng(0)
     longest = 0
     for _ in range(2000):
-        token_ids = tokenizer(caption(random_scene(rng, two_things=1.0))).input_ids
+        token_ids = tokenizer(caption(random_scene(rng, two_object_rate=1.0))).input_ids
         assert tokenizer.unk_token_id not in token_ids
         longest = max(longest, len(token_ids))
     assert longest == toy_t5.T5_TOKENS

@@ -43,7 +43,7 @@ def test_no_defined_value_gives_no_mean() -> None:
 
 
 def test_values_and_clusters_must_pair_up() -> None:
-    with pytest.raises(ValueError, match="2 values of 1 videos"):
+    with pytest.raises(ValueError, match="got 1 prompts for 2 videos"):
         summarize([1.0, 2.0], ["a"])
 
 

@@ -147,7 +147,7 @@ def test_replacement_object_keeps_the_motion():
 def test_replacements_change_the_background_and_the_color():
     rng = np.random.default_rng(1)
     for _ in range(50):
-        scene = random_scene(rng, two_things=0.5)
+        scene = random_scene(rng, two_object_rate=0.5)
         assert change_background(scene, rng).background != scene.background
         scene_object = change_first_object(scene, rng).things[0]
         assert scene_object.colour not in {t.colour for t in scene.things}

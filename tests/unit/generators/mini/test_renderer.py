@@ -13,19 +13,19 @@ from generators.mini.grammar import LOW_CONTRAST_PAIRS, MOTIONS, Scene, SceneObj
 from generators.mini.renderer import SIZE, Clip
 
 
-def random_clip(seed: int, two_things: float = 0.5) -> Clip:
-    return Clip(random_scene(np.random.default_rng(seed), two_things), seed)
+def random_clip(seed: int, two_object_rate: float = 0.5) -> Clip:
+    return Clip(random_scene(np.random.default_rng(seed), two_object_rate), seed)
 
 
 @given(st.integers(0, 10_000))
 def test_parse_inverts_caption(seed):
-    scene = random_scene(np.random.default_rng(seed), two_things=0.5)
+    scene = random_scene(np.random.default_rng(seed), two_object_rate=0.5)
     assert parse(caption(scene)) == scene
 
 
 @given(st.integers(0, 10_000))
 def test_random_scenes_have_visible_objects_and_motion(seed):
-    scene = random_scene(np.random.default_rng(seed), two_things=0.5)
+    scene = random_scene(np.random.default_rng(seed), two_object_rate=0.5)
     assert all((scene_object.colour, scene.background) not in LOW_CONTRAST_PAIRS for scene_object in scene.things)
     assert scene.camera != "stays" or any(scene_object.motion != "standing still" for scene_object in scene.things)
 
@@ -94,7 +94,7 @@ def test_flow_on_a_finer_grid_is_the_flow_of_enlarged_frames():
 
 
 def test_backward_flow_inverts_forward_flow_outside_occlusions():
-    clip = random_clip(11, two_things=0)
+    clip = random_clip(11, two_object_rate=0)
     forward, occluded = clip.flow(7, 1.0)
     backward, _ = clip.flow(8, -1.0)
     warped = bilinear(np.moveaxis(backward, 0, -1), forward)
