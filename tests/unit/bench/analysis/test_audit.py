@@ -61,8 +61,8 @@ def find_mismatches(cells, profile="vbench"):
 
 @pytest.mark.parametrize("form", FORMS)
 def test_every_table_format_is_parsed_the_same(form):
-    found = run_audit(parse_cells(FORMS[form]))
-    assert [(check.system, check.total, check.verdict) for check in found] == [
+    checks = run_audit(parse_cells(FORMS[form]))
+    assert [(check.system, check.total, check.verdict) for check in checks] == [
         ("LTX-Video", "total", "comes out"),
         ("Ours", "total", "comes out"),
     ]
@@ -103,10 +103,10 @@ def test_three_reward_forcing_totals_mismatch_with_any_headers(heads, marked):
     rows = protocol.published[0].rows
     names = list(protocol.columns)[:8]
     lines = [",".join([name, *(marked.format(f"{row[column]:.2f}") for column in names)]) for name, row in rows.items()]
-    found = run_audit(parse_cells("\n".join([HEADS[heads], *lines])), protocol.name)
-    assert len(found) == len(rows)
-    wrong = [check.system.partition(" (")[0] for check in found if check.verdict == MISMATCH]
-    assert wrong == ["CausVid", "LongLive", "Reward Forcing"]
+    checks = run_audit(parse_cells("\n".join([HEADS[heads], *lines])), protocol.name)
+    assert len(checks) == len(rows)
+    mismatches = [check.system.partition(" (")[0] for check in checks if check.verdict == MISMATCH]
+    assert mismatches == ["CausVid", "LongLive", "Reward Forcing"]
 
 
 def test_an_xlsx_workbook_is_parsed(tmp_path):
@@ -134,8 +134,8 @@ def test_a_wrong_subtotal_is_reported_only_once():
 
 def test_a_header_can_be_mapped_explicitly():
     cells = [["", "Ours", "Q", "Sem"], ["A", "84.31", "85.07", "81.28"]]
-    found = run_audit(cells, Ours="total", Q="quality")
-    assert len(found) == 1
+    checks = run_audit(cells, Ours="total", Q="quality")
+    assert len(checks) == 1
     with pytest.raises(ConfigError, match="no 'Theirs'; the headers are Ours, Q, Sem"):
         run_audit(cells, Theirs="total")
     with pytest.raises(ConfigError, match="no 'totals'"):
@@ -152,18 +152,22 @@ SLIPS = {
 
 @pytest.mark.parametrize("name", PROTOCOLS)
 def test_published_rows(name):
-    protocol, wrong = PROTOCOLS[name], set()
+    protocol, mismatches = PROTOCOLS[name], set()
     for table in protocol.published:
         columns = [column for column in protocol.columns if any(column in row for row in table.rows.values())]
-        rows = [[system, *(str(row.get(column, "")) for column in columns)] for system, row in table.rows.items()]
-        wrong |= {check.system for check in find_mismatches([["", *columns], *rows], name)}
-    assert wrong == SLIPS.get(name, set())
+        rows = [[model, *(str(row.get(column, "")) for column in columns)] for model, row in table.rows.items()]
+        mismatches |= {check.system for check in find_mismatches([["", *columns], *rows], name)}
+    assert mismatches == SLIPS.get(name, set())
 
 
 def test_published_rows_against_the_reference_sheet():
     sheet = json.loads(handed("reference", "protocols.json").read_text("utf-8"))["protocols"]
-    same = {"self_forcing": "self-forcing", "vbench_long": "vbench-long", "reward_forcing_long": "reward-forcing-60s"}
-    for key, name in same.items():
+    equivalent_names = {
+        "self_forcing": "self-forcing",
+        "vbench_long": "vbench-long",
+        "reward_forcing_long": "reward-forcing-60s",
+    }
+    for key, name in equivalent_names.items():
         names = list(dict.fromkeys(column for row in sheet[key]["rows"] for column in row["values"]))
         rows = [
             [row["system"], *(str(row["values"].get(column, "")) for column in names)] for row in sheet[key]["rows"]

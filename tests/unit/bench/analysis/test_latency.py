@@ -46,8 +46,8 @@ def make_record(method: str = "svd", **changes: object) -> Record:
     ],
 )
 def test_playback_of_scripted_clocks(ready: tuple[float, ...], expected: Playback) -> None:
-    found, wanted = asdict(simulate_playback(chunks(*ready), fps=8.0)), asdict(expected)
-    assert found == {name: None if value is None else pytest.approx(value) for name, value in wanted.items()}
+    actual, expected_values = asdict(simulate_playback(chunks(*ready), fps=8.0)), asdict(expected)
+    assert actual == {name: None if value is None else pytest.approx(value) for name, value in expected_values.items()}
 
 
 def test_the_start_delay_is_the_smallest_without_a_stall() -> None:
@@ -57,13 +57,13 @@ def test_the_start_delay_is_the_smallest_without_a_stall() -> None:
         ready = np.cumsum(random.exponential(1.0, 6))
         frames = random.integers(1, 20, 6)
         times = tuple(ChunkTime(float(s), int(n)) for s, n in zip(ready, frames, strict=True))
-        found = simulate_playback(times, fps=10.0)
-        assert found.start_delay is not None
+        playback = simulate_playback(times, fps=10.0)
+        assert playback.start_delay is not None
         frame_ready = np.repeat(ready, frames)
         shown = np.arange(len(frame_ready)) / 10.0
-        assert (frame_ready <= found.start_delay + shown + 1e-9).all()
-        assert (frame_ready > found.start_delay - 0.01 + shown).any()
-        assert found.stall_seconds == pytest.approx(found.start_delay - ready[0], abs=0.01)
+        assert (frame_ready <= playback.start_delay + shown + 1e-9).all()
+        assert (frame_ready > playback.start_delay - 0.01 + shown).any()
+        assert playback.stall_seconds == pytest.approx(playback.start_delay - ready[0], abs=0.01)
 
 
 @pytest.mark.parametrize(
@@ -88,8 +88,8 @@ def test_prompt_latency_depends_on_chunk_boundaries(
 def test_only_methods_that_follow_prompts_have_a_prompt_latency() -> None:
     scenes = Prompt("p", "a fox", changes=(TextChange(8, "a boat"),))
     own = make_record(prompt=scenes, chunks=chunks(2.0, 3.0, 5.0))
-    found = [video_costs(record)["prompt_latency"] for record in (own, replace(own, follows_prompts=True))]
-    assert found == [None, 1.0]
+    actual = [video_costs(record)["prompt_latency"] for record in (own, replace(own, follows_prompts=True))]
+    assert actual == [None, 1.0]
 
 
 def test_every_measurement_has_a_column() -> None:
@@ -126,10 +126,10 @@ def test_hardware_is_named_and_never_mixed() -> None:
     gpu = make_record("a", machine={"device": "cuda:1 (NVIDIA L4)", "node": "n"}, chunks=chunks(1.0))
     other = make_record("b", machine={"device": "cpu", "node": "n", "processor": "AMD EPYC"}, chunks=chunks(1.0))
     same = make_record("c", machine={"device": "cuda:0 (NVIDIA L4)", "node": "m"}, chunks=chunks(1.0))
-    given = make_record("d", source="/x.mp4", machine={"device": "cpu"}, chunks=chunks(1.0))
+    external = make_record("d", source="/x.mp4", machine={"device": "cpu"}, chunks=chunks(1.0))
     untimed = make_record("e", machine={"device": "cpu"})
-    found = timed_records_by_hardware([gpu, other, same, given, untimed])
-    assert {where: [r.method for r in of] for where, of in found.items()} == {
+    actual = timed_records_by_hardware([gpu, other, same, external, untimed])
+    assert {hardware: [r.method for r in of] for hardware, of in actual.items()} == {
         "AMD EPYC": ["b"],
         "NVIDIA L4": ["a", "c"],
         "unknown hardware": ["d"],
@@ -151,8 +151,8 @@ def write_timing_file(folder: Path, text: str) -> dict[str, tuple[ChunkTime, ...
 
 @pytest.mark.parametrize("name", ["/v/ours/boat.mp4", "ours/boat.mp4", "boat.mp4", "boat", "ours\\boat.mp4"])
 def test_a_timing_file_accepts_common_ways_to_name_videos(tmp_path: Path, name: str) -> None:
-    found = write_timing_file(tmp_path, f"Video;Seconds;Frames\n{name};2,5;8\n{name};3;8\n")
-    assert found == {"/v/ours/boat.mp4": chunks(2.5, 3.0)}
+    actual = write_timing_file(tmp_path, f"Video;Seconds;Frames\n{name};2,5;8\n{name};3;8\n")
+    assert actual == {"/v/ours/boat.mp4": chunks(2.5, 3.0)}
 
 
 def test_videos_that_are_not_scored_are_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

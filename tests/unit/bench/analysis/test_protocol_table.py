@@ -46,11 +46,11 @@ def write_scored_run(
     """Return a run of external videos with the scores in `MEASURED`, under the protocol of a profile or of settings."""
     if profile:
         settings = {"table": load_profile(profile).table, "published": load_profile(profile).published}
-    about = info("a", rows)
+    run_info = info("a", rows)
     metrics = tuple(MetricInfo(name, name, "", "higher", "1") for name in MEASURED)
     store = Store(folder)
     store.open(
-        replace(about, metrics=metrics, profile=profile or "own", settings={**about.settings, **(settings or {})})
+        replace(run_info, metrics=metrics, profile=profile or "own", settings={**run_info.settings, **(settings or {})})
     )
     scores = {name: StoredScore(value, version="1") for name, value in MEASURED.items()}
     for row in rows:
@@ -61,9 +61,9 @@ def write_scored_run(
 
 
 def table(store: Store, *imports: str) -> ProtocolTable:
-    found = build_full_report(gather([store], imports=imports), ReportOptions()).protocol
-    assert found is not None
-    return found
+    result = build_full_report(gather([store], imports=imports), ReportOptions()).protocol
+    assert result is not None
+    return result
 
 
 def vbench_results(path: Path, dimensions: dict[str, float], folder: str = "") -> Path:
@@ -77,12 +77,12 @@ def vbench_results(path: Path, dimensions: dict[str, float], folder: str = "") -
 
 
 def test_a_total_without_all_columns_has_no_value_and_says_why(tmp_path: Path) -> None:
-    found = table(write_scored_run(tmp_path / "a", "reward-forcing-60s"))
-    (row,) = found.rows
+    result = table(write_scored_run(tmp_path / "a", "reward-forcing-60s"))
+    (row,) = result.rows
     assert row.values["aesthetic_quality"] == pytest.approx(60)
     assert "total" not in row.values
     assert "motion_smoothness" in row.missing["total"]
-    assert [rows.source for rows in found.protocol.published] == ["arXiv:2512.04678, Table 2"]
+    assert [rows.source for rows in result.protocol.published] == ["arXiv:2512.04678, Table 2"]
 
 
 def test_a_run_without_a_finished_video_is_not_called_comparable(tmp_path: Path) -> None:
@@ -108,11 +108,13 @@ def test_every_deviation_is_listed(tmp_path: Path) -> None:
 def test_scores_with_the_protocol_settings_do_not_deviate(tmp_path: Path) -> None:
     catalog, profile = find_plugins(), load_profile("longlive-interactive")
     settings = metric_settings(catalog, profile)
-    own = {name: StoredScore(1.0, settings=score_settings(catalog.metrics[name], settings[name])) for name in settings}
+    scores = {
+        name: StoredScore(1.0, settings=score_settings(catalog.metrics[name], settings[name])) for name in settings
+    }
     protocol = packaged_protocols()["longlive-interactive"]
-    assert not [*_setting_deviations(protocol, [replace(record("ours", PROMPTS[0], 0.0), scores=own)])]
-    own["clip"] = replace(own["clip"], settings={"weights": "mini:clip_score#12"})
-    (differs,) = _setting_deviations(protocol, [replace(record("ours", PROMPTS[0], 0.0), scores=own)])
+    assert not [*_setting_deviations(protocol, [replace(record("ours", PROMPTS[0], 0.0), scores=scores)])]
+    scores["clip"] = replace(scores["clip"], settings={"weights": "mini:clip_score#12"})
+    (differs,) = _setting_deviations(protocol, [replace(record("ours", PROMPTS[0], 0.0), scores=scores)])
     assert differs == "clip was computed with weights = mini:clip_score, not the pretrained one"
 
 
@@ -120,16 +122,16 @@ def test_dimensions_of_vbench_are_means_over_their_own_prompts(tmp_path: Path) -
     store = write_scored_run(tmp_path / "a", "vbench")
     assert "only that dimension's prompts" in "".join(table(store).deviations)
     first, *others = PROMPTS
-    told = [replace(first, tags=("dimension:subject_consistency",)), *others]
-    store.open(replace(store.info(), prompts=tuple(told)))
+    tagged = [replace(first, tags=("dimension:subject_consistency",)), *others]
+    store.open(replace(store.info(), prompts=tuple(tagged)))
     for prompt, value in zip(PROMPTS, (0.5, 0.7, 0.9), strict=True):
         scores = {"subject_consistency": StoredScore(value, version="1"), "flickering": StoredScore(value, version="1")}
         store.save(replace(record("ours", prompt, 0.0), scores=scores, source="/data/x.mp4", start=""))
-    found = table(store)
-    assert found.rows[0].values["subject_consistency"] == pytest.approx(50)
-    assert "temporal_flickering" not in found.rows[0].values
-    assert "every dimension is the mean over all videos" not in "".join(found.deviations)
-    (lacking,) = (line for line in found.deviations if line.startswith("no video for the dimension's prompts: "))
+    result = table(store)
+    assert result.rows[0].values["subject_consistency"] == pytest.approx(50)
+    assert "temporal_flickering" not in result.rows[0].values
+    assert "every dimension is the mean over all videos" not in "".join(result.deviations)
+    (lacking,) = (line for line in result.deviations if line.startswith("no video for the dimension's prompts: "))
     assert "Temporal Flickering" in lacking
     assert "Subject Consistency" not in lacking
 
@@ -169,9 +171,13 @@ def test_a_deviation_names_the_published_table_that_it_applies_to() -> None:
 
 def test_a_derived_column_reports_missing_weights_of_its_source_metric(tmp_path: Path) -> None:
     store = write_scored_run(tmp_path / "a", "vbench-long")
-    lacking = StoredScore(None, status="skipped", reason="no weights here")
-    for made in store.load_records()[0]:
-        store.save(replace(made, scores={**made.scores, "dynamic_degree": lacking, "motion_smoothness": lacking}))
+    skipped_score = StoredScore(None, status="skipped", reason="no weights here")
+    for stored in store.load_records()[0]:
+        store.save(
+            replace(
+                stored, scores={**stored.scores, "dynamic_degree": skipped_score, "motion_smoothness": skipped_score}
+            )
+        )
     assert "not measured, for lack of weights: Motion Smoothness, Dynamic Degree" in table(store).deviations
 
 
@@ -202,9 +208,9 @@ rows = [["Theirs", 80.0, ""]]
 def test_a_custom_protocol_without_deviations(tmp_path: Path) -> None:
     settings = tomllib.loads(OWN.format(fingerprint=prompts_fingerprint(prompt.text for prompt in PROMPTS)))
     store = write_scored_run(tmp_path / "a", settings=settings, rows=("svd", "ours"))
-    found = table(store)
-    assert found.rows[0].values["both"] == pytest.approx((95 + 62) / 2)
-    assert found.deviations == ()
+    result = table(store)
+    assert result.rows[0].values["both"] == pytest.approx((95 + 62) / 2)
+    assert result.deviations == ()
     write_report(
         store, options=ReportOptions(methods='Theirs,"ours=My model, large",svd', metrics="imaging=Sharpness,both")
     )
@@ -229,11 +235,11 @@ def test_models_and_columns_follow_the_selection(tmp_path: Path) -> None:
     report = build_full_report(sources, ReportOptions(methods=methods, metrics="drift,aesthetic_quality=Beauty"))
     assert [row.title for row in report.rows] == ["Base", "Ours (1.3B)"]
     assert [column.title for column in report.columns] == ["imaging_quality", "Beauty"]
-    found = report.protocol
-    assert found is not None
-    assert [list(rows.rows) for rows in found.protocol.published] == [["LongLive"]]
-    assert [column.title for column in found.columns.values()] == ["Drift", "Beauty"]
-    assert "No Total for Base and Ours (1.3B). Missing scores: " in format_protocol_text(found)
+    result = report.protocol
+    assert result is not None
+    assert [list(rows.rows) for rows in result.protocol.published] == [["LongLive"]]
+    assert [column.title for column in result.columns.values()] == ["Drift", "Beauty"]
+    assert "No Total for Base and Ours (1.3B). Missing scores: " in format_protocol_text(result)
     with pytest.raises(ConfigError, match=r"--metrics beauty: unknown name\. Available: total, subject_consistency"):
         build_full_report(sources, ReportOptions(metrics="beauty"))
     with pytest.raises(ConfigError, match=r"--methods LongLive: selects no model of this run\. Available: ours, base"):
@@ -242,13 +248,13 @@ def test_models_and_columns_follow_the_selection(tmp_path: Path) -> None:
 
 def test_a_known_list_that_repeats_prompts_is_no_deviation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     texts = [prompt.text for prompt in PROMPTS]
-    whole = known_lists.KnownList(
+    full_list = known_lists.KnownList(
         "Ours", prompts_fingerprint([*texts, texts[0]]), {}, known_lists.compute_short_hashes(texts)
     )
-    settings = tomllib.loads(OWN.format(fingerprint=whole.sha256).replace("number = 3", "number = 4"))
+    settings = tomllib.loads(OWN.format(fingerprint=full_list.sha256).replace("number = 3", "number = 4"))
     store = write_scored_run(tmp_path / "a", settings=settings)
     assert "3 prompts, not 4: our three" in table(store).deviations[0]
-    monkeypatch.setattr(known_lists, "load_known_lists", lambda: (whole,))
+    monkeypatch.setattr(known_lists, "load_known_lists", lambda: (full_list,))
     assert table(store).deviations == ()
 
 
@@ -311,11 +317,11 @@ def test_results_that_match_two_models_need_a_name(tmp_path: Path) -> None:
     file = vbench_results(tmp_path / "x.json", {"color": 0.5})
     with pytest.raises(ConfigError, match="Use --import MODEL=FILE"):
         gather([store], imports=[str(file)])
-    found = gather([store], imports=[f"theirs={file}"])
-    assert {record.method for record in found.records if "color" in record.scores} == {"theirs"}
+    sources = gather([store], imports=[f"theirs={file}"])
+    assert {record.method for record in sources.records if "color" in record.scores} == {"theirs"}
     by_folder = vbench_results(tmp_path / "y.json", {"color": 0.5}, "results/ours/")
-    found = gather([store], imports=[str(by_folder)])
-    assert {record.method for record in found.records if "color" in record.scores} == {"ours"}
+    sources = gather([store], imports=[str(by_folder)])
+    assert {record.method for record in sources.records if "color" in record.scores} == {"ours"}
 
 
 @pytest.mark.parametrize("text", ["{}", "[]", "{", '{"a": 3}', '{"a": []}', '{"fox": {"b": 1}}'])
@@ -335,10 +341,10 @@ def test_helios_ratings_use_the_helios_table(tmp_path: Path) -> None:
     }
     file = tmp_path / "all.json"
     file.write_text(json.dumps({"models": {"ours": {**ratings, **drifts}, "another": ratings}}))
-    found = table(write_scored_run(tmp_path / "a"), str(file))
-    assert found.protocol.name == "helios"
-    assert "aesthetic" not in found.rows[0].imported  # measured: a mean of 0.6 earns 8, where the file says 9
-    assert found.rows[0].values["total_without_throughput"] == pytest.approx(8.247 - 0.03)
+    result = table(write_scored_run(tmp_path / "a"), str(file))
+    assert result.protocol.name == "helios"
+    assert "aesthetic" not in result.rows[0].imported  # measured: a mean of 0.6 earns 8, where the file says 9
+    assert result.rows[0].values["total_without_throughput"] == pytest.approx(8.247 - 0.03)
 
 
 @pytest.mark.parametrize(("gpu", "differs"), [("NVIDIA H100 80GB HBM3", False), ("NVIDIA L4", True)])
@@ -350,11 +356,11 @@ def test_speeds_come_from_the_times_of_the_chunks(tmp_path: Path, gpu: str, diff
         ("self-forcing", {"throughput_fps": 21.2, "latency_s": 0.5}),
     ):
         store = write_scored_run(tmp_path / profile, profile)
-        for made in store.load_records()[0]:
-            store.save(replace(made, chunks=(ChunkTime(0.5, 12), ChunkTime(24 / 21.2, 12)), timed_on=gpu))
-        found = table(store)
-        assert {name: found.rows[0].values[name] for name in expected} == pytest.approx(expected)
-        assert ("Throughput (FPS)" in "".join(found.deviations)) == differs
+        for stored in store.load_records()[0]:
+            store.save(replace(stored, chunks=(ChunkTime(0.5, 12), ChunkTime(24 / 21.2, 12)), timed_on=gpu))
+        result = table(store)
+        assert {name: result.rows[0].values[name] for name in expected} == pytest.approx(expected)
+        assert ("Throughput (FPS)" in "".join(result.deviations)) == differs
 
 
 def test_real_result_files_are_parsed() -> None:
@@ -381,8 +387,8 @@ def test_vbench_longs_dynamic_degree_is_read_from_the_stored_series(tmp_path: Pa
     assert count_dynamic_clips(series, 32, 8.0) == (1, 2)
     assert count_dynamic_clips({**series, "threshold": [None]}, 32, 8.0) == (0, 0)
     store = write_scored_run(tmp_path / "a")
-    about = store.info()
-    store.open(replace(about, metrics=(MetricInfo("dynamic_degree", "Dynamic", "", "higher", "3"),)))
+    run_info = store.info()
+    store.open(replace(run_info, metrics=(MetricInfo("dynamic_degree", "Dynamic", "", "higher", "3"),)))
     for prompt in PROMPTS:
         score = StoredScore(1.0, {"dynamic": True}, series, "3")
         store.save(

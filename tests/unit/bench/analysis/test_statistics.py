@@ -121,9 +121,9 @@ def test_paired_tests_use_shared_videos_and_average_seeds() -> None:
 
 def test_paired_tests_are_antisymmetric() -> None:
     first, second = np.random.default_rng(7).normal(size=(2, 1, 6))
-    (there,), (back,) = paired_tests(first, second, range(6)), paired_tests(second, first, range(6))
-    assert there.difference == pytest.approx(-back.difference)
-    assert (there.p, there.low) == (back.p, pytest.approx(-back.high))
+    (forward,), (backward,) = paired_tests(first, second, range(6)), paired_tests(second, first, range(6))
+    assert forward.difference == pytest.approx(-backward.difference)
+    assert (forward.p, forward.low) == (backward.p, pytest.approx(-backward.high))
 
 
 def test_paired_tests_without_shared_videos_have_no_p() -> None:
@@ -138,7 +138,7 @@ def test_one_shared_prompt_is_inconclusive() -> None:
 
 def test_intervals_agree_with_their_p_values() -> None:
     """Both use the same sign flips, at each test's corrected significance level."""
-    rng, told = np.random.default_rng(0), set()
+    rng, outcomes = np.random.default_rng(0), set()
     for prompts in (5, 6, 9, 16):
         for _ in range(40):
             differences = rng.normal(rng.uniform(0, 1), 1, size=(4, prompts)).round(1)
@@ -146,14 +146,14 @@ def test_intervals_agree_with_their_p_values() -> None:
                 assert test.p_holm is not None
                 is_different = test.low is not None and test.high is not None and (test.low > 1e-9 or test.high < -1e-9)
                 assert is_different == (test.p_holm < 0.05)
-                told.add(is_different)
-    assert told == {True, False}
+                outcomes.add(is_different)
+    assert outcomes == {True, False}
 
 
 def test_the_interval_of_a_difference_has_nominal_coverage() -> None:
     values = np.random.default_rng(1).normal(1.0, 1.0, size=(200, 20))
-    found = [paired_tests(row[None], np.zeros((1, 20)), range(20))[0] for row in values]
-    assert 0.91 <= np.mean([test.low <= 1.0 <= test.high for test in found]) <= 0.99
+    actual = [paired_tests(row[None], np.zeros((1, 20)), range(20))[0] for row in values]
+    assert 0.91 <= np.mean([test.low <= 1.0 <= test.high for test in actual]) <= 0.99
 
 
 def test_holm_matches_a_hand_computed_example() -> None:
@@ -172,17 +172,17 @@ def test_batched_summaries_equal_single_summaries() -> None:
     rng = np.random.default_rng(3)
     table, prompts = rng.normal(size=(6, 20)), [f"p{i // 2}" for i in range(20)]
     table[1, 4] = table[2, 4] = table[3] = np.nan
-    together = summarize_rows(table, prompts)
-    for row, found in zip(table, together, strict=True):
+    batched = summarize_rows(table, prompts)
+    for row, actual in zip(table, batched, strict=True):
         alone = summarize(row.tolist(), prompts)
-        assert (found.mean, found.median, found.std, found.n) == (alone.mean, alone.median, alone.std, alone.n)
-        assert (found.low, found.high) == pytest.approx((alone.low, alone.high)) if found.n else alone.low is None
-    assert [found.undefined for found in together] == [0, 1, 1, 20, 0, 0]
+        assert (actual.mean, actual.median, actual.std, actual.n) == (alone.mean, alone.median, alone.std, alone.n)
+        assert (actual.low, actual.high) == pytest.approx((alone.low, alone.high)) if actual.n else alone.low is None
+    assert [actual.undefined for actual in batched] == [0, 1, 1, 20, 0, 0]
 
 
 def test_blocked_resampling_equals_unblocked_resampling() -> None:
     values = np.random.default_rng(4).normal(size=40)
-    draws = np.random.default_rng(0).integers(0, 40, size=(4000, 40))
-    counts = np.array([np.bincount(draw, minlength=40) for draw in draws])
+    resamples = np.random.default_rng(0).integers(0, 40, size=(4000, 40))
+    counts = np.array([np.bincount(resample, minlength=40) for resample in resamples])
     assert (_resample_counts(40, 0) == counts).all()
-    assert blocked_matmul(counts, values[:, None])[:, 0] == pytest.approx(values[draws].sum(axis=1))
+    assert blocked_matmul(counts, values[:, None])[:, 0] == pytest.approx(values[resamples].sum(axis=1))

@@ -22,10 +22,10 @@ def test_without_censoring_the_band_is_wilsons_interval():
 
 
 def test_the_band_keeps_a_width_when_no_video_or_every_video_degrades():
-    holds, fails = (estimate_survival([3.0] * 4, [degraded] * 4, prompts=4) for degraded in (False, True))
-    assert (holds[-1].low, holds[-1].high) == pytest.approx((0.5101, 1.0), abs=1e-4)
-    assert (fails[-1].low, fails[-1].high) == pytest.approx((0.0, 0.4899), abs=1e-4)
-    assert (median_survival(holds), median_survival(fails)) == (None, 3.0)
+    stable, failing = (estimate_survival([3.0] * 4, [degraded] * 4, prompts=4) for degraded in (False, True))
+    assert (stable[-1].low, stable[-1].high) == pytest.approx((0.5101, 1.0), abs=1e-4)
+    assert (failing[-1].low, failing[-1].high) == pytest.approx((0.0, 0.4899), abs=1e-4)
+    assert (median_survival(stable), median_survival(failing)) == (None, 3.0)
 
 
 def test_more_seeds_of_the_same_prompts_do_not_narrow_the_band():
