@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import struct
 import zlib
@@ -28,6 +29,9 @@ LOSSY_EXTENSIONS = frozenset({".jpeg", ".jpg", ".webp"})
 
 RUN_ID_DIGITS = 9
 """A number with this many digits before the frame counter is a timestamp or seed, and identifies a series."""
+
+PNG_PIXEL_CHUNKS = (b"IDAT", b"fdAT")
+"""The chunks that hold the pixels of a PNG image and of the later frames of an APNG."""
 
 PILLOW_ERRORS = (
     OSError,
@@ -140,11 +144,11 @@ def _name_pattern(stem: str) -> str:
 def pillow_errors() -> tuple[type[Exception], ...]:
     """Return the exceptions that Pillow raises for corrupt or oversized files.
 
-    The warning about oversized images is among them, because it is raised if the caller turns warnings into errors.
+    Pillow only warns about some of these files. Its warnings are raised if the caller turns warnings into errors.
     """
     from PIL import Image
 
-    return (*PILLOW_ERRORS, Image.DecompressionBombError, Image.DecompressionBombWarning)
+    return (*PILLOW_ERRORS, Image.DecompressionBombError, Image.DecompressionBombWarning, UserWarning)
 
 
 @contextmanager
@@ -155,9 +159,27 @@ def _open_image(file: Path, reason: str) -> Iterator[Image]:
     try:
         with Image.open(file) as image:
             check_frame_size(file, *image.size)
+            if image.format == "PNG":
+                _verify_png_checksums(file, reason)
             yield image
     except pillow_errors() as error:
         raise VideoError(reason, f"{file} is not a readable image: {error}") from error
+
+
+def _verify_png_checksums(path: Path, reason: str) -> None:
+    """Raise `VideoError` if a chunk of pixel data fails its CRC. Pillow decodes such a chunk to wrong pixels.
+
+    Source: PNG specification, third edition, "Chunk layout".
+    """
+    file_size = path.stat().st_size
+    with path.open("rb") as file:
+        file.seek(8)
+        while len(header := file.read(8)) == 8 and header[4:] != b"IEND":
+            size = min(int.from_bytes(header[:4]), file_size)
+            if header[4:] not in PNG_PIXEL_CHUNKS:
+                file.seek(size + 4, os.SEEK_CUR)
+            elif zlib.crc32(file.read(size), zlib.crc32(header[4:])).to_bytes(4) != file.read(4):
+                raise VideoError(reason, f"{path} is corrupt: its pixel data fails a checksum. Copy or save it again.")
 
 
 def _to_upright_rgb(image: Image, file: Path) -> RgbFrame:

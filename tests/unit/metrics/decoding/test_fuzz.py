@@ -1,6 +1,7 @@
 """Truncated, corrupted and concatenated files never crash or hang the reader, or pass as complete videos.
 
-`LONGVIDEO_FUZZ=5000 python -m pytest tests/unit/metrics/decoding/test_fuzz.py` tries more than the suite does.
+`LONGVIDEO_FUZZ=5000 python -m pytest tests/unit/metrics/decoding/test_fuzz.py` tries more than the suite does. Such a
+run also finds damage that no reader can detect: overwritten bytes that still decode, in a format without checksums.
 """
 
 from __future__ import annotations
@@ -162,6 +163,8 @@ def apply_corruption(data: bytes, step: tuple[Any, ...]) -> bytes:
 @settings(max_examples=EXAMPLES)
 @given(case=corruptions())
 @example(case=("moving.webp", [("zeros", 4224)]))
+@example(case=("moving.png", [("zeros", 9960)]))
+@example(case=("moving.png", [("end", 3888), ("middle", 9627, 8), ("flip", [(65, 7)])]))
 @example(case=("moving.gif", [("middle", 141, 1)]))
 @example(case=("moving.gif", [("join", "moving.png"), ("middle", 2, 989)]))
 def test_broken_files_never_crash_hang_or_pass_as_shorter_videos(case: tuple[str, list[tuple[Any, ...]]]) -> None:
