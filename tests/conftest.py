@@ -17,6 +17,7 @@ from pathlib import Path
 
 import hypothesis  # must precede `gc.freeze()`: on import it looks up referrers, which misses frozen objects
 import pytest
+from hypothesis.internal.conjecture import providers
 
 TESTS = Path(__file__).resolve().parent
 REPOSITORY = TESTS.parent
@@ -30,6 +31,9 @@ hypothesis.settings.register_profile(
     "tests", derandomize=True, deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
 )
 hypothesis.settings.load_profile("tests")
+# Hypothesis also draws from the literals of all imported modules, so its examples would depend on which tests ran
+# earlier in the process. It has no setting for this.
+providers.is_local_module_file = lambda path: False
 
 
 def pytest_configure(config: pytest.Config) -> None:
