@@ -16,7 +16,7 @@ from bench._system.console import print_stderr
 from bench.cli import audit, breaks, check, compare, doctor, fetch, judge, report, run, score, validate, verify
 from bench.cli import list as list_
 from bench.cli.help import CommandGroup
-from bench.config.environment import prefer_our_packages, stay_offline
+from bench.config.environment import prefer_our_packages, stay_offline, stop_busy_waiting
 from bench.errors import BenchError, ConfigError, require_supported_platform, storage_errors
 
 COMMANDS_BY_PURPOSE = {
@@ -67,6 +67,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         if isinstance(stream, TextIOWrapper):
             stream.reconfigure(errors="backslashreplace")  # Do not fail on characters that the terminal cannot encode.
     prefer_our_packages()
+    stop_busy_waiting()
     words = _strip_comment(sys.argv[1:] if arguments is None else arguments)
     try:
         require_supported_platform()

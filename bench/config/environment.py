@@ -33,6 +33,15 @@ def stay_offline() -> None:
     os.environ[OFFLINE_VARIABLE] = "1"
 
 
+def stop_busy_waiting() -> None:
+    """Make the idle threads of OpenBLAS sleep, in this process and its workers. Call this before NumPy is imported.
+
+    NumPy and OpenCV each start one such thread per core. By default, they spin for 2^28 cycles after the import and
+    after every large matrix product. The number of threads, and therefore every result, stays the same.
+    """
+    os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "16")  # 2^16 cycles
+
+
 @contextmanager
 def offline() -> Iterator[None]:
     """Keep this process and any new workers offline inside the block, and restore the previous state afterwards."""

@@ -103,6 +103,8 @@ def _to_python_scalar(value: object) -> object:
 
 def _to_float(value: object, context: str) -> float | None:
     """Convert a real number to a float, or to None if it is not finite. `context` starts the error message."""
+    if type(value) is float:  # The usual case, thousands of times per video. The checks below are ten times slower.
+        return value if math.isfinite(value) else None
     number = _to_python_scalar(value)
     if not isinstance(number, Real):
         raise MetricFailure(f"{context} {_describe_value(value)}; return a float or None")

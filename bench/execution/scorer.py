@@ -41,10 +41,12 @@ class Scorer:
 
     Attributes:
         warnings: Messages about global settings that a metric changed and that were restored.
+        single_core: Whether this process has only one core, because other workers use the remaining ones.
     """
 
     def __init__(self, catalog: Catalog, weights_dir: str = "", profile: str = "") -> None:
         self.warnings: list[str] = []
+        self.single_core = False
         self._catalog = catalog
         self._weights_dir = weights_dir
         self._profile = profile
@@ -71,6 +73,7 @@ class Scorer:
                 profile=self._profile,
             )
         video = IsolatedVideoScorer(unscored, prompt, fps, self.warnings, features)
+        video.single_core = self.single_core
         num_loaded = len(self._metrics)
         for name, settings in metrics.items():
             with video.step(name):
@@ -94,6 +97,9 @@ class IsolatedVideoScorer(VideoScorer):
 
     `unscored` holds the metadata to store with each metric's score. Cached features are read when a metric is added,
     and new features are cached at the end.
+
+    Attributes:
+        single_core: Whether to decode and score in one thread. On one core, more threads only cost CPU time.
     """
 
     def __init__(
@@ -105,6 +111,7 @@ class IsolatedVideoScorer(VideoScorer):
         features: CachedFeatures | None,
     ) -> None:
         super().__init__({}, prompt, fps)
+        self.single_core = False
         self._scores = dict(unscored)
         self._warnings = warnings
         self._features = features
@@ -134,6 +141,10 @@ class IsolatedVideoScorer(VideoScorer):
         """
         import cv2
 
+        if self.single_core:
+            for frames in chunks:
+                self.update(frames)
+            return self._num_frames
         threads = cv2.getNumThreads()
         if not any(isinstance(pass_, DisStatisticsPass) for pass_ in self._passes.values()):
             cv2.setNumThreads(1)

@@ -107,6 +107,13 @@ class Worker:
         seconds = time.perf_counter() - began
         return replace(outcome, seconds=seconds, damage=tuple(self._corruption_notes), warnings=tuple(self._warnings))
 
+    def limit_cores(self, cores: int) -> None:
+        """Score with this many cores from now on. Scores do not depend on it, and torch's threads are not affected."""
+        import cv2
+
+        cv2.setNumThreads(cores)
+        self._scorer.single_core = cores == 1
+
     def load_metrics(self, names: Sequence[str], prompt: str) -> None:
         """Load metrics and their weights ahead of the first task.
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import functools
 import json
-import textwrap
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from importlib import resources
@@ -89,6 +89,6 @@ def load_known_lists() -> tuple[KnownList, ...]:
     file = resources.files("bench.inputs").joinpath("known_lists.json")
     lists = [KnownList(PAPER_LABEL, PAPER_SHA256, {}, ())]
     for entry in json.loads(file.read_text(encoding="utf-8")):
-        short_hashes = tuple(textwrap.wrap(entry["marks"], SHORT_HASH_DIGITS))
+        short_hashes = tuple(re.findall(f".{{{SHORT_HASH_DIGITS}}}", entry["marks"]))
         lists.append(KnownList(entry["name"], entry["sha256"], entry.get("first", {}), short_hashes))
     return tuple(lists)

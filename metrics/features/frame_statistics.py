@@ -249,7 +249,7 @@ def _sum_light(strip: NDArray[np.uint8], saturation: NDArray[np.float32]) -> lis
     red, green, blue = planes
     largest = np.maximum(np.maximum(red, green), blue)
     chroma = largest - np.minimum(np.minimum(red, green), blue)
-    np.divide(chroma, cv2.max(largest, 1), out=saturation, dtype=np.float32)  # 0 / 1 for a black pixel
+    cv2.divide(chroma, cv2.max(largest, 1), dst=saturation, dtype=cv2.CV_32F)  # 0 / 1 for a black pixel
     sums = [cv2.sumElems(plane)[0] for plane in planes]
     return [*sums, int(np.count_nonzero(largest >= CLIPPED_HIGH)), int(np.count_nonzero(largest <= CLIPPED_LOW))]
 

@@ -56,14 +56,14 @@ class ProcessWorker:
     returns it when it ends.
 
     Attributes:
-        opencv_threads: The size of OpenCV's thread pool for the next tasks, or 0 to leave it at one thread per core.
+        cores: The worker's share of the cores for the next tasks, or 0 for no limit.
     """
 
     def __init__(self, grid: Grid, location: str, free: list[str | None]) -> None:
         self._free = free
         self._gpus = free.pop(0)
         self._context = TrackingSpawnContext()
-        self.opencv_threads = 0
+        self.cores = 0
         with safe_path_env():  # This also starts Python's resource tracker process.
             self._pool = ProcessPoolExecutor(1, self._context, _initialize_process, (grid, location))
 
@@ -72,7 +72,7 @@ class ProcessWorker:
         gpu_variables = {} if self._gpus is None else {VISIBLE_DEVICES_VARIABLE: self._gpus}
         try:
             with temporary_env(**gpu_variables, **ALLOCATOR_VARIABLES), safe_path_env(), _without_main():
-                return self._pool.submit(_run_task, task, self.opencv_threads)
+                return self._pool.submit(_run_task, task, self.cores)
         except BrokenProcessPool as error:
             future: Future[Any] = Future()
             future.set_exception(error)
@@ -172,12 +172,10 @@ def _get_worker() -> Worker:
     return worker
 
 
-def _run_task(task: Task | None, opencv_threads: int) -> Outcome | None:
-    if opencv_threads:
-        import cv2
-
-        cv2.setNumThreads(opencv_threads)
+def _run_task(task: Task | None, cores: int) -> Outcome | None:
     worker = _get_worker()
+    if cores:
+        worker.limit_cores(cores)
     return None if task is None else worker.run(task)
 
 

@@ -31,6 +31,13 @@ SAMPLED_VIDEOS = 16
 MIN_PIXELS_PER_WORKER = 150_000_000
 """The least work that justifies starting a process: about two seconds of pixel metrics, or 375 frames at 832x480."""
 
+MIN_SHARES_FOR_WORKERS = 3
+"""The least total work for which workers are started, in multiples of `MIN_PIXELS_PER_WORKER`.
+
+The calling process keeps about 1.5 cores busy by itself. Below this amount, workers save no more time than they need
+to start.
+"""
+
 FRAME_OVERHEAD_PIXELS = 20_000
 """The fixed cost of scoring a frame, expressed in pixels. It dominates for very small frames."""
 
@@ -92,7 +99,8 @@ def plan_workers(grid: Grid, store: Store, tasks: Sequence[Task]) -> WorkerBudge
     total_pixels, frame_pixels = _estimate_pixels(videos)
     max_workers = len(videos)
     if run.executor == "serial":
-        max_workers = min(max_workers, run.workers or total_pixels // MIN_PIXELS_PER_WORKER)
+        shares = total_pixels // MIN_PIXELS_PER_WORKER
+        max_workers = min(max_workers, run.workers or (shares if shares >= MIN_SHARES_FOR_WORKERS else 1))
     budget = WorkerBudget(
         max_workers, bool(run.workers), count_usable_cores(), available_memory(), run.threads, frame_pixels
     )
@@ -141,7 +149,7 @@ def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: Wor
 
         def next_worker() -> ProcessWorker:
             worker = started.pop(0) if started else start_worker()
-            worker.opencv_threads = max(1, budget.cores // count)  # OpenCV's results do not depend on its threads.
+            worker.cores = max(1, budget.cores // count)
             return worker
 
         with Pool(grid, store, spawn=next_worker, size=lambda: count) as pool:
