@@ -9,6 +9,8 @@ Example:
     >>> scores.groupby(["metric", "title"]).value.mean()                                    # doctest: +SKIP
 """
 
+# ruff: noqa: E402
+
 import os
 import sys
 
@@ -18,10 +20,13 @@ if os.environ.get("PYTHONSAFEPATH") == "bench":  # Set for our own child process
 if sys.argv[:1] == ["-m"] and not sys.flags.safe_path and __file__ != f"{sys.path[0]}/bench/__init__.py":
     del sys.path[0]  # `python -m bench` would otherwise import a file such as click.py from the working directory.
 
-from bench._compat.import_hook import install as _install_deprecated_names
+from bench._compat.import_hook import load_hook as _load_hook
+
+_load_hook().register_finder()  # The modules below have deprecated names, too.
+
 from bench.api import compare, load, report, run, score
 from bench.monitoring.monitor import Monitor
 
 __all__ = ["Monitor", "compare", "load", "report", "run", "score"]
 
-_install_deprecated_names()
+_load_hook().install(__name__)

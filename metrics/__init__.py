@@ -25,6 +25,8 @@ scores by as much as half:
     [(4, 128, 128, 3)]
 """
 
+# ruff: noqa: E402
+
 from __future__ import annotations
 
 import warnings
@@ -34,6 +36,10 @@ from pathlib import Path
 import numpy as np
 
 from metrics._compat import install as _install_deprecated_names
+from metrics._compat import register_finder as _register_finder
+
+_register_finder()  # The modules below have deprecated names, too.
+
 from metrics.api import Accumulator, AssumedFps, Frames, Metric, MetricInfo, Score, Series, metric
 from metrics.errors import MetricError, SettingError, VideoError, WeightsError
 from metrics.features.base import FeatureReader, TrackReader

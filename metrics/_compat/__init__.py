@@ -6,6 +6,6 @@ no other module contains code for an old name. Every use of an old name emits a 
 The hook lives in `metrics` because that package must work on its own. It needs only the standard library.
 """
 
-from metrics._compat.importing import install
+from metrics._compat.importing import install, register_finder
 
-__all__ = ["install"]
+__all__ = ["install", "register_finder"]

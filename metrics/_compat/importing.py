@@ -115,10 +115,19 @@ class _OldModuleLoader(_AdaptingLoader):
             warn_deprecated(self.name, current)
 
 
-def install(package: str) -> None:
-    """Enable the deprecated names of a top-level package. Each package calls this at the end of its `__init__`."""
+def register_finder() -> DeprecatedNameFinder:
+    """Add the import hook unless it is active, and return it.
+
+    Modules that were imported earlier get no deprecated names. A package whose `__init__` imports its own modules
+    therefore calls this function first.
+    """
     finder = next((finder for finder in sys.meta_path if isinstance(finder, DeprecatedNameFinder)), None)
     if finder is None:
         finder = DeprecatedNameFinder(NameTable.load())
         sys.meta_path.insert(0, finder)
-    finder.adapt(sys.modules[package])
+    return finder
+
+
+def install(package: str) -> None:
+    """Enable the deprecated names of a top-level package. Each package calls this at the end of its `__init__`."""
+    register_finder().adapt(sys.modules[package])

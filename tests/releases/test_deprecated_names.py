@@ -29,6 +29,31 @@ def test_old_attributes_lead_to_existing_objects():
         resolve_name(TABLE.replacement(old))
 
 
+IMPORTED_FIRST = """
+import sys, {package}
+from pkgutil import resolve_name
+from metrics._compat.table import NameTable
+
+table = NameTable.load()
+loaded = set(sys.modules)
+for old in table.attributes:
+    if {{old.partition(":")[0], table.current_reference(old).partition(":")[0]}} <= loaded:
+        resolve_name(old)
+for reference, renamed in table.members.items():
+    current = table.current_reference(reference)
+    if current.partition(":")[0] in loaded:
+        assert renamed.keys() <= vars(resolve_name(current)).keys(), reference
+"""
+
+
+@pytest.mark.parametrize("package", ["metrics", "bench", "generators", "baselines"])
+def test_old_names_work_in_the_modules_that_a_package_imports_itself(package):
+    """Each package may be the first that a program imports, before another one has added the import hook."""
+    line = [sys.executable, "-c", IMPORTED_FIRST.format(package=package)]
+    ended = subprocess.run(line, capture_output=True, text=True, check=False)
+    assert ended.returncode == 0, ended.stderr
+
+
 def test_old_members_and_arguments_lead_to_existing_ones():
     for reference, renamed in TABLE.members.items():
         cls = resolve_name(TABLE.current_reference(reference))
