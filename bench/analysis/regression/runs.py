@@ -236,11 +236,24 @@ def _score_state(record: Record | None, metric: str) -> tuple[str, str]:
     return ("", "") if is_defined(score.value) else (UNDEFINED, score.reason)
 
 
+def _may_be_lossless_h264(records: Sequence[Record]) -> bool:
+    """Return whether files of one type may differ in `lossy` only because an earlier release read some of them.
+
+    Earlier releases recorded all H.264 as lossy, including its lossless RGB mode.
+    """
+    extensions = {Path(record.source).suffix.lower() for record in records}
+    if len(extensions) > 1 or not extensions <= {".mp4", ".mkv", ".mov"}:
+        return False
+    return all(bool(record.lossy) == (record.reader_revision == 0) for record in records)
+
+
 def why_incomparable(records: Sequence[Record], metric: str) -> str:
     """Return why a metric's scores of paired videos cannot be compared, and what to do. Empty if they can."""
     if any(OUTDATED_FRAMES in record.flags for record in records):
         return OUTDATED_OBSTACLE
     differences = {name for name in flags.VIDEO_PROPERTIES if flags.find_mismatched_models(records, name)}
+    if _may_be_lossless_h264(records):
+        differences.discard("coding")
     if "start" in differences:
         return "the videos continue different first chunks"
     if "length" in differences:

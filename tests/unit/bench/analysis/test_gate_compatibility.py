@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 from bench import compare
+from bench.analysis.regression.runs import why_incomparable
 from bench.config.prompt import Prompt
 from bench.store.records import StoredScore
 from bench.store.store import Store
@@ -113,3 +114,15 @@ def test_three_prompts_or_more_have_an_interval(tmp_path, capsys, prompts, inter
     for row in json.loads(capsys.readouterr().out)["metrics"]:
         assert row["interval"] == interval
         assert row["low"] < row["difference"] < row["high"] if interval else row["low"] is None
+
+
+@pytest.mark.parametrize(
+    ("old_revision", "new_file", "comparable"), [(0, "a.mp4", True), (1, "a.mp4", False), (0, "a.npy", False)]
+)
+def test_lossless_h264_is_comparable_with_a_baseline_that_recorded_it_as_lossy(old_revision, new_file, comparable):
+    video = replace(
+        record("old", Prompt("p", "a kite"), 0.0), scores={"mawe": StoredScore(1.0, settings={"flow": "dis"})}
+    )
+    old = replace(video, source="/old/a.mp4", lossy=True, reader_revision=old_revision)
+    new = replace(video, method="new", source=f"/new/{new_file}", lossy=False, reader_revision=1)
+    assert ("different compression" not in why_incomparable([old, new], "mawe")) == comparable
