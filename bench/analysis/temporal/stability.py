@@ -52,7 +52,10 @@ class VideoStability:
 
 def read_stability(scores: Mapping[str, Score | StoredScore], num_frames: int, fps: float) -> VideoStability | None:
     """Return how long a video lasts, or None if that was not scored or its frame rate is unknown (`fps` is 0)."""
-    defined = {name: score for name, score in scores.items() if score.value is not None}
+    # A plugin may have one of these names. Its score has no onset, which must not count as "never degrades".
+    defined = {
+        name: score for name, score in scores.items() if score.value is not None and "onset_frame" in score.parts
+    }
     degradation = defined.get(DEGRADATION)
     source = degradation or defined.get(STABLE_TIME)
     if source is None or not fps:
