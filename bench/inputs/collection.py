@@ -253,7 +253,9 @@ def _attach_captions(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
     captioned = [_use_embedded_prompt(video) for video in captioned]
     missing = [video.path for video in captioned if not video.prompt]
     if 0 < len(missing) < len(captioned):
-        log_message(f"warning: no caption file for {_format_file_names(missing)}; scoring without a prompt")
+        stored_in_files = all(video.paired_by == BY_METADATA for video in captioned if video.prompt)
+        lacking = "prompt in the metadata of" if stored_in_files else "caption file for"
+        log_message(f"warning: no {lacking} {_format_file_names(missing)}; scoring without a prompt")
     return captioned
 
 

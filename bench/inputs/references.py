@@ -5,7 +5,7 @@ Two videos are a pair only if something identifies them as the same sample:
 - the same prompt and the same stated seed;
 - the same prompt and the same name, if the seeds were assigned by file order;
 - the same prompt, if both models have one video per prompt;
-- the same name, if a prompt is unknown.
+- the same name, if a prompt is unknown and the subfolders do not name different seeds.
 
 A video's position in its folder never decides, because one lost video would shift all later pairs.
 
@@ -93,11 +93,21 @@ def match_references(videos: Sequence[VideoIdentity], references: Sequence[Video
     for prompt, samples in matcher.samples.items():
         if prompt and prompt in matcher.reference_samples:
             pairs |= matcher.match_samples(samples, matcher.reference_samples[prompt])
-    prompts = {video.key: video.prompt for video in (*videos, *references)}
+    by_key = {video.key: video for video in (*videos, *references)}
     for key, partner in matcher.same_name.items():
-        if not prompts[key] or not prompts[partner]:
+        video, reference = by_key[key], by_key[partner]
+        if not (video.prompt and reference.prompt) and not _differ_in_seed_folder(video, reference):
             pairs[key] = partner
     return pairs
+
+
+def _differ_in_seed_folder(video: VideoIdentity, reference: VideoIdentity) -> bool:
+    """Return whether the paths below the models' folders name different seeds, as in `seed_1/0.mp4`."""
+    seeds = set()
+    for identity in (video, reference):
+        _, model_folder, below = identity.path.lower().rpartition(f"/{identity.row.lower()}/")
+        seeds.add(find_labeled_seed(below) if model_folder else "")
+    return len(seeds - {""}) > 1
 
 
 class _Matcher:

@@ -74,3 +74,13 @@ def test_folders_of_frames_keep_the_dots_in_their_names():
         return [replace(video, path=video.path.removesuffix(".mp4")) for video in row(name, ["cfg7.0", "cfg7.5"], "")]
 
     assert match_names(folders("fast"), folders("base")) == {"cfg7.0": "cfg7.0", "cfg7.5": "cfg7.5"}
+
+
+@pytest.mark.parametrize(("folder", "pairs"), [("seed_1", 2), ("seed_2", 0), ("samples", 2)])
+def test_subfolders_with_different_seeds_do_not_match_without_prompts(folder, pairs):
+    fast = row("fast", [f"{folder}/0", f"{folder}/1"], prompt="")
+    assert len(match_references(fast, row("base", ["seed_1/0", "seed_1/1"], prompt=""))) == pairs
+
+
+def test_models_may_be_named_after_their_seeds():
+    assert match_references(row("seed_2", "a", prompt=""), row("seed_1", "a", prompt="")) == {"seed_2/a": "seed_1/a"}

@@ -64,6 +64,12 @@ def test_a_pairing_that_contradicts_the_files_is_rejected(requeued, prompts, nam
         collect(["videos"], prompts, "", names=names)
 
 
+def test_a_file_without_a_stored_prompt_is_named(requeued, capsys):
+    write_video("videos/bare.mp4")
+    collect(["videos"], "", "")
+    assert capsys.readouterr().err == "warning: no prompt in the metadata of bare.mp4; scoring without a prompt\n"
+
+
 def test_a_manifest_may_reword_prompts_but_not_swap_them(requeued, capsys):
     def listed(first, second):
         Path("m.csv").write_text(
