@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from bench._system.console import log_message, print_output
+from bench._system.console import escape_text, log_message, print_output
 from bench.cli.help import Command
 from bench.cli.options import (
     SEAMS_HELP,
@@ -37,6 +37,8 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     from bench.reporting.tables.breaks import describe_skipped_checks, format_breaks
 
     scored, events = score_and_find_breaks(video, prompt, parse_seams(seams, None, None), profile)
+    for flag in scored.condition.flags():
+        log_message(f"warning: {escape_text(str(video))}: {flag}")
     fps = scored.probe.fps if scored.probe.fps_known else 0.0
     if stability := read_stability(scored.scores, scored.num_frames, fps):
         print_output(f"{describe_video(stability)}\n")

@@ -80,7 +80,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     if num_tasks:
         estimate = f"expected: {_estimate_total(costs, new, rescored, workers)}"
         if unmeasured := sorted(names[method] for method in {*new, *rescored} - costs.keys()):
-            estimate += f"; {store.location} has no timings yet for: "
+            estimate += f"; {store} has no timings yet for: "
             estimate += abbreviate(unmeasured, MAX_LISTED_MODELS)
         yield estimate
     if num_tasks or without_torch:

@@ -72,6 +72,21 @@ def test_compare_does_not_mix_merged_and_expanded_frames(earlier_results, video_
     assert "an earlier release read some of the videos differently" in comparison.failures["stillness"][0]
 
 
+def test_breaks_warns_about_a_frame_that_a_variable_rate_video_holds(monkeypatch):
+    monkeypatch.setattr("bench.analysis.temporal.single_video.transnet_version", lambda: "missing")
+    monkeypatch.setattr("bench.analysis.temporal.single_video.SUBJECT_WEIGHTS", "hub:nobody/nothing")
+    with av.open("held.mp4", "w") as container:
+        stream = container.add_stream("mpeg4", rate=16, width=32, height=32)
+        for number, image in enumerate(MOVING[:20]):
+            frame = av.VideoFrame.from_ndarray(image)
+            frame.pts = number if number < 10 else number + 20
+            container.mux(stream.encode(frame))
+        container.mux(stream.encode())
+    output = CliRunner().invoke(cli, ["breaks", "held.mp4"]).output
+    assert "warning: held.mp4: states" in output
+    assert "holds a frame for 1.3 s" in output  # 21 frames at 16 fps
+
+
 def psnr(**options):
     table = bench.score("fast", reference="base", metrics="psnr", out="out", **options)
     return table.value.dropna().item()
