@@ -36,11 +36,12 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
     from bench._system.console import escape_text
     from bench.analysis.human_eval.agreement import format_human_evaluation, summarize_judgements
     from bench.analysis.human_eval.judgements import read_judgements, remove_judgements, save_judgements
-    from bench.analysis.leaderboard.report import build_short_report
+    from bench.analysis.leaderboard.report import ReportOptions, build_short_report
     from bench.analysis.results import Results
     from bench.analysis.sources import gather
     from bench.cli.progress import show_spinner
     from bench.reporting import write_report
+    from bench.reporting.folder import shows_all_videos
     from bench.store.store import find_latest_run, open_store
 
     stores = [open_store(str(folder)) for folder in out or (find_latest_run(Path("results")),)]
@@ -64,6 +65,7 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
         runs = " ".join(shlex.quote(str(store)) for store in stores)
         print_output(f"Stored in {stores[0]}. Next: python -m bench report {runs} --out FOLDER")
     else:
+        options = ReportOptions(all_videos=shows_all_videos(stores[0].path / "report"))
         with show_spinner("writing tables, curves and previews"):
-            page = write_report(stores[0], sources=sources)
+            page = write_report(stores[0], options=options, sources=sources)
         print_output(f"Open {page}")

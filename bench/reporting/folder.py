@@ -11,7 +11,7 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -19,8 +19,7 @@ from bench.errors import StoreError
 from bench.store.files import atomic_write, read_json, write_json
 
 FILE_LIST = ".files.json"
-"""Name of the file that lists everything the last report wrote."""
-
+"""Name of the file that lists everything the last report wrote, and whether it showed all videos."""
 
 SUBFOLDERS = ("vbench", "videos")
 """The subfolders that a report writes to."""
@@ -72,17 +71,29 @@ class ReportFolder:
             self.written.add(name)
         return exists
 
-    def remove_stale_files(self) -> None:
+    def remove_stale_files(self, *, all_videos: bool = False) -> None:
         """Delete the files that the previous report wrote and this one did not, such as those of an omitted model.
 
         Only files named in `FILE_LIST` are deleted, so the user's own files stay. A corrupt list is ignored.
+
+        Args:
+            all_videos: Whether this report shows all videos. It is stored for `shows_all_videos`.
         """
-        listing = self.path / FILE_LIST
-        previous_files = []
-        with suppress(StoreError):
-            previous_files = read_json(listing).get("files", [])
+        previous_files = _read_file_list(self.path).get("files", [])
         for name in set(map(str, previous_files if isinstance(previous_files, list) else ())) - self.written:
             path = self.path / name
             if path.resolve().is_relative_to(self.path.resolve()) and path.is_file():
                 path.unlink()
-        write_json(listing, {"files": sorted(self.written)})
+        write_json(self.path / FILE_LIST, {"files": sorted(self.written), "all_videos": all_videos})
+
+
+def shows_all_videos(path: Path) -> bool:
+    """Return whether the folder `path` holds a report that was written with `--all-videos`."""
+    return _read_file_list(path).get("all_videos") is True
+
+
+def _read_file_list(path: Path) -> Mapping[str, object]:
+    """Return the content of a report's `FILE_LIST`, which is empty if the file is missing or corrupt."""
+    with suppress(StoreError):
+        return read_json(path / FILE_LIST)
+    return {}

@@ -66,7 +66,7 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions) -> 
     draw_sheets(labeled, previews, folder)
     render_with_links = partial(render_page, displayed, figures, previews, (sampled_keys, sampling_note))
     folder.write_text("index.html", render_with_links(build_video_links(sources, path)))
-    folder.remove_stale_files()
+    folder.remove_stale_files(all_videos=options.all_videos)
     if options.bundle is not None:
         bundle.write_bundle(sources, folder, render_with_links({}), options.bundle)
     return path / "index.html"

@@ -303,6 +303,18 @@ def test_judge_adds_exported_answers_to_the_report(
     assert (first[0], second[0]) == ("one", "two")
 
 
+@pytest.mark.parametrize("all_videos", [True, False])
+def test_judge_keeps_the_video_selection_of_the_report(
+    store: Store, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, all_videos: bool
+) -> None:
+    monkeypatch.setattr("bench.analysis.leaderboard.preview_selection.MAX_PREVIEWS", 1)
+    page = write_report(store, options=ReportOptions(all_videos=all_videos))
+    answer = {"a": f"one-{PROMPTS[0].id}", "b": f"two-{PROMPTS[0].id}", "answer": "a"}
+    main(["judge", str(write_export(tmp_path / "j.json", answer)), "--out", str(store.path)])
+    assert "1 pairwise judgement" in page.read_text()
+    assert ("For a model with more than 1 videos" in page.read_text()) != all_videos
+
+
 def test_answers_saved_by_a_spreadsheet_count_like_the_export(
     store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
