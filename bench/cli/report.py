@@ -84,7 +84,7 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, **report_options
             page = write_report(*stores, folder=folder, options=options)
             address = stores[0].upload_report(page)
         if not quiet and (table := (page.parent / TERMINAL_TABLE_FILE).read_text(encoding="utf-8")):
-            tex = "protocol.tex" if (page.parent / "protocol.tex").is_file() else "table1.tex"
+            tex = "protocol.tex" if (page.parent / "protocol.tex").is_file() else "scores.tex"
             others = [name for name in ("stability.tex", "survival.pdf") if (page.parent / name).is_file()]
             also = f" (also: {', '.join(others)})" if others else ""
             print_output(f"{table}\n\nFor a paper: {address.removesuffix(page.name)}{tex}{also}")

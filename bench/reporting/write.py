@@ -106,6 +106,7 @@ def build_text_files(report: Report) -> dict[str, str]:
     texts = {
         "table1.md": format_results_markdown(report),
         "table1.tex": latex.format_results_latex(report),
+        "scores.tex": latex.format_scores_latex(report),
         "costs.tex": latex.format_costs_latex(report),
         "drift.md": format_drift_markdown(report),
     }

@@ -51,7 +51,9 @@ def test_the_first_screen_names_the_best_and_the_worst_model_and_when_it_fails(b
     page = open_page(browser, index, width=width)
     assert texts(page, ".lane[data-method] .who b") == ["Steady", "Garish", "Blurry"]
     assert texts(page, ".lane .outcome b") == ["Holds up for 12 s", "Degrades after 8.0 s", "Degrades after 3.0 s"]
-    assert page.execute_script("return document.querySelector('.lane.axis').getBoundingClientRect().bottom") < 700
+    assert (
+        page.execute_script("return document.querySelector('.survival > .axis').getBoundingClientRect().bottom") < 700
+    )
     assert page.execute_script("return document.documentElement.scrollWidth") <= width
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import io
 import os
+import re
 import shutil
 import subprocess
 import warnings
@@ -31,6 +32,7 @@ from bench.reporting.tables.latex import (
     escape_latex,
     format_costs_latex,
     format_results_latex,
+    format_scores_latex,
     render_tex_tables,
 )
 from bench.reporting.templates import format_results_markdown
@@ -99,7 +101,7 @@ DOCUMENT = r"""
 \usepackage[%s]{geometry}
 \usepackage[T1]{fontenc}\usepackage{booktabs,graphicx,textcomp}
 \begin{document}
-\input{table1.tex}\input{costs.tex}\input{protocol.tex}Text.
+\input{table1.tex}\input{scores.tex}\input{costs.tex}\input{protocol.tex}Text.
 \end{document}
 """
 
@@ -125,6 +127,7 @@ def test_latex_compiles_without_an_overfull_box(data: Report, tmp_path: Path, pa
     )  # fmt: skip
     wide = replace(data, columns=columns, rows=rows)
     (tmp_path / "table1.tex").write_text(format_results_latex(wide))
+    (tmp_path / "scores.tex").write_text(format_scores_latex(wide))
     (tmp_path / "costs.tex").write_text(format_costs_latex(wide))
     vbench = packaged_protocols()["vbench"]
     ours = tuple(ProtocolRow(title, {"total": 81.2, "color": 90.1}, {}, ("color",)) for title in TITLES)
@@ -138,6 +141,8 @@ def test_latex_compiles_without_an_overfull_box(data: Report, tmp_path: Path, pa
     )  # fmt: skip
     assert made.returncode == 0, made.stdout[-2000:]
     assert "Overfull" not in made.stdout, made.stdout
+    labels = re.findall(r"newlabel\{tab:(.+?)\}", (tmp_path / "all.aux").read_text())
+    assert labels == ["table1", "scores", "costs", "costs-playback", "protocol"]
 
 
 def test_latex_omits_a_metric_without_any_value(data: Report) -> None:

@@ -163,7 +163,7 @@ def test_with_few_prompts_all_models_tie_and_the_note_gives_the_required_number(
         "opensora",
     }
     assert holm_family_size(data.comparisons) == (3, "pairs of a metric")
-    assert any("With 4 prompts no difference can be significant" in note and "0.12" in note for note in data.notes)
+    assert any("With 4 prompts, no difference can be significant" in note and "0.12" in note for note in data.notes)
     assert "With 4 prompts, no difference can be statistically significant." in " ".join(data.headline)
 
 
@@ -457,7 +457,7 @@ def test_incomparable_scores_are_marked_in_every_format_and_never_win(changes: d
     reason = {"other size": "resolution", "other rate": "frame rate", "other coding": "compression"}.get(word)
     assert (f"Seine cannot be compared on MAWE: the videos differ in {reason}" in apart) == bool(word)
     assert f"0.50 {NOT_COMPARED}" in format_results_markdown(data)
-    assert r"0.50$\neq$" in format_results_latex(data)
+    assert r"0.50\rlap{$\neq$}" in format_results_latex(data)
     assert f"{NOT_COMPARED}: not compared" in " ".join(data.notes)
     assert r"$\neq$: not compared" in format_results_latex(data)
     wide = list(csv.DictReader(format_csv(tabulate_results(data)).splitlines()))

@@ -11,9 +11,9 @@ from bench.analysis.leaderboard.flags import Flag, FlagKind
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
 from bench.analysis.temporal.timelines import summarize_time_windows
 from bench.reporting import write_report
-from bench.reporting.figures.survival_chart import trace_survival
-from bench.reporting.tables.display import arrange_for_display, find_shared_flags
-from bench.reporting.tables.latex import format_results_latex
+from bench.reporting.figures.survival_chart import choose_survival_axis, trace_survival
+from bench.reporting.tables.display import arrange_for_display, find_shared_flags, order_survival_curves
+from bench.reporting.tables.latex import format_results_latex, format_scores_latex
 from bench.reporting.terminal.summary import format_summary
 from bench.store.external_videos import ASSUMED_RATE_FLAG, truncation_flag
 from bench.store.records import StoredScore
@@ -44,7 +44,7 @@ def with_stillness(videos, values, stability=True):
 def test_the_headline_gives_the_finding_first_and_its_certainty_last():
     assert stability_report(VIDEOS).headline == (
         "Steady holds up for all 12 s, though half of its videos hardly change.",
-        "Blurry blurs after 3 s, and Garish oversaturates after 7 s.",
+        "Blurry blurs after 3.0 s, and Garish oversaturates after 7.0 s.",
         "With 4 prompts, these differences are not statistically significant; that takes at least 8 prompts.",
     )
 
@@ -60,14 +60,14 @@ def test_the_headline_gives_the_finding_first_and_its_certainty_last():
         (
             {"a": [stability_scores(2.0)] * 8, "b": [stability_scores(6.0, "noise")] * 8},
             [
-                "No model holds up; B lasts longest, 6 s on average.",
-                "A blurs after 2 s, and B turns noisy after 6 s.",
+                "No model holds up; B lasts longest, 6.0 s on average.",
+                "A blurs after 2.0 s, and B turns noisy after 6.0 s.",
                 "With 8 prompts, the difference in stable time is statistically significant.",
             ],
         ),
         ({"a": [stability_scores(3.5, "blur,color_cast")]}, ["A degrades after 3.5 s of 12 s (blur, color cast)."]),
         ({"a": [STAGNATES]}, ["A holds up for all 12 s, though it hardly changes after 4.0 s."]),
-        ({"a": VIDEOS["blurry"]}, ["A blurs after 3 s.", "4 of its 4 videos degrade, after 2 to 9 s (blur)."]),
+        ({"a": VIDEOS["blurry"]}, ["A blurs after 3.0 s.", "4 of its 4 videos degrade, after 2.0 to 9.0 s (blur)."]),
     ],
 )
 def test_headlines_of_ties_of_failures_and_of_a_single_model(videos, expected):
@@ -77,7 +77,8 @@ def test_headlines_of_ties_of_failures_and_of_a_single_model(videos, expected):
 def test_the_headline_of_many_models_names_the_earliest_failures_and_counts_the_rest():
     videos = {f"m{index}": [stability_scores(9.0 - index)] * 2 for index in range(7)}
     assert stability_report(videos).headline[1] == (
-        "M6 blurs after 3 s, M5 blurs after 4 s, M4 blurs after 5 s, and 4 more models degrade after 6 to 9 s."
+        "M6 blurs after 3.0 s, M5 blurs after 4.0 s, M4 blurs after 5.0 s, "
+        "and 4 more models degrade after 6.0 to 9.0 s."
     )
 
 
@@ -85,7 +86,37 @@ def test_models_that_cannot_be_compared_are_described_but_not_ranked():
     info, records = stability_run({"a": [stability_scores(2.0)], "b": [stability_scores(6.0)]})
     report = report_of(info, [replace(r, prompt=replace(r.prompt, text=r.key)) for r in records])
     assert report.caveats[0].startswith("A and B cannot be compared")
-    assert report.headline == ("No model holds up.", "A blurs after 2 s, and B blurs after 6 s.")
+    assert report.headline == ("No model holds up.", "A blurs after 2.0 s, and B blurs after 6.0 s.")
+
+
+def test_the_headline_does_not_give_one_number_of_prompts_for_models_with_different_prompts():
+    info, records = stability_run({name: VIDEOS["blurry" if name in "ac" else "steady"] for name in "abcd"})
+    apart = [replace(r, prompt=replace(r.prompt, text=f"{r.prompt.text}!")) if r.method in "cd" else r for r in records]
+    assert report_of(info, apart).headline[-1] == (
+        "The models have different prompts, so this is not a ranking: only 2 of 6 pairs of models can be tested, and "
+        "no difference is statistically significant."
+    )
+    assert report_of(info, records[1:]).headline[-1].startswith("With 3 to 4 shared prompts per pair of models, these")
+
+
+def test_the_chart_ends_with_the_model_that_the_headline_names_as_the_first_to_fail():
+    report = stability_report({"early": [stability_scores(2.5), HOLDS], "late": [stability_scores(5.0)] * 2})
+    assert report.headline[1] == "Early blurs after 2.5 s, and Late blurs after 5.0 s."
+    assert [model.row.method for model in order_survival_curves(report)] == ["late", "early"]
+    assert [row.method for row in arrange_for_display(report).rows] == ["early", "late"]  # sorted by the mean
+
+
+@pytest.mark.parametrize(("onset", "axis_seconds"), [(None, 14.4), (6.0, 14.4), (100.0, 110.0)])
+def test_one_long_video_does_not_squeeze_the_time_axis_but_its_onset_stays_visible(onset, axis_seconds):
+    info, records = stability_run({"short": VIDEOS["blurry"], "long": [stability_scores(onset, num_frames=480)]})
+    records[-1] = replace(records[-1], num_frames=480)
+    report = report_of(info, records, {"degradation": Degradation})
+    assert choose_survival_axis(report.stability) == pytest.approx(axis_seconds)
+    (long,) = (model for model in report.stability if model.row.method == "long")
+    assert trace_survival(long, axis_seconds).line.endswith(" 100.00,100.0" if onset else " 100.00,0.0")
+    windows = summarize_time_windows(report.results)
+    assert set(windows["stop_seconds"] - windows["start_seconds"]) == {0.5}
+    assert windows["stop_seconds"].max() > 230
 
 
 def test_a_frozen_model_is_not_said_to_hold_up():
@@ -145,7 +176,7 @@ def test_the_papers_table_stays_first_for_its_own_methods():
     assert [column.name for column in report.columns[:3]] == ["mawe", "scuts", "clip"]
     assert [row.method for row in report.rows] == ["svd", "streaming_t2v"]
     assert "MAWE" in report.headline[0]
-    assert report.findings[1] == "Svd blurs after 2 s."
+    assert report.findings[1] == "Svd blurs after 2.0 s."
 
 
 def test_time_windows_align_videos_of_different_frame_rates():
@@ -199,9 +230,35 @@ def test_the_survival_chart_is_written_for_papers_and_programs(folder):
     assert table.index("\nSteady &") < table.index("\nBlurry &")
 
 
+def test_the_table_for_a_paper_has_the_titles_order_and_units_of_the_page(folder):
+    table = (folder / "scores.tex").read_text()
+    assert re.search(r"Method & Stable time.* & Degradation.* & Stagnation.* & .*Frozen\\\\frames", table)
+    assert r"& {\scriptsize s} & {\scriptsize 0 to 3}" in table
+    assert table.index("\nSteady & $\\geq$") < table.index("\nBlurry & 4.50")
+
+
+@pytest.mark.parametrize("name", ["scores", "stability", "table1"])
+def test_every_latex_table_has_a_label_and_marks_lower_bounds(folder, name):
+    table = (folder / f"{name}.tex").read_text()
+    assert rf"\label{{tab:{name}}}" in table
+    bounded = {line.split()[0] for line in table.splitlines() if r"& $\geq$" in line}
+    assert bounded == {"Steady", "Shaky", "Twin", "Garish"}
+
+
+def test_advice_is_a_comment_in_latex_and_not_part_of_the_caption():
+    info, records = stability_run(VIDEOS)
+    records = [replace(r, source="a.mp4", num_frames=48 if r.method == "shaky" else r.num_frames) for r in records]
+    comments, _, table = format_scores_latex(report_of(info, records)).partition(r"\begin{table*}")
+    assert "Shaky cannot be compared with the other models" in table
+    for advice in ("score them with --frames 24", "3 tests need 7 prompts"):
+        assert advice in comments
+        assert advice not in table
+
+
 def test_data_files_keep_their_order_and_titles(folder):
     assert [row["method"] for row in read_csv(folder / "table1.csv")] == [*VIDEOS, "twin"]
     assert "| Still ↓ |" in (folder / "table1.md").read_text()
+    assert "Method & Still " in (folder / "table1.tex").read_text()
 
 
 def test_the_page_states_a_note_on_all_models_once_and_shows_curves_per_window_first(folder):

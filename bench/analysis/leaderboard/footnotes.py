@@ -13,7 +13,7 @@ from bench.analysis.dataframes.comparisons import holm_family_size
 from bench.analysis.leaderboard.columns import display_title
 from bench.analysis.leaderboard.flags import settings_labels
 from bench.analysis.leaderboard.inline_code import without_backticks
-from bench.analysis.leaderboard.ranking import MOTION_METRICS, WON_BY_FROZEN_VIDEOS
+from bench.analysis.leaderboard.ranking import MOTION_METRICS, WON_BY_FROZEN_VIDEOS, describe_tested_prompts
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.stats.intervals import ENOUGH_CLUSTERS, MIN_CLUSTERS
 from bench.analysis.stats.significance import fewest_prompts, smallest_p
@@ -47,15 +47,28 @@ class NoteKind(Enum):
     STATIC_VIDEOS = auto()
     SETTINGS = auto()
     FLAG = auto()
+    OUTDATED_FRAMES = auto()
     OTHER = auto()
 
 
 @dataclass(frozen=True)
 class Note:
-    """A sentence or two under the table. Text between backticks is code."""
+    """A sentence or two under the table. Text between backticks is code.
+
+    Attributes:
+        kind: The subject of the note.
+        text: The facts.
+        advice: What the user can do about them. The caption of a LaTeX table leaves this out.
+    """
 
     kind: NoteKind
     text: str
+    advice: str = ""
+
+    @property
+    def full_text(self) -> str:
+        """The facts, followed by the advice."""
+        return f"{self.text} {self.advice}".rstrip()
 
 
 def describe_intervals(rows: Sequence[TableRow], records: Sequence[Record]) -> str:
@@ -75,7 +88,7 @@ def write_footnotes(
     rows = [replace(row, title=without_backticks(row.title)) for row in rows]
     yield from _explain_marks(rows, records)
     if len(comparisons):
-        yield Note(NoteKind.TESTS, _explain_tests(comparisons))
+        yield _explain_tests(comparisons)
     yield from (Note(NoteKind.STATIC_VIDEOS, text) for text in _warn_of_frozen_winners(columns))
     yield from _explain_settings(rows, columns, records)
     yield from _explain_flags(rows)
@@ -130,17 +143,19 @@ def _explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
         yield Note(NoteKind.FLAG, f"{subject}: {sentence}")
 
 
-def _explain_tests(comparisons: pd.DataFrame) -> str:
+def _explain_tests(comparisons: pd.DataFrame) -> Note:
     prompts = int(comparisons["prompts"].max())
     (tests, family) = holm_family_size(comparisons)
     corrected = f", Holm-corrected over the {tests} {family}" if tests > 1 else ""
     test = f"paired sign-flip test over prompts{corrected}"
     note = f"{TIED}: no significant difference from the best model in the column ({test})."
     if prompts >= (needed := fewest_prompts(tests)):
-        return note
-    return (
-        f"{note} With {prompts} prompt{'s' * (prompts != 1)} no difference can be significant: the smallest possible "
-        f"uncorrected p is {smallest_p(prompts, tests):.2g}, and {tests} tests need {needed} prompts."
+        return Note(NoteKind.TESTS, note)
+    return Note(
+        NoteKind.TESTS,
+        f"{note} With {describe_tested_prompts(comparisons)}, no difference can be significant.",
+        f"The smallest possible uncorrected p is {smallest_p(prompts, tests):.2g}, and {tests} "
+        f"{'test needs' if tests == 1 else 'tests need'} {needed} prompts.",
     )
 
 

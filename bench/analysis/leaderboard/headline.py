@@ -1,8 +1,8 @@
 """The headline of a report: which models hold up, which fail, when and how, and then how certain that is.
 
 Example:
-    >>> format_time_range([2.9, 3.2]), format_time_range([3.0, 7.4]), format_time_range([0.5])
-    ('3 s', '3 to 7 s', '0.5 s')
+    >>> format_time_range([2.98, 3.02]), format_time_range([3.0, 7.44]), format_time_range([0.5])
+    ('3.0 s', '3.0 to 7.4 s', '0.5 s')
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ import pandas as pd
 from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import significant_pairs
 from bench.analysis.leaderboard.columns import DEGRADATION, STABLE_TIME, display_title
+from bench.analysis.leaderboard.ranking import describe_tested_prompts
 from bench.analysis.stats.significance import fewest_prompts
 from bench.analysis.temporal.stability import ModelStability, Outcome, VideoStability, is_comparable
 from metrics.api import MetricInfo
@@ -110,8 +111,8 @@ def name_kinds(kinds: Sequence[str]) -> str:
 
 
 def format_time_range(seconds: Sequence[float]) -> str:
-    """Return the range of some onsets in whole seconds, with a decimal below 2 s."""
-    ends = (f"{round(value, 1) if value < 2 else int(value + 0.5):g}" for value in (min(seconds), max(seconds)))
+    """Return the range of some onsets in tenths of a second, the precision of every onset in a report."""
+    ends = (f"{value:.1f}" for value in (min(seconds), max(seconds)))
     return f"{' to '.join(dict.fromkeys(ends))} s"
 
 
@@ -201,20 +202,26 @@ def _describe_certainty(
     models: Sequence[ModelStability], columns: Sequence[MetricInfo], comparisons: pd.DataFrame
 ) -> str:
     """Describe the significant differences in stable time or, if there are none, in degradation."""
-    tested = comparisons[comparisons["metric"].isin([STABLE_TIME, DEGRADATION]) & (comparisons["prompts"] > 0)]
+    comparisons = comparisons[comparisons["metric"].isin([STABLE_TIME, DEGRADATION])]
+    tested = comparisons[comparisons["prompts"] > 0]
     if not tested["difference"].any():
         return ""
     titles = {model.row.method: model.row.title for model in models}
     by_name = {column.name: column for column in columns}
     for metric in (STABLE_TIME, DEGRADATION):
-        pairs = tested[tested["metric"] == metric]
-        if len(significant := significant_pairs(pairs)):
-            return _describe_significant_pairs(significant, len(pairs), by_name[metric], titles)
+        pairs = comparisons[comparisons["metric"] == metric]
+        if len(significant_pairs(pairs)):
+            return _describe_significant_pairs(pairs, by_name[metric], titles)
     if not any(model.onsets for model in models):
         return ""  # No video degrades, so the headline claims no difference that needs a test.
     prompts = int(tested["prompts"].max())
-    opening = f"With {prompts} prompt{'s' * (prompts != 1)}"
     tests = int(tested.groupby("metric").size().max())
+    if tests < (num_pairs := int(comparisons.groupby("metric").size().max())):
+        return (
+            f"The models have different prompts, so this is not a ranking: only {tests} of {num_pairs} pairs of models "
+            f"can be tested, and no difference is statistically significant."
+        )
+    opening = f"With {describe_tested_prompts(tested)}"
     if tests == 1:
         return f"{opening}, the difference is not statistically significant."
     needed = fewest_prompts(tests)
@@ -222,13 +229,12 @@ def _describe_certainty(
     return f"{opening}, these differences are not statistically significant{advice}."
 
 
-def _describe_significant_pairs(
-    significant: pd.DataFrame, pairs: int, column: MetricInfo, titles: dict[str, str]
-) -> str:
+def _describe_significant_pairs(pairs: pd.DataFrame, column: MetricInfo, titles: dict[str, str]) -> str:
+    significant = significant_pairs(pairs)
     quantity = display_title(column).lower()
-    prompts = f"With {int(significant['prompts'].max())} prompts"
-    if len(significant) == pairs:
-        subject = "the difference" if pairs == 1 else "every difference"
+    prompts = f"With {describe_tested_prompts(significant)}"
+    if len(significant) == len(pairs):
+        subject = "the difference" if len(pairs) == 1 else "every difference"
         return f"{prompts}, {subject} in {quantity} is statistically significant."
     beaten: dict[str, list[str]] = {}
     for pair in significant.itertuples():

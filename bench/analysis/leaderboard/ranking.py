@@ -191,7 +191,7 @@ def describe_ranking(
             prompts = int(comparisons["prompts"].max())
             (tests, _) = holm_family_size(comparisons)
             verb = "can be" if prompts < fewest_prompts(tests) else "is"
-            yield f"With {prompts} prompt{'s' * (prompts != 1)}, no difference {verb} statistically significant."
+            yield f"With {describe_tested_prompts(comparisons)}, no difference {verb} statistically significant."
         elif not contests and not len(significant_pairs(comparisons)):
             yield f"The models do not differ on {format_metric_list(ranked_columns)}."
         yield from _describe_ties(contests)
@@ -218,6 +218,23 @@ def describe_unranked(rows: Sequence[TableRow]) -> Iterator[str]:
             reasons.setdefault(row.unranked, []).append(row.title)
     for reason, titles in reasons.items():
         yield f"{join_words(titles)} {'is' if len(titles) == 1 else 'are'} not ranked: {reason}."
+
+
+def describe_tested_prompts(comparisons: pd.DataFrame) -> str:
+    """Return the number of prompts behind some paired tests, which is a range if it differs between pairs of models.
+
+    Example:
+        >>> tests = pd.DataFrame({"first": "a", "second": ["b", "c", "d"], "prompts": [6, 2, 0]})
+        >>> describe_tested_prompts(tests[:1]), describe_tested_prompts(tests)
+        ('6 prompts', '0 to 6 shared prompts per pair of models')
+    """
+    per_pair = comparisons.groupby(["first", "second"])["prompts"].max()
+    fewest, most = per_pair.min(), per_pair.max()
+    return (
+        f"{most} prompt{'s' * int(most != 1)}"
+        if fewest == most
+        else f"{fewest} to {most} shared prompts per pair of models"
+    )
 
 
 def format_metric_list(columns: Sequence[MetricInfo]) -> str:
@@ -358,8 +375,13 @@ def _describe_baseline_wins(rows: Sequence[TableRow], rankings: Mapping[MetricIn
 # -- Caveats ------------------------------------------------ ---------------------------------------------------------
 
 
-def write_caveats(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]) -> Iterator[str]:
-    """Yield the warnings shown above the table: toy models, incomparable videos and substitute metric models."""
+def write_caveats(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record], *, advise: bool = True
+) -> Iterator[str]:
+    """Yield the warnings shown above the table: toy models, incomparable videos and substitute metric models.
+
+    With `advise=False`, the warnings leave out the commands that would help, as the caption in a paper must.
+    """
     models = [row for row in rows if row.block == "systems" and row.ok]
     methods = {row.method for row in models}
     finished = [record for record in records if record.status == "ok" and record.method in methods]
@@ -367,14 +389,17 @@ def write_caveats(rows: Sequence[TableRow], columns: Sequence[MetricInfo], recor
         prefix = "" if len(toy_titles) == len(models) else f"{_format_model_list(toy_titles)}: "
         yield f"{prefix}{TOY_MODELS_CAVEAT}" if prefix else f"{TOY_MODELS_CAVEAT[0].upper()}{TOY_MODELS_CAVEAT[1:]}"
     if len(models) > 1:
-        yield from _describe_incomparable_models(models, finished)
-        yield from _describe_incomparable_metrics(models, columns, finished)
+        for finding, advice in (
+            *_describe_incomparable_models(models, finished),
+            *_describe_incomparable_metrics(models, columns, finished),
+        ):
+            yield f"{finding}; {', and '.join(advice)}." if advise and advice else f"{finding}."
         affected = [column for column in columns if column.name in WON_BY_FROZEN_VIDEOS]
         is_unchecked = not finished or any(detect_static(record) is None for record in finished)
         if affected and is_unchecked and not any(column.name in MOTION_METRICS for column in columns):
             yield (
                 f"The videos were not checked for frozen frames, and a frozen video scores best on "
-                f"{format_metric_list(affected)}. Add `stillness` to `--metrics`."
+                f"{format_metric_list(affected)}.{' Add `stillness` to `--metrics`.' if advise else ''}"
             )
     if not toy_titles:
         yield from _describe_substitute_models(columns, finished)
@@ -399,8 +424,10 @@ def _format_model_list(titles: Sequence[str]) -> str:
     return join_words(titles) if len(titles) <= MAX_NAMED_MODELS else f"{len(titles)} models"
 
 
-def _describe_incomparable_models(models: Sequence[TableRow], finished: Sequence[Record]) -> Iterator[str]:
-    """Yield which models cannot be compared at all, and why. If fewer than two remain, all models are named."""
+def _describe_incomparable_models(
+    models: Sequence[TableRow], finished: Sequence[Record]
+) -> Iterator[tuple[str, list[str]]]:
+    """Yield which models cannot be compared at all and why, with advice. If fewer than two remain, all are named."""
     excluded = [row for row in models if row.is_incomparable]
     if not excluded:
         return
@@ -418,13 +445,13 @@ def _describe_incomparable_models(models: Sequence[TableRow], finished: Sequence
     affects_all = len(models) - len(excluded) < 2
     subject = _format_model_list([row.title for row in (models if affects_all else excluded)])
     others = "" if affects_all else " with the other models"
-    yield f"{subject} cannot be compared{others}: {', and '.join(reasons)}{_format_advice(advice)}."
+    yield f"{subject} cannot be compared{others}: {', and '.join(reasons)}", advice
 
 
 def _describe_incomparable_metrics(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record]
-) -> Iterator[str]:
-    """Yield which models are not compared on metrics that depend on resolution, frame rate or compression."""
+) -> Iterator[tuple[str, list[str]]]:
+    """Yield which models are not compared on metrics that depend on the video format, with advice."""
     excluded = [row for row in rows if not row.is_incomparable and any(flag.kind in FORMAT_FLAGS for flag in row.flags)]
     kinds = {flag.kind for row in excluded for flag in row.flags}.intersection(FORMAT_FLAGS)
     is_affected = depends_on_rate if FlagKind.OTHER_FRAME_RATE in kinds else uses_optical_flow
@@ -435,8 +462,8 @@ def _describe_incomparable_metrics(
         models = join_words([row.title for row in excluded])
         properties = join_words([name for kind, name in FORMAT_FLAGS.items() if kind in kinds])
         metrics = format_metric_list(affected)
-        advice = _format_advice(_suggest_commands(finished)) if kinds != {FlagKind.OTHER_COMPRESSION} else ""
-        yield f"{models} cannot be compared on {metrics}: the videos differ in {properties}{advice}."
+        advice = _suggest_commands(finished) if kinds != {FlagKind.OTHER_COMPRESSION} else []
+        yield f"{models} cannot be compared on {metrics}: the videos differ in {properties}", advice
 
 
 def _describe_format_differences(finished: Sequence[Record]) -> str:
@@ -449,10 +476,6 @@ def _describe_format_differences(finished: Sequence[Record]) -> str:
     if rates and not nearly_equal(rates[0], rates[-1]):
         differences.append(f"{rates[0]:.3g} to {rates[-1]:.3g} fps")
     return join_words(differences)
-
-
-def _format_advice(suggestions: Sequence[str]) -> str:
-    return f"; {', and '.join(suggestions)}" if suggestions else ""
 
 
 def _suggest_commands(finished: Sequence[Record]) -> list[str]:

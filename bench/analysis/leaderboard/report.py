@@ -22,6 +22,7 @@ from bench.analysis.leaderboard import fidelity, ranking
 from bench.analysis.leaderboard.columns import DEGRADATION, STABILITY_METRICS, STABLE_TIME, table_columns
 from bench.analysis.leaderboard.footnotes import Note, NoteKind, write_footnotes
 from bench.analysis.leaderboard.headline import write_headline
+from bench.analysis.leaderboard.outdated_scores import describe_outdated_scores
 from bench.analysis.leaderboard.rows import BLOCKS, TableRow, ranked_methods, table_rows
 from bench.analysis.protocols.protocol_table import ProtocolTable, find_protocol, protocol_table
 from bench.analysis.protocols.table_1 import TABLE_1
@@ -97,7 +98,7 @@ class Report:
     @property
     def notes(self) -> tuple[str, ...]:
         """The text of every note under the table."""
-        return tuple(note.text for note in self.footnotes)
+        return tuple(note.full_text for note in self.footnotes)
 
     @property
     def detector(self) -> str:
@@ -258,14 +259,16 @@ def build_full_report(sources: Sources, options: ReportOptions) -> Report:
         sentences = (*fidelity.describe_fidelity(results), *report.headline, *describe_context(results.records))
         headline = (*sentences[:2], *break_sentences[:1], *sentences[2:], *break_sentences[1:])
         findings = report.findings
+    outdated = tuple(describe_outdated_scores(results.records))
     return replace(
         report,
         protocol=published,
-        caveats=(*(published.caveats if published else ()), *report.caveats),
+        caveats=(*(published.caveats if published else ()), *report.caveats, *(note.full_text for note in outdated)),
         headline=headline,
         findings=findings,
         footnotes=(
             *report.footnotes,
+            *outdated,
             *_as_notes((*sources.notes, *missing, *describe_detector_agreement(results.records))),
         ),
     )

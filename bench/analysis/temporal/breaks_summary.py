@@ -1,8 +1,8 @@
 """Summarize the breaks of a run in a few sentences for the top of the report.
 
 Example:
-    >>> _format_predicate("colour", [2.9, 3.2]), _format_predicate("cut", [1.0])
-    ('change color after 3 s', 'has cuts')
+    >>> _format_predicate("colour", [2.8, 3.2]), _format_predicate("cut", [1.0])
+    ('change color after 3.0 s', 'has cuts')
 """
 
 from __future__ import annotations
@@ -116,4 +116,4 @@ def _format_predicate(kind: str, onsets: Sequence[float]) -> str:
     onset = float(np.median(onsets))
     if kind not in (*DRIFTS, "stagnation") or not math.isfinite(onset):
         return verb
-    return f"{verb} after {onset:.0f} s" if round(onset) else f"{verb} from the start"
+    return f"{verb} after {onset:.1f} s" if round(onset) else f"{verb} from the start"

@@ -147,6 +147,11 @@ class ModelStability:
         return 2 * self.stagnant >= len(self.videos)
 
     @property
+    def is_static(self) -> bool:
+        """True if the model is not ranked because its videos are frozen or loop."""
+        return any(flag.kind is FlagKind.STATIC and flag.unranked for flag in self.row.flags)
+
+    @property
     def kinds(self) -> list[str]:
         """The typical kinds of degradation, most prominent first. A video's n-th kind has the weight 1/n."""
         weights: dict[str, float] = {}
@@ -220,7 +225,7 @@ def _rank_key(model: ModelStability) -> tuple[int, bool, bool, bool, float, floa
     bound. Within each of the two groups, comparable models precede the others. Frozen and looping models come last.
     """
     row = model.row
-    is_static = any(flag.kind is FlagKind.STATIC and flag.unranked for flag in row.flags)
     is_ranked = row.ranked and is_comparable(row)
     stable_seconds = round(model.mean_stable_seconds, 6)
-    return BLOCKS.index(row.block), is_static, bool(model.onsets), not is_ranked, -stable_seconds, model.mean_severity
+    block = BLOCKS.index(row.block)
+    return block, model.is_static, bool(model.onsets), not is_ranked, -stable_seconds, model.mean_severity

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Iterable
 
 import numpy as np
 import pandas as pd
@@ -12,12 +13,37 @@ from bench.analysis.leaderboard.columns import STABLE_TIME
 from bench.analysis.results import Results
 
 MAX_WINDOWS = 40
-"""Maximum number of time windows in the longest video."""
+"""Maximum number of time windows on the time axis."""
+
+MIN_VIDEOS_TO_CUT = 5
+"""With fewer videos, none counts as unusually long."""
 
 WINDOW_SECONDS = (0.5, 1.0, 2.0, 5.0, 10.0, 30.0)
 """The window lengths to choose from, in seconds. Longer windows are a whole number of minutes."""
 
 COLUMNS = ("metric", "method", "start_seconds", "stop_seconds", *STATISTIC_COLUMNS)
+
+
+def choose_axis_end(lengths: Iterable[float]) -> float:
+    """Return the end of a time axis that videos of these lengths share, in the unit of the lengths.
+
+    The axis normally covers the longest video. It ends earlier if a few videos (a tenth of them, or a single one) would
+    squeeze all others into less than half of it.
+
+    Example:
+        >>> choose_axis_end([10, 30, 30, 50, 240]), choose_axis_end([10, 30, 30, 50, 90]), choose_axis_end([5, 60])
+        (60.0, 90, 60)
+    """
+    ordered = sorted(lengths)
+    if len(ordered) < MIN_VIDEOS_TO_CUT:
+        return ordered[-1]
+    usual = ordered[-1 - max(1, len(ordered) // 10)]
+    return 1.2 * usual if ordered[-1] > 2 * usual else ordered[-1]  # The margin shows where the other videos end.
+
+
+def list_durations(results: Results) -> list[float]:
+    """Return the duration of every finished video in seconds."""
+    return [record.num_frames / record.fps for record in results.records if record.status == "ok" and record.fps]
 
 
 def choose_window_seconds(length: float) -> float:
@@ -43,7 +69,7 @@ def summarize_time_windows(results: Results) -> pd.DataFrame:
         return pd.DataFrame(columns=[*COLUMNS])
     rates = np.array([record.fps for record in results.records])
     middles = (sliding["start"] + sliding["stop"]).to_numpy() / 2 / rates[sliding["video"].to_numpy()]
-    width = choose_window_seconds(float(middles.max()))
+    width = choose_window_seconds(min(float(middles.max()), choose_axis_end(list_durations(results))))
     binned = sliding.assign(window=(middles // width).astype(np.int32))
     groups = binned.groupby(["metric", "method", "video", "prompt", "window"], observed=True)
     per_video = groups["value"].mean().reset_index()

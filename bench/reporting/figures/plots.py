@@ -27,6 +27,7 @@ from bench.analysis.leaderboard.columns import STABILITY_METRICS, STABLE_TIME
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.temporal.timelines import choose_axis_end
 from bench.analysis.temporal.windows import SLIDING_FRAMES, SLIDING_STEP
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.formatting import format_header, is_identical
@@ -180,6 +181,7 @@ def _draw_cumulative_curves(report: Report, column: MetricInfo, lines: ModelCurv
             axes.fill_between(line["stop"], line["low"], line["high"], color=color, alpha=0.08, linewidth=0)
     if not any(line["mean"].any() for line in lines.values()):  # All zero, for example if no video has a cut.
         axes.set_ylim(-0.05, 1)
+    cut_long_videos(axes, _list_frame_counts(report))
     use_log_scale_if_wide(axes, lines)
     return figure
 
@@ -250,10 +252,10 @@ def _draw_timelines(report: Report, timelines: Mapping[str, ModelCurves]) -> Fig
     for position, (name, lines) in enumerate(timelines.items(), 1):
         panel_axes = figure.add_subplot(len(timelines), 1, position)
         _draw_timeline_panel(figure, panel_axes, report, report.by_name[name], lines)
+        panel_axes.xaxis.label.set_visible(position == len(timelines))
     label_length = max(len(label.get_text()) for axes in figure.axes for label in axes.get_yticklabels())
     left = (0.3 + 0.075 * label_length) / TIMELINE_WIDTH
     figure.subplots_adjust(left=left, right=1.0, top=1 - 0.35 / height, bottom=0.5 / height, hspace=gap / panel_height)
-    panel_axes.set_xlabel("frame (ticks: seams; hatched: the shared first chunk)")
     return figure
 
 
@@ -281,7 +283,9 @@ def _draw_timeline_panel(figure: Figure, axes: Axes, report: Report, column: Met
         if shared := max(map(report.results.shared_frames, records), default=0):
             axes.broken_barh([(0, shared)], (position - 0.36, 0.66), **FIRST_CHUNK_STYLE)
         labels.append(format_legend_label(_find_row(report, method), line["n"]))
+    axes.set_xlabel("frame (ticks: seams; hatched: the shared first chunk)")
     axes.set_xlim(0, max(line["start"].max() for line in lines.values()) + SLIDING_FRAMES)
+    cut_long_videos(axes, _list_frame_counts(report))
     axes.set_ylim(len(lines) - 0.4, -0.6)
     axes.set_yticks(range(len(lines)), labels)
     axes.tick_params(axis="y", length=0)
@@ -323,6 +327,24 @@ def use_log_scale_if_wide(axes: Axes, lines: ModelCurves) -> None:
     if _spans_wide_range([mean for line in lines.values() for mean in line["mean"].dropna()]):
         axes.set_yscale("log")
         axes.yaxis.set_major_formatter("{x:g}")
+
+
+def cut_long_videos(axes: Axes, lengths: Sequence[float]) -> None:
+    """End the x axis early if a few long videos would squeeze the others, and say so in the axis label."""
+    end = choose_axis_end(lengths)
+    if note := describe_cut_videos(lengths, end):
+        axes.set_xlim(0, end)
+        axes.set_xlabel(f"{axes.get_xlabel()}; {note}")
+
+
+def describe_cut_videos(lengths: Sequence[float], axis_end: float) -> str:
+    """Return a clause that counts the videos that are longer than an axis, or "" if there are none."""
+    count = sum(length > axis_end for length in lengths)
+    return f"{count} {'video continues' if count == 1 else 'videos continue'}" if count else ""
+
+
+def _list_frame_counts(report: Report) -> list[int]:
+    return [record.num_frames for record in report.results.records if record.status == "ok"]
 
 
 def _find_row(report: Report, method: str) -> TableRow:

@@ -7,22 +7,25 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.stats.survival import SurvivalStep
 from bench.analysis.temporal.stability import ModelStability
+from bench.analysis.temporal.timelines import choose_axis_end
 from bench.reporting.figures.plots import (
     SavedFigure,
     create_figure,
+    describe_cut_videos,
     format_legend_label,
     get_method_style,
     report_style,
     save_figure,
 )
 from bench.reporting.folder import ReportFolder
+from bench.reporting.tables.display import order_survival_curves
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -47,7 +50,7 @@ class SurvivalPaths:
         area: The area under it.
         band: Its confidence band.
         censored: Tick marks where videos end without having degraded.
-        end: Horizontal position at which the model's longest video ends.
+        end: Horizontal position at which the model's longest video ends, at most 100.
     """
 
     line: str
@@ -59,7 +62,7 @@ class SurvivalPaths:
 
 def trace_survival(model: ModelStability, axis_seconds: float) -> SurvivalPaths:
     """Return the paths of a model's curve on a time axis of `axis_seconds`."""
-    steps = _extend_to_end(model)
+    steps = _cut_at(_extend_to_end(model), axis_seconds)
     xs = [100 * step.seconds / axis_seconds for step in steps]
     line = _trace_steps(xs, [step.fraction for step in steps])
     upper = _trace_steps(xs, [step.high for step in steps])
@@ -70,8 +73,15 @@ def trace_survival(model: ModelStability, axis_seconds: float) -> SurvivalPaths:
         area=f"M0,100 {' '.join(line)} {xs[-1]:.2f},100Z",
         band=f"M{' '.join([*upper, *reversed(lower)])}Z",
         censored="".join(ticks),
-        end=round(100 * max(model.lengths) / axis_seconds, 2),
+        end=round(100 * min(1.0, max(model.lengths) / axis_seconds), 2),
     )
+
+
+def choose_survival_axis(models: Sequence[ModelStability]) -> float:
+    """Return the last second of the time axis. It may cut off a few long videos, but never a model's median onset."""
+    lengths = [seconds for model in models for seconds in model.lengths]
+    latest_median = max(model.median_seconds or 0.0 for model in models)
+    return min(max(lengths), max(choose_axis_end(lengths), 1.1 * latest_median))
 
 
 def choose_ticks(axis_seconds: float) -> list[float]:
@@ -102,6 +112,20 @@ def _extend_to_end(model: ModelStability) -> list[SurvivalStep]:
     return [*model.survival, SurvivalStep(end, 0.0, last.low, last.high, 0, 0, 0)]
 
 
+def _cut_at(steps: Sequence[SurvivalStep], seconds: float) -> list[SurvivalStep]:
+    """Return the steps of a curve up to a time. A longer curve ends there, at the level that it has reached."""
+    visible = [step for step in steps if step.seconds <= seconds]
+    if len(visible) == len(steps):
+        return visible
+    return [*visible, replace(visible[-1], seconds=seconds, degraded=0, censored=0)]
+
+
+def _label_time_axis(report: Report) -> str:
+    lengths = [seconds for model in report.stability for seconds in model.lengths]
+    note = describe_cut_videos(lengths, choose_survival_axis(report.stability))
+    return f"time (s); {note}" if note else "time (s)"
+
+
 def _trace_steps(xs: Sequence[float], fractions: Sequence[float]) -> list[str]:
     """Return the corners of a step function as SVG points."""
     corners = [(xs[0], fractions[0])]
@@ -118,7 +142,7 @@ def _draw_overlay(report: Report) -> Figure:
     for model in report.stability:
         _plot_curve(axes, report, model, format_legend_label(rows[model.row.method]))
     _format_axes(axes, report)
-    axes.set_xlabel("time (s)")
+    axes.set_xlabel(_label_time_axis(report))
     axes.set_ylabel("videos not yet degraded")
     return figure
 
@@ -129,13 +153,13 @@ def _draw_panels(report: Report) -> Figure:
     figure = create_figure(PANEL_INCHES[0] * PANEL_COLUMNS, height)
     figure.subplots_adjust(left=0.09, right=0.98, bottom=0.5 / height, top=1 - 0.3 / height, hspace=0.6, wspace=0.12)
     rows = {row.method: row for row in report.rows}
-    for place, model in enumerate(report.stability):
+    for place, model in enumerate(order_survival_curves(report)):
         axes = figure.add_subplot(panel_rows, PANEL_COLUMNS, place + 1)
         _plot_curve(axes, report, model, None)
         _format_axes(axes, report)
         axes.set_title(format_legend_label(rows[model.row.method]), fontsize=8, pad=4, y=1.0)
         axes.tick_params(labelleft=place % PANEL_COLUMNS == 0, labelsize=8)
-    figure.supxlabel("time (s)", fontsize=9)
+    figure.supxlabel(_label_time_axis(report), fontsize=9)
     figure.supylabel("videos not yet degraded", fontsize=9)
     return figure
 
@@ -152,7 +176,7 @@ def _plot_curve(axes: Axes, report: Report, model: ModelStability, label: str | 
 
 
 def _format_axes(axes: Axes, report: Report) -> None:
-    axes.set_xlim(0, 1.02 * max(max(model.lengths) for model in report.stability))
+    axes.set_xlim(0, 1.02 * choose_survival_axis(report.stability))
     axes.set_ylim(-0.04, 1.06)
     axes.set_yticks([0, 0.5, 1], ["0%", "50%", "100%"])
     axes.locator_params(axis="x", nbins=4)

@@ -8,12 +8,14 @@ import numpy as np
 
 from bench.analysis.leaderboard.columns import DEGRADATION, STAGNATION
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.temporal.timelines import list_durations
 from bench.reporting.figures.plots import (
     FIGURE_WIDTH,
     ModelCurves,
     SavedFigure,
     create_figure,
     create_plot,
+    cut_long_videos,
     escape_label,
     format_legend_label,
     get_method_style,
@@ -76,6 +78,7 @@ def _draw_lines(report: Report, metric: MetricInfo, lines: ModelCurves) -> Figur
         if len(lines) <= MAX_BANDS:
             axes.fill_between(seconds, line["low"], line["high"], color=color, alpha=0.1, linewidth=0)
     axes.set_xlim(left=0)
+    cut_long_videos(axes, list_durations(report.results))
     if metric.name == DEGRADATION:
         axes.set_ylim(-0.1, 3.1)
         axes.set_yticks(range(len(SEVERITY_LABELS)), SEVERITY_LABELS)
@@ -110,5 +113,6 @@ def _draw_heat_map(report: Report, metric: MetricInfo, lines: ModelCurves) -> Fi
     axes.tick_params(axis="y", length=0)
     axes.set_title(escape_label(format_header(metric)))
     axes.set_xlabel("time (s)")
+    cut_long_videos(axes, list_durations(report.results))
     figure.colorbar(image, ax=axes, pad=0.03, aspect=40).outline.set_visible(False)
     return figure

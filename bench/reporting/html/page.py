@@ -7,6 +7,7 @@ Example:
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime
 from importlib import resources
@@ -24,16 +25,15 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.temporal.breaks import KINDS
 from bench.analysis.temporal.breaks_table import summarize_break_kinds
 from bench.reporting.figures.plots import SavedFigure, get_method_style
-from bench.reporting.figures.survival_chart import choose_ticks, trace_survival
+from bench.reporting.figures.survival_chart import choose_survival_axis, choose_ticks, trace_survival
 from bench.reporting.figures.time_curves import MAX_LINES
 from bench.reporting.html.filmstrips import FilmstripGroup, build_filmstrips
 from bench.reporting.html.page_data import build_viewer_data, to_script_json
 from bench.reporting.html.previews import Previews
 from bench.reporting.tables import formatting, protocol
 from bench.reporting.tables.breaks import describe_evidence
-from bench.reporting.tables.display import find_shared_flags
+from bench.reporting.tables.display import find_lower_bounds, find_shared_flags, order_survival_curves
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
-from bench.reporting.tables.stability import find_lower_bounds
 from bench.reporting.templates import create_environment
 from bench.store.external_videos import stated_rate
 from metrics.cards import load_cards
@@ -73,6 +73,7 @@ def render_page(
     records = results.sources.records
     templates = create_environment(autoescape=True)
     templates.filters["inline_code"] = format_inline_code
+    templates.filters["keep_together"] = keep_together
     filmstrips = build_filmstrips(report, previews)
     return templates.get_template("index.html.j2").render(
         report=report,
@@ -135,23 +136,18 @@ def describe_survival_chart(report: Report, filmstrips: Sequence[FilmstripGroup]
     """Return the template variables of the survival chart, or None if stability was not scored."""
     if not report.stability:
         return None
-    axis_seconds = max(max(model.lengths) for model in report.stability)
+    axis_seconds = choose_survival_axis(report.stability)
     strips = {strip.record.key: strip for group in filmstrips for strip in group.strips}
-    positions = {row.method: position for position, row in enumerate(report.rows)}
-    models = (
-        sorted(report.stability, key=lambda model: positions[model.row.method])
-        if report.has_row_order
-        else report.stability
-    )
     lines = [
         {
             "model": model,
             "paths": trace_survival(model, axis_seconds),
             "outcome": describe_outcome(model),
             "length": format_length(model.lengths),
+            "longest": format_length([max(model.lengths)]) if max(model.lengths) > axis_seconds else "",
             "example": strips.get(model.pick_typical_video(strips) or ""),
         }
-        for model in models
+        for model in order_survival_curves(report)
     ]
     ticks = [(seconds, round(100 * seconds / axis_seconds, 2)) for seconds in choose_ticks(axis_seconds)]
     return {"lines": lines, "ticks": ticks}
@@ -193,6 +189,16 @@ def format_inline_code(sentence: str) -> Markup:
     return Markup("").join(
         Markup("<code>{}</code>").format(piece) if code else escape(piece) for piece, code in split_code(sentence)
     )
+
+
+def keep_together(text: str) -> str:
+    r"""Prevent line breaks between a number and the unit "s", and before the arrow of a column header.
+
+    Example:
+        >>> keep_together("2 stagnate after 4.5 s, MAWE ↓").split(" ")
+        ['2', 'stagnate', 'after', '4.5\xa0s,', 'MAWE\xa0↓']
+    """
+    return re.sub(r"(?<=\d) (?=s\b)| (?=[↑↓])", "\N{NO-BREAK SPACE}", text)
 
 
 def _describe_lengths(report: Report) -> str:

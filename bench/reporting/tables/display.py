@@ -1,7 +1,8 @@
-"""Arrange a report for the page and the terminal. Data files keep the stored titles and row order."""
+"""Arrange a report for the page, the terminal and papers. Data files keep the stored titles and row order."""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -9,6 +10,7 @@ from bench.analysis.leaderboard.columns import GUARD_METRICS, STABILITY_METRICS,
 from bench.analysis.leaderboard.flags import Flag
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import BLOCKS, TableRow
+from bench.analysis.temporal.stability import ModelStability
 
 
 def arrange_for_display(report: Report) -> Report:
@@ -24,10 +26,32 @@ def arrange_for_display(report: Report) -> Report:
     return replace(report, columns=tuple(columns), rows=tuple(rows))
 
 
+def order_survival_curves(report: Report) -> list[ModelStability]:
+    """Return the models in the order of the survival chart, which is the user's order if there is one.
+
+    The chart and the headline give each model's median onset, so the earliest median comes last. The score table is
+    sorted by the mean instead, which one lasting video can raise considerably.
+    """
+    if report.has_row_order:
+        positions = {row.method: position for position, row in enumerate(report.rows)}
+        return sorted(report.stability, key=lambda model: positions[model.row.method])
+
+    def rank(model: ModelStability) -> tuple[int, bool, float]:
+        median = math.inf if model.median_seconds is None else model.median_seconds
+        return BLOCKS.index(model.row.block), model.is_static, -median
+
+    return sorted(report.stability, key=rank)
+
+
 def find_shared_flags(rows: Sequence[TableRow]) -> list[Flag]:
     """Return the flags that every model with videos has. A table states these once instead of in every row."""
     first, *others = [row.flags for row in rows if row.ok] or [()]
     return [flag for flag in first if others and all(flag in flags for flags in others)]
+
+
+def find_lower_bounds(report: Report) -> set[str]:
+    """Return the models whose mean stable time is a lower bound, because a video ends before it degrades."""
+    return {model.row.method for model in report.stability if len(model.onsets) < len(model.videos)}
 
 
 def _drop_guard_marks(row: TableRow) -> TableRow:

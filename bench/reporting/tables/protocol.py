@@ -128,9 +128,8 @@ def format_protocol_latex(table: ProtocolTable) -> str:
         for source, lines in groupby(table.lines, key=lambda line: line.source)
     ]
     notes = [*list_remarks(table), describe_comparability(table), *(f"- {sentence}" for sentence in table.deviations)]
-    return render_tex_tables(
-        [TexTable(escape_latex(_write_caption(table)), list(format_protocol_headers(table).values()), groups, notes)]
-    )
+    headers = list(format_protocol_headers(table).values())
+    return render_tex_tables([TexTable(escape_latex(_write_caption(table)), headers, groups, notes, "protocol")])
 
 
 def _write_caption(table: ProtocolTable) -> str:

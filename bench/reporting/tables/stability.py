@@ -6,10 +6,9 @@ from dataclasses import asdict, fields, replace
 
 import pandas as pd
 
-from bench.analysis.leaderboard.columns import STABILITY_METRICS, STABLE_TIME
+from bench.analysis.leaderboard.columns import STABILITY_METRICS
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.stats.survival import SurvivalStep
-from bench.analysis.temporal.stability import ModelStability
 from bench.reporting.tables import latex
 from bench.reporting.tables.display import arrange_for_display
 
@@ -25,22 +24,10 @@ def tabulate_survival(report: Report) -> pd.DataFrame:
     return pd.DataFrame(lines, columns=["method", "title", *(field.name for field in fields(SurvivalStep))])
 
 
-def find_lower_bounds(report: Report) -> set[str]:
-    """Return the models whose mean stable time is a lower bound, because a video ends before it degrades."""
-    return {model.row.method for model in report.stability if _has_censored_video(model)}
-
-
 def format_stability_latex(report: Report) -> str:
     """Return `stability.tex`: stable time, degradation and stagnation, in the order of the page."""
     displayed = arrange_for_display(report)
     by_name = {column.name: column for column in displayed.columns}
     columns = [by_name[name] for name in STABILITY_METRICS if name in by_name]
     columns = [replace(column, title=f"{column.title} ({column.unit})") for column in columns]
-    remarks = [report.detector] if report.detector else []
-    if STABLE_TIME in by_name:
-        remarks.append("A video that does not degrade counts with its whole length, so stable time is a lower bound.")
-    return latex.render_tex_tables([latex.build_score_table(replace(displayed, columns=tuple(columns)), remarks)])
-
-
-def _has_censored_video(model: ModelStability) -> bool:
-    return len(model.onsets) < len(model.videos)
+    return latex.render_tex_tables([latex.build_score_table(replace(displayed, columns=tuple(columns)), "stability")])

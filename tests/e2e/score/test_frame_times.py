@@ -2,6 +2,7 @@
 
 import shutil
 import sys
+from pathlib import Path
 
 import av
 import numpy as np
@@ -60,6 +61,19 @@ def test_merged_frames_are_scored_again_once_and_not_from_the_cache(earlier_resu
     assert (record.num_frames, record.fps) == (32, 8.0)
     assert record.scores["stillness"].value == pytest.approx(100 * 16 / 31)
     assert "scored again" not in CliRunner().invoke(cli, command).output
+
+
+def test_report_warns_about_merged_frames_until_they_are_scored_again(earlier_results, blank_figures):
+    def report():
+        return CliRunner().invoke(cli, ["report", "old"]).output
+
+    assert "The scores of 1 video of model are outdated: an earlier release counted each held frame" in report()
+    assert "Run the same `score` command again" in Path("old/report/index.html").read_text()
+    Path("model").rename("moved")
+    assert "The scores of 1 video of model may be outdated" in report()
+    Path("moved").rename("model")
+    bench.score("model", "a ball", metrics="stillness", out="old")
+    assert "outdated" not in report()
 
 
 @pytest.mark.parametrize("video_is_gone", [False, True])

@@ -36,14 +36,14 @@ def test_a_model_that_never_degrades_is_listed_first_and_never_loses(shape, sort
     report = report_of(*make_run(long=(LONG, [10.0] * PROMPTS), short=(shape, [None] * PROMPTS)), sort=sort)
     rows = arrange_for_display(report).rows
     assert [row.method for row in rows] == ["short", "long"]
-    assert report.headline[:2] == ("Short holds up for all 5 s.", "Long blurs after 10 s.")
+    assert report.headline[:2] == ("Short holds up for all 5 s.", "Long blurs after 10.0 s.")
     assert "stable time" not in " ".join(report.headline)
     assert not any("stable_time" in row.marks for row in rows)
 
 
 def test_a_failure_within_the_shared_duration_still_counts():
     report = report_of(*make_run(long=(LONG, [10.0] * PROMPTS), short=(FASTER, [2.0] * PROMPTS)))
-    assert report.headline[0] == "No model holds up; Long lasts longest, 10 s on average."
+    assert report.headline[0] == "No model holds up; Long lasts longest, 10.0 s on average."
     assert report.headline[-1] == "With 8 prompts, the difference in stable time is statistically significant."
     assert report.comparisons.set_index("metric").loc["stable_time", "difference"] == 3.0
 
