@@ -22,6 +22,7 @@ from generators.weights import (
     required_weights,
     resolve_weights,
 )
+from generators.weights.locations import check_repository_name
 from metrics.features.hub_models import HUB_PREFIX, explain_unsupported, select_model_files
 
 CLIP_PREFIXES = ("", "clip_")
@@ -74,8 +75,9 @@ def resolve_weights_path(metric: str, settings: Settings, setting: str, weights_
     try:
         return str(resolve_weights(location, weights_dir))
     except MissingWeightsError as missing:
-        if setting not in list_hub_models(settings) or "://" in location:  # fetching a URL would fail in the same way
+        if setting not in list_hub_models(settings):
             raise
+        check_repository_name(location.removeprefix(HUB_PREFIX).partition("@")[0])  # `fetch` would reject it, too
         if missing.entry in required_weights(metric):  # the plain `fetch METRIC` downloads it
             raise
         override = shlex.quote(f"metrics.{metric}.{setting}={location}")

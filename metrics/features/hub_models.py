@@ -36,9 +36,13 @@ def find_model_folder(model: str) -> Path | None:
     if not model.startswith(HUB_PREFIX):
         return Path(model)
     from huggingface_hub import try_to_load_from_cache
+    from huggingface_hub.errors import HFValidationError
 
     repository, _, revision = model.removeprefix(HUB_PREFIX).partition("@")
-    cached_path = try_to_load_from_cache(repository, "config.json", revision=revision or None)
+    try:
+        cached_path = try_to_load_from_cache(repository, "config.json", revision=revision or None)
+    except HFValidationError:  # An invalid name, such as a URL, is reported when the weights are resolved.
+        return None
     return Path(cached_path).parent if isinstance(cached_path, str) else None
 
 

@@ -258,6 +258,13 @@ def test_a_dry_run_says_what_would_be_scored_and_changes_nothing(
     assert [record["scores"]["brightness"]["value"] for record in load_records()] == [99.0]
 
 
+@pytest.mark.parametrize("name", ["https://huggingface.co/google/siglip", "hf.co/google/siglip"])
+def test_a_url_as_a_hub_model_is_explained(here: Path, capsys: pytest.CaptureFixture[str], name: str) -> None:
+    with pytest.raises(SystemExit, match="1"):
+        main(["score", "a.mkv", "--prompts", "a kite", "--metrics", "clip", "--set", f"metrics.clip.model=hub:{name}"])
+    assert "Write it as hub:google/siglip" in capsys.readouterr().err
+
+
 def test_a_dry_run_names_the_metrics_whose_weights_are_missing(
     here: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
