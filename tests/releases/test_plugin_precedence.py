@@ -4,6 +4,7 @@ import shutil
 from importlib.metadata import EntryPoint
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 import metrics.registry
@@ -69,6 +70,15 @@ def test_plugins_with_later_names_are_scored_reported_and_compared(tmp_path, mon
     bench("report", "mine", *plugins)
     assert "holds up" not in Path("mine/report/table1.txt").read_text("utf-8")
     bench("compare", "mine:mine", "mine:other")
+
+
+def test_report_prints_that_it_omits_the_curves_of_a_plugin_with_a_later_name(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    np.save("a.npy", np.zeros((4, 32, 32, 3), np.uint8))
+    plugin = write_plugin(tmp_path, METRIC, "brightness", "degradation")
+    bench("score", "a.npy", "--plugin", plugin, "--metrics", "degradation", "--out", "mine")
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "another user"))
+    assert "No curves for Brightness" in " ".join(bench("report", "mine").output.split())
 
 
 @pytest.mark.parametrize("options", [[], ["--quiet"]])

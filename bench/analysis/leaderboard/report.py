@@ -306,7 +306,13 @@ def _load_catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, tuple[s
         if named:
             raise
         return find_plugins(), (f"No curves for the metrics of a plugin file: {error}.",)
-    absent = [metric.title for metric in info.metrics if metric.name not in catalog.metrics]
+    # The version of a plugin file's metric contains a "+". A built-in metric of the same name does not replace it.
+    absent = [
+        metric.title
+        for metric in info.metrics
+        if metric.name not in catalog.metrics
+        or ("+" in metric.version and "+" not in catalog.metrics[metric.name].info.version)
+    ]
     untrusted = [PurePath(file).name for file in others if file not in trusted]
     if not absent or not untrusted:
         return catalog, ()
