@@ -10,7 +10,7 @@ Example:
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -68,7 +68,8 @@ class Monitor:
         Args:
             step: the training step, which becomes the model's name in the results.
             frames: one video, uint8 RGB [T, H, W, 3], or several as a list or as one array [N, T, H, W, 3]. A rank
-                without videos may pass an empty list.
+                without videos may pass an empty list. An iterator yields the frames or chunks of one video, unless
+                `prompt` lists several prompts.
             prompt: the prompt of all videos, or a list with one prompt per video.
             seed: the seed of each prompt's first video; further videos count up from it. A video replaces the one
                 with the same prompt and seed. If None, the videos get the next free seeds.
@@ -84,8 +85,12 @@ class Monitor:
         from bench.monitoring.request import Request
         from bench.monitoring.writer import register_writer
 
+        if isinstance(frames, Iterator) and not isinstance(prompt, str) and len(prompt) != 1:
+            frames = list(frames)  # Only the prompts show that the iterator yields videos, not the chunks of one.
         videos = split_videos(frames)
         prompts = [prompt] * len(videos) if isinstance(prompt, str) else list(prompt)
+        if others := [text for text in prompts if not isinstance(text, str)]:
+            raise ConfigError(f'step {step}: a prompt must be a string, got {others[0]!r:.60}. Pass "" for no prompt.')
         if step < 0:
             raise ConfigError(f"step must be at least 0, got {step}")
         if len(videos) != len(prompts):

@@ -11,6 +11,7 @@ from typing import IO
 
 import msgspec
 
+from bench._system.console import log_message
 from bench.analysis.stats.intervals import mean_defined
 from bench.config.environment import stay_offline
 from bench.config.training_steps import format_step_name
@@ -60,7 +61,7 @@ def _log(request: Request, stream: IO[bytes]) -> dict[str, float]:
     # Ranks score in parallel. The second pass reuses those scores and writes the final list of videos.
     _score(request, videos)
     with hold_lock(log.lock_path, wait=True):
-        return _score(request, log.videos())
+        return _score(request, log.videos(), explain=True)
 
 
 def _receive(stream: IO[bytes], path: Path, prompt: str, fps: float) -> NewVideo:
@@ -71,8 +72,11 @@ def _receive(stream: IO[bytes], path: Path, prompt: str, fps: float) -> NewVideo
     return NewVideo(path, prompt, file_digest(path))
 
 
-def _score(request: Request, videos: Sequence[VideoEntry]) -> dict[str, float]:
-    """Register `videos` as the step's videos, compute the missing scores, and return the mean of each metric."""
+def _score(request: Request, videos: Sequence[VideoEntry], *, explain: bool = False) -> dict[str, float]:
+    """Register `videos` as the step's videos, compute the missing scores, and return the mean of each metric.
+
+    If `explain` is true, print why a score failed or a requested metric was skipped.
+    """
     if not videos:
         return {}
     options = ScoreOptions(
@@ -85,7 +89,9 @@ def _score(request: Request, videos: Sequence[VideoEntry]) -> dict[str, float]:
         cache=False,
     )
     work = prepare_scoring(videos, options)
-    execute(work)
+    summary = execute(work)
+    if explain and summary.exit_code:
+        log_message("\n".join(summary.remarks()))
     records = [record for cell in work.grid.cells if (record := work.store.find_without_series(cell)) is not None]
     means = {
         name: mean_defined([record.scores[name].value for record in records if name in record.scores])

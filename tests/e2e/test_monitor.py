@@ -121,6 +121,25 @@ def test_non_video_input_is_rejected(tmp_path: Path) -> None:
         monitor.log(0, [np.zeros((4, 32, 32, 3), np.uint8)], PROMPTS[:2])
 
 
+def test_an_iterator_with_several_prompts_yields_videos(tmp_path: Path) -> None:
+    monitor = Monitor(tmp_path, metrics="exposure")
+    monitor.log(1, map(drifting, (0, 60)), ["a", "b"])
+    assert sorted(load(tmp_path).value > 0) == [False, True]
+
+
+def test_a_prompt_that_is_not_a_string_is_rejected(tmp_path: Path) -> None:
+    with pytest.raises(ConfigError, match="a prompt must be a string, got None"):
+        Monitor(tmp_path).log(1, [drifting(0)], [None])
+
+
+def test_a_requested_metric_without_weights_is_explained(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("TORCH_HOME", str(tmp_path / "torch"))
+    assert list(Monitor(tmp_path / "out", metrics="mawe,exposure").log(1, drifting(0))) == ["exposure"]
+    assert capsys.readouterr().err.count("python -m bench fetch mawe") == 1
+
+
 def test_a_video_that_a_padded_sampler_repeats_counts_once(tmp_path: Path) -> None:
     monitor = Monitor(tmp_path, profile="mini", metrics="exposure, scuts")
     assert monitor.log(1, [], []) == {}
