@@ -30,6 +30,9 @@ LOSSY_EXTENSIONS = frozenset({".jpeg", ".jpg", ".webp"})
 RUN_ID_DIGITS = 9
 """A number with this many digits before the frame counter is a timestamp or seed, and identifies a series."""
 
+VIDEO_ID_LABEL = re.compile(r"(?i)(?<![a-z])(cam|camera|view|seed|sample|prompt|video)[-_ ]?$")
+"""A word after which a number identifies a series, as in `cam1_0007.png`. Chunks and clips may form one video."""
+
 PNG_PIXEL_CHUNKS = (b"IDAT", b"fdAT")
 """The chunks that hold the pixels of a PNG image and of the later frames of an APNG."""
 
@@ -136,7 +139,9 @@ def _name_pattern(stem: str) -> str:
     """Return a file name with its counters replaced by "#"."""
     pieces = re.split(r"([0-9]+(?:\.[0-9]+)?)", stem)
     for index in range(1, len(pieces), 2):
-        if len(pieces[index].partition(".")[0]) < RUN_ID_DIGITS or index == len(pieces) - 2:
+        is_run_id = len(pieces[index].partition(".")[0]) >= RUN_ID_DIGITS
+        identifies_series = is_run_id or VIDEO_ID_LABEL.search(pieces[index - 1])
+        if index == len(pieces) - 2 or not identifies_series:
             pieces[index] = "#"
     return "".join(pieces)
 

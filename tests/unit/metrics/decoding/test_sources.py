@@ -91,6 +91,8 @@ def write_images(folder, patterns):
         ("20250301101500_{:05d}", "20250301111111_{:05d}"),
         ("{:03d}", "{:03d}_mask"),
         ("gt_{}", "pred_{}"),
+        ("cam0_{}", "cam1_{}"),
+        ("kite_seed_41_{}", "kite_seed_42_{}"),
         ("frame_{}", "init"),
     ],
 )
