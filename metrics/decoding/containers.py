@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -12,10 +11,10 @@ from typing import Any
 import av
 import numpy as np
 from av.format import Flags
-from av.sidedata.sidedata import SideDataContainer
 from av.stream import Disposition
 
 from metrics.decoding.color import RgbConverter
+from metrics.decoding.orientation import make_upright
 from metrics.decoding.sources import (
     DEFAULT_FPS,
     EVEN_FPS_TOLERANCE,
@@ -25,9 +24,6 @@ from metrics.decoding.sources import (
     check_frame_size,
 )
 from metrics.errors import VideoError
-
-ROTATION_TOLERANCE = 2.0
-"""Degrees by which a rotation may differ from a right angle, because some tools round the display matrix."""
 
 PAUSE_SECONDS = 0.5
 """Shortest gap between two frames that is flagged as a pause, as when an encoder drops duplicate frames."""
@@ -237,23 +233,4 @@ def _to_upright_rgb(frame: Any, converter: RgbConverter, path: Path) -> RgbFrame
         image = converter.convert(frame)
     except (av.FFmpegError, ValueError, MemoryError) as error:
         raise VideoError("not-a-video", f"{path}: its frames cannot be converted to RGB: {error}") from error
-    # `frame.side_data` would put the frame in a reference cycle, which keeps its pixels until the collector runs.
-    matrix = SideDataContainer(frame).get("DISPLAYMATRIX")  # type: ignore[call-arg]
-    return (
-        image if matrix is None else _apply_display_matrix(image, np.frombuffer(bytes(matrix), np.int32).tolist(), path)
-    )
-
-
-def _apply_display_matrix(image: RgbFrame, matrix: list[int], path: Path) -> RgbFrame:
-    """Rotate and mirror a frame by its display matrix, which maps (x, y) to (a x + c y, b x + d y).
-
-    PyAV's `frame.rotation` is not enough, because it ignores mirroring.
-
-    Source: ISO/IEC 14496-12, 6.2.2.
-    """
-    a, b, _, c, d = matrix[:5]
-    degrees = math.degrees(math.atan2(b, a))
-    if abs(math.remainder(degrees, 90)) > ROTATION_TOLERANCE:
-        raise VideoError("rotated", f"{path} is rotated by {degrees:.0f} degrees: re-encode it without rotation")
-    mirrored = a * d < b * c
-    return np.rot90(image[::-1] if mirrored else image, -round(degrees / 90))
+    return make_upright(image, frame, path)
