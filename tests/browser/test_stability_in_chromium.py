@@ -57,6 +57,19 @@ def test_the_first_screen_names_the_best_and_the_worst_model_and_when_it_fails(b
     assert page.execute_script("return document.documentElement.scrollWidth") <= width
 
 
+@pytest.mark.parametrize("width", [1400, 390])
+def test_a_much_longer_video_runs_off_the_time_axis_and_says_so(browser, tmp_path, blank_figures, width):
+    store = Store(tmp_path / "run")
+    info, records = stability_run(VIDEOS | {"long": [stability_scores(num_frames=480)]})
+    store.open(replace(info, settings={}))  # The run prescribes no length.
+    for record in records:
+        store.save(replace(record, video_bytes=1, num_frames=480 if record.method == "long" else NUM_FRAMES))
+    page = open_page(browser, write_report(store), width=width)
+    assert texts(page, ".survival > .axis span")[-1] == "14 s"
+    assert texts(page, ".continues") == ["continues to 240 s →"]
+    assert page.execute_script("return document.documentElement.scrollWidth") <= width
+
+
 def test_the_players_open_on_the_last_frame_and_a_click_on_a_frame_seeks_them_all(browser, index):
     page = open_page(browser, index)
     wait_for_videos(page)

@@ -10,6 +10,7 @@ import pytest
 from bench.analysis.leaderboard.flags import Flag, FlagKind
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
 from bench.analysis.temporal.timelines import summarize_time_windows
+from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.reporting.figures.survival_chart import choose_survival_axis, trace_survival
 from bench.reporting.tables.display import arrange_for_display, find_shared_flags, order_survival_curves
@@ -267,6 +268,28 @@ def test_the_page_states_a_note_on_all_models_once_and_shows_curves_per_window_f
     assert visible.count(truncation_flag(NUM_FRAMES)) == 1
     assert re.findall(r'<section id="(\w+)"', visible) == ["survival", "compare", "table", "curves"]
     assert "window-degradation.svg" in visible
+
+
+def test_a_metric_without_any_score_is_named_below_the_table_instead_of_filling_a_column(tmp_path, blank_figures):
+    info, records = stability_run({"a": [HOLDS]})
+    store = Store(tmp_path / "run")
+    store.open(replace(info, metrics=(*info.metrics, STILLNESS)))
+    store.save(write_video(store, records[0]))
+    table, _, below = write_report(store).read_text().partition('id="table-1"')[2].partition("</table>")
+    assert "Stagnation" in table
+    assert "Frozen frames" not in table
+    assert "No model has a score for Frozen frames" in below
+
+
+def test_caveats_give_advice_once_and_a_reason_only_for_the_models_that_it_applies_to():
+    info, records = stability_run({name: [HOLDS] for name in "abcde"})
+    flow = {"stagnation": replace(HOLDS["stagnation"], settings={"flow": "dis"})}
+    changes = {"c": {"width": 96}, "d": {"num_frames": 48}, "e": {"prompt": Prompt("other", "Another prompt")}}
+    records = [replace(r, source="a.mp4", scores=HOLDS | flow, **changes.get(r.method, {})) for r in records]
+    first, second = report_of(info, records).caveats
+    assert first.startswith("D and E cannot be compared with the other models: some of them share no prompts")
+    assert "score them with --size" in first
+    assert second == "C cannot be compared on Stagnation: the videos differ in resolution."
 
 
 def test_resampling_in_irregular_steps_is_flagged():

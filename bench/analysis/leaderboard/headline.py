@@ -7,6 +7,7 @@ Example:
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 
 import pandas as pd
@@ -216,7 +217,8 @@ def _describe_certainty(
         return ""  # No video degrades, so the headline claims no difference that needs a test.
     prompts = int(tested["prompts"].max())
     tests = int(tested.groupby("metric").size().max())
-    if tests < (num_pairs := int(comparisons.groupby("metric").size().max())):
+    if tests < comparisons.groupby("metric").size().max():
+        num_pairs = math.comb(len(models), 2)
         return (
             f"The models have different prompts, so this is not a ranking: only {tests} of {num_pairs} pairs of models "
             f"can be tested, and no difference is statistically significant."

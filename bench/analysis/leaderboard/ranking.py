@@ -389,10 +389,13 @@ def write_caveats(
         prefix = "" if len(toy_titles) == len(models) else f"{_format_model_list(toy_titles)}: "
         yield f"{prefix}{TOY_MODELS_CAVEAT}" if prefix else f"{TOY_MODELS_CAVEAT[0].upper()}{TOY_MODELS_CAVEAT[1:]}"
     if len(models) > 1:
-        for finding, advice in (
+        given: set[str] = set()
+        for finding, suggestions in (
             *_describe_incomparable_models(models, finished),
             *_describe_incomparable_metrics(models, columns, finished),
         ):
+            advice = [suggestion for suggestion in suggestions if suggestion not in given]
+            given.update(advice)
             yield f"{finding}; {', and '.join(advice)}." if advise and advice else f"{finding}."
         affected = [column for column in columns if column.name in WON_BY_FROZEN_VIDEOS]
         is_unchecked = not finished or any(detect_static(record) is None for record in finished)
@@ -435,7 +438,8 @@ def _describe_incomparable_models(
     reasons = []
     advice = []
     if FlagKind.NO_SHARED_PROMPTS in kinds:
-        reasons.append("they share no prompts")
+        applies_to_all = all(any(flag.kind is FlagKind.NO_SHARED_PROMPTS for flag in row.flags) for row in excluded)
+        reasons.append(f"{'they' if applies_to_all else 'some of them'} share no prompts")
         advice.append("use the same prompts for all models")
     if FlagKind.OTHER_START in kinds:
         reasons.append("they continue different first chunks")

@@ -340,7 +340,7 @@ def cut_long_videos(axes: Axes, lengths: Sequence[float]) -> None:
 def describe_cut_videos(lengths: Sequence[float], axis_end: float) -> str:
     """Return a clause that counts the videos that are longer than an axis, or "" if there are none."""
     count = sum(length > axis_end for length in lengths)
-    return f"{count} {'video continues' if count == 1 else 'videos continue'}" if count else ""
+    return f"{count} {'video is' if count == 1 else 'videos are'} longer" if count else ""
 
 
 def _list_frame_counts(report: Report) -> list[int]:

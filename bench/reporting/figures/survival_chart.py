@@ -6,6 +6,7 @@ A curve shows the fraction of a model's videos that have not degraded yet, over 
 from __future__ import annotations
 
 import math
+import textwrap
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
@@ -36,6 +37,8 @@ MAX_BANDS = 4
 
 PANEL_COLUMNS = 4
 PANEL_INCHES = (2.1, 1.45)
+PANEL_TITLE_LENGTH = 26
+"""Characters that fit above one panel. A longer title is wrapped."""
 
 MAX_TICKS = 8
 TICK_SECONDS = (0.5, 1, 2, 5, 10, 20, 30, 60)
@@ -151,13 +154,14 @@ def _draw_panels(report: Report) -> Figure:
     panel_rows = math.ceil(len(report.stability) / PANEL_COLUMNS)
     height = PANEL_INCHES[1] * panel_rows + 0.4
     figure = create_figure(PANEL_INCHES[0] * PANEL_COLUMNS, height)
-    figure.subplots_adjust(left=0.09, right=0.98, bottom=0.5 / height, top=1 - 0.3 / height, hspace=0.6, wspace=0.12)
+    figure.subplots_adjust(left=0.09, right=0.98, bottom=0.5 / height, top=1 - 0.35 / height, hspace=0.6, wspace=0.12)
     rows = {row.method: row for row in report.rows}
     for place, model in enumerate(order_survival_curves(report)):
         axes = figure.add_subplot(panel_rows, PANEL_COLUMNS, place + 1)
         _plot_curve(axes, report, model, None)
         _format_axes(axes, report)
-        axes.set_title(format_legend_label(rows[model.row.method]), fontsize=8, pad=4, y=1.0)
+        title = textwrap.fill(format_legend_label(rows[model.row.method]), PANEL_TITLE_LENGTH)
+        axes.set_title(title, fontsize=8, pad=4, y=1.0)
         axes.tick_params(labelleft=place % PANEL_COLUMNS == 0, labelsize=8)
     figure.supxlabel(_label_time_axis(report), fontsize=9)
     figure.supylabel("videos not yet degraded", fontsize=9)

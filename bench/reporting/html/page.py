@@ -32,7 +32,12 @@ from bench.reporting.html.page_data import build_viewer_data, to_script_json
 from bench.reporting.html.previews import Previews
 from bench.reporting.tables import formatting, protocol
 from bench.reporting.tables.breaks import describe_evidence
-from bench.reporting.tables.display import find_lower_bounds, find_shared_flags, order_survival_curves
+from bench.reporting.tables.display import (
+    find_lower_bounds,
+    find_shared_flags,
+    order_survival_curves,
+    select_scored_columns,
+)
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
 from bench.reporting.templates import create_environment
 from bench.store.external_videos import stated_rate
@@ -80,6 +85,7 @@ def render_page(
         info=report.info,
         figures=group_figures(figures),
         partly_tied_columns={name for name, outcomes in ties.items() if outcomes == {True, False}},
+        scored_columns=select_scored_columns(report),
         first_seconds=build_first_seconds_table(report),
         first_seconds_caption=FIRST_SECONDS_CAPTION,
         decided_columns={name for name, outcomes in ties.items() if False in outcomes},

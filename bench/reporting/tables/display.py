@@ -11,6 +11,7 @@ from bench.analysis.leaderboard.flags import Flag
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import BLOCKS, TableRow
 from bench.analysis.temporal.stability import ModelStability
+from metrics.api import MetricInfo
 
 
 def arrange_for_display(report: Report) -> Report:
@@ -41,6 +42,13 @@ def order_survival_curves(report: Report) -> list[ModelStability]:
         return BLOCKS.index(model.row.block), model.is_static, -median
 
     return sorted(report.stability, key=rank)
+
+
+def select_scored_columns(report: Report) -> tuple[MetricInfo, ...]:
+    """Return the columns in which at least one model has a value, or all columns if there is no such column."""
+    rows = report.rows
+    scored = tuple(column for column in report.columns if any(row.scores[column.name].mean is not None for row in rows))
+    return scored or report.columns
 
 
 def find_shared_flags(rows: Sequence[TableRow]) -> list[Flag]:

@@ -22,7 +22,12 @@ from bench.analysis.leaderboard.ranking import write_caveats
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.sources import STORED_LABELS
-from bench.reporting.tables.display import arrange_for_display, find_lower_bounds, find_shared_flags
+from bench.reporting.tables.display import (
+    arrange_for_display,
+    find_lower_bounds,
+    find_shared_flags,
+    select_scored_columns,
+)
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
 from bench.reporting.tables.formatting import (
     BLOCK_TITLES,
@@ -151,10 +156,7 @@ def build_score_table(report: Report, label: str, *, with_units: bool = False) -
 
     Metrics for which no model has a value are left out, unless that would leave no column.
     """
-    scored = [
-        column for column in report.columns if any(row.scores[column.name].mean is not None for row in report.rows)
-    ]
-    columns = scored or report.columns
+    columns = select_scored_columns(report)
     show_counts = len({f"{row.ok}/{row.planned}" for row in report.rows}) > 1
     num_median_rows = sum(any(row.scores[column.name].is_skewed for column in columns) for row in report.rows)
     show_intervals = len(report.rows) + num_median_rows / 2 <= MAX_ROWS_WITH_INTERVALS
@@ -245,16 +247,17 @@ def _format_marked_mean(cell: FormattedScore) -> str:
 
 def _describe_sample(report: Report, columns: Sequence[MetricInfo]) -> Iterator[str]:
     """Yield the first sentences of a caption: the number of videos, how they were scored, and the caveats."""
-    num_prompts = len(report.info.prompts)
+    num_prompts = sum(bool(prompt.text) for prompt in report.info.prompts)
     prompts = f"{num_prompts} prompt{'s' * (num_prompts != 1)}"
     if len({frozenset(r.prompt_key for r in report.results.finished(row.method)) for row in report.rows if row.ok}) > 1:
         prompts += " in total"
     if report.info.prompt_set not in STORED_LABELS.values():
         prompts += f" from {escape_latex(report.info.prompt_set)}"
     seeds = f", {len(report.results.seeds)} seeds" if len(report.results.seeds) > 1 else ""
+    sample = f" ({prompts}{seeds})" if num_prompts else ""
     counts = {row.ok for row in report.rows}
     videos = f"$n={min(counts)}$ video{'s' * (counts != {1})}" if len(counts) == 1 else "$n$ videos"
-    yield f"Mean scores over {videos} per model ({prompts}{seeds})."
+    yield f"Mean scores over {videos} per model{sample}."
     shared = find_shared_flags(report.rows)
     has_detector = any(column.name in (STABLE_TIME, DEGRADATION) for column in columns)
     sentences = [
@@ -274,11 +277,12 @@ def _explain_marks(report: Report, columns: Sequence[MetricInfo], show_intervals
         yield r"Best in \textbf{bold}, second best \underline{underlined}."
     if any(map(is_stable_time, columns)) and find_lower_bounds(report):
         yield f"{LOWER_BOUND}: stable time (seconds) is a lower bound, because some videos end before they degrade."
+    if any(cell.sign == NOT_COMPARED for cell in cells):
+        yield escape_latex(f"{NOT_COMPARED}: not compared, because the prompts, video formats or settings differ.")
     applies = {
         NoteKind.OWN_START: True,
         NoteKind.OUTDATED_FRAMES: True,
         NoteKind.TESTS: has_marks,
-        NoteKind.NOT_COMPARED: any(cell.sign == NOT_COMPARED for cell in cells),
         NoteKind.INTERVALS: show_intervals and any(cell.interval for cell in cells),
         NoteKind.MEDIAN: show_intervals and any(cell.median for cell in cells),
     }
