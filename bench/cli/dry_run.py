@@ -101,7 +101,7 @@ def _estimate_total(costs: dict[str, MeanCost], new: Counter[str], rescored: Cou
         megabytes += cost.megabytes * new[method]
     if not seconds:
         return "unknown"
-    return f"{format_duration(seconds / workers)} on {workers} workers, {megabytes:.1f} MB"
+    return f"{format_duration(seconds / workers)} on {workers} worker{'' if workers == 1 else 's'}, {megabytes:.1f} MB"
 
 
 def _average_costs(store: Store) -> dict[str, MeanCost]:
