@@ -7,6 +7,7 @@ Example:
     python -m bench.studies.ablations memories results/ablations --variant streaming_t2v_positions=FOLDER
     python -m bench.studies.ablations forgetting results/forgetting
     python -m bench.studies.ablations transformer results/transformer --set run.workers=1
+    python -m bench.studies.ablations transformer results/published/mini-50.zip --stored
 """
 
 from __future__ import annotations
@@ -70,7 +71,7 @@ def compute_columns(scores: Scores, *, long: bool) -> pd.DataFrame:
         return table
     table["CLIP of the last 10 s"] = 100 * cosines.agg(lambda series: series.tail(10 * FRAMES_PER_SECOND).mean())
     accuracy = scores.drop_duplicates(PLACE).set_index(PLACE).apply(_final_attribute_accuracy, axis=1)
-    return table.join(accuracy.add_suffix(" named rightly, %"))
+    return table.join(accuracy.rename(columns={"colour": "color"}).add_suffix(" accuracy, %"))
 
 
 def _final_attribute_accuracy(video: pd.Series) -> pd.Series[float]:
@@ -84,6 +85,12 @@ def _read_video(video: str) -> Frames:
     return np.concatenate([*read_frames(video)])
 
 
+def print_tables(scores: Scores, study: str) -> None:
+    """Print each model's means, and its paired differences from the study's first model."""
+    values = compute_columns(scores, long=study == "forgetting")
+    print(means(values), differences(values), sep="\n\n")
+
+
 def main(arguments: Sequence[str] | None = None) -> None:
     """Run or resume a study, print its tables and save a contact sheet for each model."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.ablations", description=__doc__)
@@ -92,8 +99,13 @@ def main(arguments: Sequence[str] | None = None) -> None:
     variant_help = "also evaluate the study's first model with these weights, under this name"
     parser.add_argument("--variant", action="append", default=[], metavar="NAME=WEIGHTS", help=variant_help)
     parser.add_argument("--figures", type=Path, default=FIGURE_DIR, help="output folder for the contact sheets")
+    stored_help = "only print the tables, for all prompts stored in RUN, which may be a bundle"
+    parser.add_argument("--stored", action="store_true", help=stored_help)
     options, extra_arguments = parser.parse_known_args(arguments)
     methods, *run_arguments = (*STUDIES[options.study], *extra_arguments)
+    if options.stored:
+        print_tables(load(options.run, methods=methods), options.study)
+        return
     runs = [run_and_load([methods, *run_arguments], options.run)]
     for variant in options.variant:
         name, _, weights = variant.partition("=")
@@ -107,8 +119,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
             ).assign(method=name)
         ]
     scores = pd.concat(runs)
-    values = compute_columns(scores, long=options.study == "forgetting")
-    print(means(values), differences(values), sep="\n\n")
+    print_tables(scores, options.study)
     options.figures.mkdir(parents=True, exist_ok=True)
     for method, model_scores in scores.drop_duplicates(["method", "prompt_id"]).groupby("method"):
         videos = [_read_video(video) for video in model_scores.video.head(8)]

@@ -64,6 +64,9 @@ def test_study_resumes_and_lists_a_variant_as_a_separate_model(
     quick = [f"--set={part}.num_inference_steps=2" for part in ("first_chunk", "methods.streaming_t2v")]
     arguments = ["memories", str(run), "--figures", str(figures), "--executor", "serial", *quick]
     main(arguments)
+    tables = capsys.readouterr().out
+    main(["memories", str(run), "--stored"])
+    assert capsys.readouterr().out == tables
     modification_times = {path: path.stat().st_mtime_ns for path in run.rglob("*.mkv")}
     main([*arguments, "--variant", f"other={weights}"])
     assert all(path.stat().st_mtime_ns == time for path, time in modification_times.items())
@@ -82,5 +85,5 @@ def test_long_study_scores_the_last_ten_seconds(tmp_path: Path) -> None:
     (row,) = ablations.compute_columns(ablations.run_and_load(arguments, tmp_path / "run"), long=True).to_dict(
         "records"
     )
-    assert row["colour named rightly, %"] == 100
+    assert row["color accuracy, %"] == 100
     assert abs(row["CLIP drift"]) < 5 < row["CLIP of the last 10 s"]
