@@ -1,4 +1,4 @@
-"""MkDocs hooks: generate the CLI reference, and adapt links that are written for a git host."""
+"""MkDocs hooks: generate the CLI reference, rank search results, and adapt links that are written for a git host."""
 
 from __future__ import annotations
 
@@ -24,10 +24,21 @@ EXTERNAL_PAGES = {
 }
 """The pages outside docs/ that the site includes: the path in the repository, and the path in the site."""
 
+SEARCH_BOOSTS = {
+    "background/validation-status.md": 3,
+    "reference/metrics.md": 3,
+    "compatibility.md": 0.1,
+    "golden-data.md": 0.3,
+}
+"""Factors for the rank of pages in search results. Front matter would do the same, but a git host displays it."""
+
 CLI_MARK = "<!-- generated: commands -->"
 
 CODE_OR_LINK = re.compile(r"^```.*?^```|\[(?P<text>[^\]]*)\]\((?P<path>[^)#:\s]+)(?P<anchor>#[^)\s]*)?\)", re.M | re.S)
 """Matches a relative link, or a whole code block so that the links inside it are skipped."""
+
+CODE_OR_FLAG = re.compile(r"`[^`]*`|(?P<flag>--[a-z][\w-]*)")
+"""Matches a command-line flag, or inline code so that the flags inside it are skipped."""
 
 
 class DoctestExamples(griffe.Extension):
@@ -47,7 +58,9 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
 
 
 def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Files) -> str:
-    """Adapt a page's links, and insert the CLI reference at its mark."""
+    """Adapt a page's links, set its search rank, and insert the CLI reference at its mark."""
+    if page.file.src_uri in SEARCH_BOOSTS:
+        page.meta["search"] = {"boost": SEARCH_BOOSTS[page.file.src_uri]}
     markdown = CODE_OR_LINK.sub(lambda match: rewrite_link(match, page.file.src_uri), markdown)
     if CLI_MARK in markdown:
         markdown = markdown.replace(CLI_MARK, format_commands())
@@ -74,6 +87,11 @@ def rewrite_link(match: re.Match[str], page: str) -> str:
     return f"[{match['text']}]({relative}{match['anchor'] or ''})"
 
 
+def quote_flags(text: str) -> str:
+    """Format the flags in a help text as code."""
+    return CODE_OR_FLAG.sub(lambda match: f"`{match[0]}`" if match["flag"] else match[0], text)
+
+
 def format_commands() -> str:
     """Return a section for each command, grouped as in `--help`."""
     root = click.Context(cli, info_name="python -m bench")
@@ -88,14 +106,14 @@ def format_command(context: click.Context) -> str:
     """Return the usage, description, options and examples of the context's command."""
     command = context.command
     usage = " ".join([context.command_path, *command.collect_usage_pieces(context)])
-    parts = [f"### {command.name}", f"```text\n{usage}\n```", inspect.cleandoc(command.help or "")]
+    parts = [f"### {command.name}", f"```text\n{usage}\n```", quote_flags(inspect.cleandoc(command.help or ""))]
 
     rows = []
     for option in command.params:
         if isinstance(option, click.Option) and (record := option.get_help_record(context)):
             flags, description = record
             description = description.replace("|", r"\|").replace("*", r"\*").replace("{_}", r"{\_}")
-            rows.append(f"| `{flags}` | {description} |")
+            rows.append(f"| `{flags}` | {quote_flags(description)} |")
     if rows:
         parts.append("\n".join(["| Option | Description |", "|---|---|", *rows]))
 
