@@ -1,0 +1,168 @@
+"""The examples of the README and the guides work: each page's code blocks run in order, on tiny videos.
+
+Commands that download weights or generate videos take too long here. `test_documents.py` checks their options.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from pathlib import Path
+
+import av
+import numpy as np
+import pandas as pd
+import pytest
+from click.testing import CliRunner
+
+from bench import score
+from bench.cli import cli
+from bench.inputs.prompt_lists import load_prompts
+from bench.store.ffv1 import VideoWriter
+from generators.mini.grammar import parse
+from generators.mini.renderer import Clip
+from tests.conftest import REPOSITORY
+
+BLOCK = re.compile(r"(?:Save this as `([^`]+)`[^\n]*\n\n)?^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
+"""Matches the name under which a code block is saved, if any, its language, and its code."""
+
+SLOW = re.compile(r"bench (fetch|run|doctor)\b|results/(toy|table1|published)")
+"""Matches the commands that download, generate or load models, and those that read generated videos."""
+
+PROMPTS = [prompt.text for prompt in load_prompts("mini").prompts[:12]]
+
+pytestmark = pytest.mark.usefixtures("blank_figures")
+
+
+@pytest.fixture(autouse=True)
+def _empty_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Work in an empty folder, without this machine's pretrained weights and cached scores."""
+    monkeypatch.chdir(tmp_path)
+    for name in ("XDG_CACHE_HOME", "HF_HOME", "HF_HUB_CACHE", "TORCH_HOME"):
+        monkeypatch.setenv(name, str(tmp_path / "cache"))
+    monkeypatch.setattr("huggingface_hub.constants.HF_HUB_CACHE", str(tmp_path / "cache"))
+    for name in ("prompts.txt", "original.txt", "MovieGenVideoBench.txt"):
+        Path(name).write_text("\n".join(PROMPTS[:2]))
+
+
+def write_videos(*paths: str) -> None:
+    """Write two seconds of a rendered scene to each path. The path seeds the scene, so that the videos differ."""
+    for path in paths:
+        Path(path).parent.mkdir(parents=True, exist_ok=True)
+        with av.open(path, "w") as target:
+            stream = target.add_stream("libx264", rate=8)
+            stream.height, stream.width, stream.pix_fmt = 64, 64, "yuv420p"
+            for frame in Clip(parse(PROMPTS[0]), sum(path.encode())).render(0, 16):
+                target.mux(stream.encode(av.VideoFrame.from_ndarray(frame, format="rgb24")))
+            target.mux(stream.encode())
+
+
+def write_models(*folders: str) -> None:
+    """Write one video per line of `prompts.txt` into each folder."""
+    write_videos(*(f"{folder}/{number}.mp4" for folder in folders for number in range(2)))
+
+
+def split_command(line: str) -> list[str]:
+    """Return the arguments after `python -m bench`, with unquoted wildcards expanded as a shell does."""
+    arguments = []
+    for word in shlex.split(line, comments=True)[3:]:
+        is_pattern = "*" in word and f"'{word}'" not in line
+        arguments += sorted(map(str, Path().glob(word))) if is_pattern else [word]
+    return arguments
+
+
+def follow(page: str, *, skip: str = "", fails: str = "") -> str:
+    """Save the page's files, run its commands and Python examples, and return the output of the commands.
+
+    Args:
+        page: The page's path in the repository.
+        skip: A pattern for further commands and examples to leave out.
+        fails: A pattern for the commands that must exit with 1. All others must exit with 0.
+    """
+    outputs = []
+    for file, language, code in BLOCK.findall((REPOSITORY / page).read_text(encoding="utf-8")):
+        if file:
+            Path(file).write_text(code, encoding="utf-8")
+        elif language == "python" and not (skip and re.search(skip, code)):
+            exec(compile(code, page, "exec"), {})
+        for line in code.replace("\\\n", " ").splitlines() if language == "bash" else ():
+            if line.startswith("python -m bench ") and not SLOW.search(line) and not (skip and re.search(skip, line)):
+                result = CliRunner().invoke(cli, split_command(line))
+                expected = 1 if fails and re.search(fails, line) else 0
+                assert not isinstance(result.exception, Exception), f"{line}\n{result.exception!r}"
+                assert result.exit_code == expected, f"{line}\n{result.output}"
+                outputs.append(result.output)
+    assert outputs, f"{page} has no commands"
+    return "".join(outputs)
+
+
+def shown_output(page: str) -> list[str]:
+    """Return the lines of the page's first block of output."""
+    blocks = BLOCK.findall((REPOSITORY / page).read_text(encoding="utf-8"))
+    return next(code for _, language, code in blocks if language == "text").splitlines()
+
+
+def test_readme_quick_start_and_troubleshooting() -> None:
+    write_models("videos/ours", "videos/baseline")
+    write_videos("video.mp4")
+    assert "6 of 6 checks passed" in follow("README.md")
+    assert Path("results/scores/report/table1.tex").is_file()
+    follow("docs/getting-started/quick-start.md", skip="bench report")
+    assert "all intact" in follow("docs/guides/troubleshooting.md")
+
+
+def test_score_your_videos() -> None:
+    write_models("videos/ours", "videos/baseline", "videos")
+    follow("docs/guides/score-your-videos.md", skip="bench report")
+    assert Path("results/mine/report/index.html").is_file()
+
+
+def test_match_prompts() -> None:
+    write_models("videos")
+    write_videos("videos/ours/rank0-1-7_ema.mp4", "videos/ours/rank1-2-7_ema.mp4")
+    write_videos("ours/0001.mp4", "ours/0002.mp4", "baseline/a.mp4")
+    Path("extended.txt").write_text("\n".join(f"{prompt}, in soft light" for prompt in PROMPTS[:2]))
+    follow("docs/guides/match-prompts.md")
+
+
+def test_compare_with_reference() -> None:
+    write_models("videos/int4", "videos/cached", "videos/bf16")
+    write_models("original", "h264_crf18", "h264_crf32", "drifts_after_3s")
+    output = follow("docs/guides/compare-with-reference.md", fails="--margin psnr=30")
+    assert "FAILS" in output
+
+
+def test_human_evaluation() -> None:
+    write_models("videos/base", "videos/ours")
+    follow("docs/guides/human-evaluation.md", skip="bench judge")
+    keys = pd.read_csv("results/study/report/videos.csv").groupby("method").key.first()
+    for judge in ("alice", "bob"):
+        answers = pd.DataFrame([{"a": keys["base"], "b": keys["ours"], "answer": "b", "id": judge}])
+        answers.to_json(f"{judge}.json", orient="records")
+    assert follow("docs/guides/human-evaluation.md", skip="bench (score|report)").startswith("ours: +")
+
+
+def test_published_tables() -> None:
+    page = "docs/guides/published-tables.md"
+    write_models("my_videos", "base", "ours")
+    for model in ("base", "ours"):
+        score(model, "prompts.txt", profile="reward-forcing-60s", out=f"results/{model}")
+    output = follow(page, skip="--import|audit", fails="bench score")  # without weights, no video gets a score
+    assert [line for line in shown_output(page) if line not in output.replace("of 2 s", "of 6 s")] == []
+    assert "Ours" in Path("results/paper/protocol.tex").read_text(encoding="utf-8")
+
+
+def test_regression_gate_prints_the_shown_verdict() -> None:
+    page = "docs/guides/regression-gate.md"
+    Path("prompts.txt").write_text("\n".join(PROMPTS))
+    for version, seed, last_moving_frame in (("old", 0, 63), ("new", 100, 31)):
+        Path(version).mkdir()
+        for number, prompt in enumerate(PROMPTS):
+            frames = Clip(parse(prompt), seed + number).render(0, 64)
+            with VideoWriter(Path(version, f"{number}.mkv"), 8.0) as video:
+                video.write(frames[np.minimum(np.arange(64), last_moving_frame)])
+    output = follow(page, skip="eval/baseline|import compare")  # tests/e2e/test_regression_gate.py runs the workflow
+    verdict, _, header, *_, summary, warning = shown_output(page)
+    assert [line for line in (verdict, header, summary, warning) if line not in output] == []
+    with pytest.raises(AssertionError, match="stillness"):
+        follow(page, skip="python -m")
