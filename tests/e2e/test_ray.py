@@ -83,6 +83,22 @@ class Walk:
 """
 
 
+@pytest.fixture(scope="module", autouse=True)
+def _ray_stays_on_this_machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """Keep Ray from contacting other hosts, which it does even if its usage statistics are turned off.
+
+    Without a cluster configuration in the home folder, it queries the metadata addresses of three cloud providers. It
+    also reports that the statistics are off.
+    """
+    home = tmp_path_factory.mktemp("home")
+    (home / "ray_bootstrap_config.yaml").write_text("provider: {type: local}")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("HOME", str(home))
+        patch.setenv("RAY_USAGE_STATS_ENABLED", "0")
+        patch.setenv("RAY_USAGE_STATS_REPORT_URL", os.devnull)  # not a URL, so nothing is sent
+        yield
+
+
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Any]:
     """Yield a cluster with a single-core head node."""
