@@ -17,7 +17,15 @@ import msgspec
 
 from bench._system.console import log_message
 from bench.config.catalog import Catalog, find_plugins
-from bench.config.profile import Overrides, Profile, Settings, load_profile, merge_overrides, restore_profile
+from bench.config.profile import (
+    Overrides,
+    Profile,
+    Settings,
+    load_profile,
+    merge_overrides,
+    packaged_profiles,
+    restore_profile,
+)
 from bench.config.settings import construct, with_local_weights
 from bench.errors import BenchError, ConfigError
 from bench.planning.grid import metric_settings
@@ -65,7 +73,19 @@ def scoring_profile(run: RunInfo | None, name: str | None, overrides: Overrides,
     sections: Settings = run.settings.get("metrics", {})
     device_keys = [f"metrics.{metric}.device" for metric, section in sections.items() if "device" in section]
     devices = dict.fromkeys([*device_keys, "run.device"], device) if device else {}
-    return restore_profile(run.settings, merge_overrides(devices, overrides), f"run {run.name}")
+    settings = {**run.settings, "metrics": {**_sections_of_unused_metrics(run), **sections}}
+    return restore_profile(settings, merge_overrides(devices, overrides), f"run {run.name}")
+
+
+def _sections_of_unused_metrics(run: RunInfo) -> dict[str, Settings]:
+    """Return the settings, such as weights, that a run's built-in profile has for the metrics that the run lacks.
+
+    A run stores only the sections of its own metrics. A profile file is never read, because run.json is not trusted.
+    """
+    if run.profile not in packaged_profiles():
+        return {}
+    used = {info.name for info in run.metrics}
+    return {name: section for name, section in load_profile(run.profile).metrics.items() if name not in used}
 
 
 def without_absent_metrics(profile: Profile, catalog: Catalog) -> tuple[Profile, list[str]]:
