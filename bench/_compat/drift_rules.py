@@ -52,12 +52,14 @@ MIN_ONE_WAY = 0.4
 def find_drifts(series: SeriesByMetric, fps: float, jumps: Sequence[int]) -> Iterator[Finding]:
     """Yield the clearest drift of each kind."""
     clearest: dict[Kind, Finding] = {}
-    for gauge in GAUGES:
-        if gauge.unless in series.get(gauge.metric, {}):
+    for drift_rule in GAUGES:
+        if drift_rule.unless in series.get(drift_rule.metric, {}):
             continue
-        drift = find_trend(gauge, series, fps, jumps)
+        drift = find_trend(drift_rule, series, fps, jumps)
         if drift is not None:
-            clearest[gauge.kind] = max(drift, clearest.get(gauge.kind, drift), key=lambda finding: finding.evidence)
+            clearest[drift_rule.kind] = max(
+                drift, clearest.get(drift_rule.kind, drift), key=lambda finding: finding.evidence
+            )
     yield from clearest.values()
     if not WHOLE_IMAGE_KINDS & clearest.keys():
         yield from find_one_way_change(series, jumps)

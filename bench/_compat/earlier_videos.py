@@ -164,6 +164,6 @@ def earlier_cell(grid: Grid, catalog: Catalog, cell: Cell) -> Cell | None:
         start = None if CLASS_KEY in chunk_section else first_release_settings(FIRST_CHUNK, current_start)
     if settings is None or start is None:
         return None
-    made_by = {"settings": settings, "digest": plugin.digest}
-    key, _ = video_keys(grid.profile, start, cell.method, made_by, cell.prompt, cell.seed)
+    generator_settings = {"settings": settings, "digest": plugin.digest}
+    key, _ = video_keys(grid.profile, start, cell.method, generator_settings, cell.prompt, cell.seed)
     return replace(cell, key=key)

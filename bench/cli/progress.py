@@ -100,14 +100,14 @@ class ProgressDisplay(Progress):
 
     def _show_table(self) -> None:
         """Print the interim table, unless that would exceed `TABLE_TIME_FRACTION`."""
-        began = time.perf_counter()
-        if self._table is None or began < self._next_table:
+        start_time = time.perf_counter()
+        if self._table is None or start_time < self._next_table:
             return
         with suppress(BenchError, OSError):  # The run itself reports problems with its folder.
             if table := self._table():
                 self._print(f"\n{table}\n")
         now = time.perf_counter()
-        self._next_table = now + (now - began) / TABLE_TIME_FRACTION
+        self._next_table = now + (now - start_time) / TABLE_TIME_FRACTION
 
 
 def _create_bar() -> Bar:

@@ -179,11 +179,11 @@ def _metric_checks(plugin: Plugin[MetricInfo], profile: Profile) -> list[Require
 
     def check_chunking() -> None:
         metric = build_metric()
-        whole = _score(metric, [frames])
+        unchunked = _score(metric, [frames])
         for description, cuts in (("one per frame", range(1, len(frames))), ("calls of different lengths", [1, 4, 13])):
             pieces = _score(metric, np.split(frames, cuts))
-            if whole.value != pieces.value:
-                raise MetricFailure(f"{whole.value} from one call of update, {pieces.value} from {description}")
+            if unchunked.value != pieces.value:
+                raise MetricFailure(f"{unchunked.value} from one call of update, {pieces.value} from {description}")
 
     def check_window() -> None:
         metric = build_metric()

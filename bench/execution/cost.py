@@ -134,9 +134,9 @@ class CostMeter:
         with self._footprint.step(), load_times(self._loading), counter as self._count:
             subprocess_seconds = _subprocess_cpu_seconds()
             num_loads = len(self._loading)
-            began = time.perf_counter()
+            start_time = time.perf_counter()
             yield
-            self._step_seconds = time.perf_counter() - began - sum(self._loading[num_loads:])
+            self._step_seconds = time.perf_counter() - start_time - sum(self._loading[num_loads:])
         self._subprocess_seconds += _subprocess_cpu_seconds() - subprocess_seconds
 
     def add(self, chunk: Frames) -> None:

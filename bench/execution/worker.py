@@ -96,7 +96,7 @@ class Worker:
             self._corruption_notes.clear()
             self._warnings.clear()
             self._seed = seed_from_key(cell.start_key if is_first_chunk else cell.key)
-            began = time.perf_counter()
+            start_time = time.perf_counter()
             with interruptible(), isolated_state(self._seed, self.grid.profile.run.threads, self._warnings):
                 if is_first_chunk:
                     outcome = self._run_first_chunk_task(task)
@@ -104,7 +104,7 @@ class Worker:
                     outcome = self._save_outcome(task, self._score(cell, stored, task.stale))
                 else:
                     outcome = self._save_outcome(task, self._produce_video(cell))
-        seconds = time.perf_counter() - began
+        seconds = time.perf_counter() - start_time
         return replace(outcome, seconds=seconds, damage=tuple(self._corruption_notes), warnings=tuple(self._warnings))
 
     def limit_cores(self, cores: int) -> None:

@@ -179,7 +179,10 @@ def _build_cells(
     """Return the cells, ordered by model, and a note for each duplicate video."""
     cells: dict[str, Cell] = {}
     notes = []
-    order = {row: number for number, row in enumerate(dict.fromkeys(assignment.row for assignment in assignments))}
+    order = {
+        model_name: number
+        for number, model_name in enumerate(dict.fromkeys(assignment.row for assignment in assignments))
+    }
     for assignment in sorted(assignments, key=lambda assignment: order[assignment.row]):
         path = str(absolute_path(assignment.video.path))
         hashed = _hash_if_readable(Path(path), options, store)
@@ -255,16 +258,16 @@ def _read_format(cell: Cell, store: Store) -> tuple[VideoSpec, bool] | None:
         header = read_header(video.path)
     except (VideoError, OSError):  # Scoring reports this error for the video.
         return None
-    wanted = video.wanted or FrameFormat()
+    frame_format = video.wanted or FrameFormat()
     source = VideoSpec(header.width, header.height, video.fps or header.fps, header.num_frames)
-    if wanted.rate > source.rate and not nearly_equal(wanted.rate, source.rate):
+    if frame_format.rate > source.rate and not nearly_equal(frame_format.rate, source.rate):
         return None  # Scoring rejects a video whose frame rate is unknown or below --rate.
-    num_frames = source.frames_at(wanted.rate)
+    num_frames = source.frames_at(frame_format.rate)
     exact = header.exact and num_frames == source.frames
     if video.num_frames is not None and video.num_frames <= num_frames:
         num_frames, exact = video.num_frames, True
-    width, height = wanted.width or source.width, wanted.height or source.height
-    return VideoSpec(width, height, wanted.rate or source.rate, num_frames), exact
+    width, height = frame_format.width or source.width, frame_format.height or source.height
+    return VideoSpec(width, height, frame_format.rate or source.rate, num_frames), exact
 
 
 @retry_transient

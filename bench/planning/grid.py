@@ -200,12 +200,12 @@ def plan(
         reads_start = plugin.info.reads_start and getattr(
             construct(plugin.cls, method_settings[name], name), "needs_start", True
         )
-        made_by = {
+        generator_settings = {
             "settings": cache_key_settings(drop_added_defaults(plugin.cls, method_settings[name])),
             "digest": plugin.digest,
         }
         for number, (prompt, seed) in enumerate(product(prompt_set.prompts, seeds)):
-            key, start_key = video_keys(profile, start_identity, name, made_by, prompt, seed)
+            key, start_key = video_keys(profile, start_identity, name, generator_settings, prompt, seed)
             start_key = start_key if reads_start else ""
             cells.append(Cell(key, name, prompt, seed, start_key, counts_flops=number == 0))
     return Grid(

@@ -174,11 +174,11 @@ def note_reusable_run(grid: Grid, store: Store) -> tuple[str, ...]:
     """Return a note that names the neighboring results folder with the most videos of a new grid, if there is one."""
     if store.exists():
         return ()
-    wanted = {f"{cell.method}/{cell.key}.mkv" for cell in grid.cells}
+    planned = {f"{cell.method}/{cell.key}.mkv" for cell in grid.cells}
     videos = store.path.parent.glob("*/cells/*/*.mkv")
-    runs = Counter(video.parents[2] for video in videos if f"{video.parent.name}/{video.name}" in wanted)
+    runs = Counter(video.parents[2] for video in videos if f"{video.parent.name}/{video.name}" in planned)
     return tuple(
-        f"{run} already has {count} of these {len(wanted)} videos. To reuse them, pass --out {shlex.quote(str(run))}"
+        f"{run} already has {count} of these {len(planned)} videos. To reuse them, pass --out {shlex.quote(str(run))}"
         for run, count in runs.most_common(1)
     )
 

@@ -43,12 +43,12 @@ class PtlFlow:
 
 def metrics_by_name(metrics: Sequence[str | Metric]) -> dict[str, Metric]:
     """Return metric objects by name, in the given order."""
-    found = {}
+    results = {}
     for name, metric in resolve_metrics(metrics).items():
         if isinstance(metric, WeightsError):
             raise metric
-        found[name] = metric
-    return found
+        results[name] = metric
+    return results
 
 
 def prepare_ahead(

@@ -106,8 +106,8 @@ def build_timeline(delays: Sequence[float], step: float) -> Timeline:
 def _shortest_usual_delay(delays: Sequence[float]) -> float:
     """Return the shortest delay that is not an outlier, as the delay of a trimmed first or last frame would be."""
     counts = Counter(delays)
-    most = max(counts.values())
-    needed = min(most, max(2, RARE_FRACTION * len(delays))) if most > 2 else 1
+    max_count = max(counts.values())
+    needed = min(max_count, max(2, RARE_FRACTION * len(delays))) if max_count > 2 else 1
     return min(delay for delay, count in counts.items() if count >= needed)
 
 

@@ -320,8 +320,8 @@ class _Residual(nn.Module):
 
     def forward(self, maps: Tensor) -> Tensor:
         inner = maps
-        for whole, side in ((self.conv1, self.conv2), (self.conv3, self.conv4)):
-            inner = whole(inner)
+        for full_conv, side in ((self.conv1, self.conv2), (self.conv3, self.conv4)):
+            inner = full_conv(inner)
             inner = torch.cat([inner[:, :-SIDE_CHANNELS], side(inner[:, -SIDE_CHANNELS:])], dim=1)
         out: Tensor = self.prelu(maps + self.conv5(inner))
         return out

@@ -69,8 +69,8 @@ def run(tmp_path_factory: pytest.TempPathFactory) -> Store:
         )
     )  # fmt: skip
     for number, method in enumerate(METHODS):
-        for place, prompt in enumerate(PROMPTS):
-            store.save(write_video(store, create_record(method, number, prompt, place), number))
+        for position, prompt in enumerate(PROMPTS):
+            store.save(write_video(store, create_record(method, number, prompt, position), number))
     return store
 
 

@@ -61,10 +61,10 @@ def wait_for_videos(page: Chrome) -> None:
 
 
 def find_dead_links(page: Chrome, report: Path) -> list[str]:
-    links, pictures = page.execute_script(LINKS)
+    links, images = page.execute_script(LINKS)
     anchors = [link[1:] for link in links if link.startswith("#") and "?" not in link]
     dead = [a for a in anchors if not page.execute_script("return !!document.getElementById(arguments[0])", a)]
-    files = [link.partition("#")[0] for link in [*links, *pictures] if not link.startswith("#")]
+    files = [link.partition("#")[0] for link in [*links, *images] if not link.startswith("#")]
     return dead + [link for link in files if not (report.parent / link).is_file()]
 
 

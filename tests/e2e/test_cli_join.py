@@ -91,11 +91,13 @@ def test_external_videos_are_scored_with_changing_prompts(workdir: Path) -> None
     Path("p.jsonl").write_text(f"{json.dumps(changing)}\n{json.dumps(later)}\n")
     Path("plugin.py").write_text(Path("plugin.py").read_text() + READER)
     assert run("still", "p.jsonl", "--set", "run.metrics=['reader']") == 0
-    (made, *_) = Store("out").records()
-    again = (str(Store("out").video_path(made)), made.prompt.id, "Again", "")
+    (stored, *_) = Store("out").records()
+    again = (str(Store("out").video_path(stored)), stored.prompt.id, "Again", "")
     assert score(again, options=("--metrics", "reader")) == 0
-    both = [record.scores["reader"].parts["text"] for record in Store("out").records() if record.prompt == made.prompt]
-    assert both == [f"{made.prompt.changes[0].at} {SQUARE}"] * 2
+    both = [
+        record.scores["reader"].parts["text"] for record in Store("out").records() if record.prompt == stored.prompt
+    ]
+    assert both == [f"{stored.prompt.changes[0].at} {SQUARE}"] * 2
 
 
 def test_external_videos_join_a_run_by_prompt_or_id(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -109,10 +111,10 @@ def test_external_videos_join_a_run_by_prompt_or_id(workdir: Path, capsys: pytes
         ("30.mkv", "", "Ours", ""),
     ]
     assert score(*rows) == 0
-    said = capsys.readouterr().err
-    assert "skipped 3 videos that match no prompt and seed of out: " in said
+    stderr = capsys.readouterr().err
+    assert "skipped 3 videos that match no prompt and seed of out: " in stderr
     for words in ("30.mkv (prompt 'a green star')", "30.mkv (seed 7)", "30.mkv (no prompt)"):
-        assert words in said
+        assert words in stderr
     after = Store("out").info()
     assert (after.prompts, after.seeds, after.profile) == (before.prompts, before.seeds, before.profile)
     assert after.methods == ("still", "ours")
@@ -146,9 +148,9 @@ def test_external_model_of_another_length_is_not_ranked(workdir: Path, capsys: p
         video.write(np.full((15, 16, 24, 3), 90, np.uint8))
     score(("long.mkv", CIRCLE, "Long", ""), ("20.mkv", CIRCLE, "Ours", ""))
     assert call("report", "--out", "out") == 0
-    said = capsys.readouterr().out
-    assert "Long and Ours cannot be compared: their videos have 12 to 15 frames; score them with --frames 12." in said
-    assert Path(said.partition("For a paper: ")[2].splitlines()[0]).read_text().count("Long") > 0
+    output = capsys.readouterr().out
+    assert "Long and Ours cannot be compared: their videos have 12 to 15 frames; score them with --frames 12." in output
+    assert Path(output.partition("For a paper: ")[2].splitlines()[0]).read_text().count("Long") > 0
     with Path("out/report/table1.csv").open() as file:
         flags = {row["title"]: (row["flags"], row["ranked"]) for row in csv.DictReader(file)}
     assert flags["Long"] == ("other length", "False")

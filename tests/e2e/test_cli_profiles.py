@@ -50,8 +50,8 @@ def stored() -> dict[str, tuple[str, object]]:
 
 def findings() -> Report:
     """Return the findings of the report."""
-    found = gather([Store("out")])
-    return report_of(found.info, found.records)
+    sources = gather([Store("out")])
+    return report_of(sources.info, sources.records)
 
 
 def test_folder_keeps_its_profile_until_another_is_passed(workdir: Path) -> None:

@@ -36,10 +36,10 @@ def command(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
 def videos(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("light")
     texture = np.random.default_rng(0).integers(0, 256, (48, 64, 3), dtype=np.uint8)
-    for row, speed in (("old", 1), ("new", 2)):
-        (folder / row / "fox").mkdir(parents=True)
+    for model, speed in (("old", 1), ("new", 2)):
+        (folder / model / "fox").mkdir(parents=True)
         for number in range(24):
-            Image.fromarray(np.roll(texture, speed * number, 1)).save(folder / row / "fox" / f"{number:02d}.png")
+            Image.fromarray(np.roll(texture, speed * number, 1)).save(folder / model / "fox" / f"{number:02d}.png")
     return folder
 
 
@@ -52,9 +52,9 @@ def test_videos_are_scored_reported_and_compared(videos: Path) -> None:
 
 
 def test_breaks_lists_events_and_skipped_checks(videos: Path) -> None:
-    found = command(videos, "breaks", "new/fox")
-    assert found.returncode == 0, found.stderr
-    assert "needs torch, which the light installation leaves out: `pip install" in found.stdout + found.stderr
+    result = command(videos, "breaks", "new/fox")
+    assert result.returncode == 0, result.stderr
+    assert "needs torch, which the light installation leaves out: `pip install" in result.stdout + result.stderr
 
 
 def test_neural_metric_explains_how_to_install_torch(videos: Path) -> None:

@@ -49,15 +49,15 @@ def test_every_ranking_metric_except_stillness_separates_models(data):
 @pytest.mark.parametrize("metric", ["mawe", "scuts", "clip", "seams"])
 def test_confidence_intervals_cover_the_mean_with_fifty_prompts_but_not_four(data, metric):
     """Resample each model's fifty videos. `pytest -s` prints the coverage of the confidence intervals."""
-    systems = paired_values(data.results.scores, metric, [row.method for row in data.rows if row.ranked])
-    rng, shares = np.random.default_rng(0), {}
+    model_values = paired_values(data.results.scores, metric, [row.method for row in data.rows if row.ranked])
+    rng, fractions = np.random.default_rng(0), {}
     for prompts in (4, 10, 50):
         held = [
             drawn.low <= values.mean() <= drawn.high
-            for values in systems[np.isfinite(systems).all(axis=1)]
+            for values in model_values[np.isfinite(model_values).all(axis=1)]
             for drawn in summarize_rows(rng.choice(values, (100, prompts)), range(prompts))
             if drawn.low is not None
         ]
-        shares[prompts] = float(np.mean(held))
-    print(metric, {prompts: f"{share:.0%}" for prompts, share in shares.items()})
-    assert shares[4] < 0.9 < shares[50]
+        fractions[prompts] = float(np.mean(held))
+    print(metric, {prompts: f"{fraction:.0%}" for prompts, fraction in fractions.items()})
+    assert fractions[4] < 0.9 < fractions[50]

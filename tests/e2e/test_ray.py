@@ -197,10 +197,10 @@ def test_videos_are_identical_across_executors_and_node_changes(here: Path, clus
         with contextlib.suppress(ProcessLookupError):  # a worker outlives its raylet, and would finish the cell
             os.kill(int(second.name.removeprefix("at-")), signal.SIGKILL)
         Path("go").touch()
-        out, said = run.communicate(timeout=240)
+        out, stderr = run.communicate(timeout=240)
     assert (run.returncode, out) == (0, "two: 6 videos ok. Next: python -m bench report --out two\n")
-    assert said.count("retrying on another worker") == 1
-    assert [line for line in said.splitlines() if not line.startswith(("[", "note: walk"))] == []
+    assert stderr.count("retrying on another worker") == 1
+    assert [line for line in stderr.splitlines() if not line.startswith(("[", "note: walk"))] == []
     records = Store("two").records()
     assert len(records) == len({record.key for record in records}) == 6
     assert sum(bool(record.lost) for record in records) == 1
@@ -261,8 +261,8 @@ def test_terminating_a_worker_is_not_recorded_as_a_method_failure(here: Path, cl
         (worker,) = actors()
         os.kill(worker, signal.SIGTERM)
         Path("go").touch()
-        _, said = run.communicate(timeout=240)
-    assert (run.returncode, said.count("retrying on another worker")) == (0, 1)
+        _, stderr = run.communicate(timeout=240)
+    assert (run.returncode, stderr.count("retrying on another worker")) == (0, 1)
     assert {record.status for record in Store("out").records()} == {"ok"}
 
 
@@ -275,9 +275,9 @@ def test_workers_end_with_the_driver_and_the_run_resumes(
         until(at_work)
         assert len(actors()) == 1
         run.send_signal(number)
-        _, said = run.communicate(timeout=240)
+        _, stderr = run.communicate(timeout=240)
     assert run.returncode == code
-    assert "Traceback" not in said
+    assert "Traceback" not in stderr
     until(lambda: not actors())
     assert len(videos("out")) == 1
     Path("go").touch()

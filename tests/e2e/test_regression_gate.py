@@ -92,7 +92,7 @@ def test_reencoded_videos_pass_and_frozen_videos_win_no_metric(tmp_path: Path) -
 def test_job_passes_for_equal_and_fails_for_worse_versions(tmp_path: Path) -> None:
     assert list(STEPS) == ["Install", "Sample", "Score", "Compare"]
     (tmp_path / "eval").mkdir()
-    prompts = [f"a {colour} {shape} spinning at sea" for colour in ("red", "white") for shape in SHAPES]
+    prompts = [f"a {color} {shape} spinning at sea" for color in ("red", "white") for shape in SHAPES]
     (tmp_path / "eval" / "prompts.txt").write_text("\n".join(prompts))
     made = ("Sample", "Score")
     assert steps(tmp_path, 100, 0.0, made) == 0

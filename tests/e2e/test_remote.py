@@ -85,91 +85,93 @@ def objects(location: str) -> dict[str, int]:
 def test_a_run_in_a_bucket_equals_a_run_in_a_folder(
     bucket: str, executor: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    there = f"{bucket}/runs/one"
-    lay_start(there)
+    remote_url = f"{bucket}/runs/one"
+    lay_start(remote_url)
     lay_start("here")
     options = ["--executor", executor, "--workers", "2"]
-    assert call("run", *GRID, *options, "--out", there) == 0
-    assert capsys.readouterr().out.endswith(f"{there}: 2 videos ok. Next: python -m bench report --out {there}\n")
+    assert call("run", *GRID, *options, "--out", remote_url) == 0
+    assert capsys.readouterr().out.endswith(
+        f"{remote_url}: 2 videos ok. Next: python -m bench report --out {remote_url}\n"
+    )
     assert call("run", *GRID, "--executor", "serial", "--out", "here") == 0
-    records, expected = open_store(there).records(), Store("here").records()
+    records, expected = open_store(remote_url).records(), Store("here").records()
     assert [(r.key, r.video_sha256) for r in records] == [(r.key, r.video_sha256) for r in expected]
-    assert {name for name in objects(there) if name.startswith("cells/")} == {
+    assert {name for name in objects(remote_url) if name.startswith("cells/")} == {
         path.relative_to("here").as_posix() for path in Path("here").glob("cells/*/*")
     }
     capsys.readouterr()
-    before = objects(there)
-    assert call("run", *GRID, *options, "--out", there) == 0
+    before = objects(remote_url)
+    assert call("run", *GRID, *options, "--out", remote_url) == 0
     assert "videos]" not in capsys.readouterr().err
-    assert call("run", *GRID, *options, "--out", there, "--set", "run.metrics=['scuts','stillness']") == 0
-    assert {len(record.scores) for record in open_store(there).records()} == {2}
+    assert call("run", *GRID, *options, "--out", remote_url, "--set", "run.metrics=['scuts','stillness']") == 0
+    assert {len(record.scores) for record in open_store(remote_url).records()} == {2}
     videos = {name: size for name, size in before.items() if name.endswith(".mkv")}
-    assert {name: size for name, size in objects(there).items() if name.endswith(".mkv")} == videos
+    assert {name: size for name, size in objects(remote_url).items() if name.endswith(".mkv")} == videos
 
 
 def test_the_report_of_a_bucket_is_written_beside_the_run(bucket: str, capsys: pytest.CaptureFixture[str]) -> None:
-    there = f"{bucket}/run"
-    lay_start(there)
-    assert call("run", *GRID, "--executor", "serial", "--out", there) == 0
+    remote_url = f"{bucket}/run"
+    lay_start(remote_url)
+    assert call("run", *GRID, "--executor", "serial", "--out", remote_url) == 0
     capsys.readouterr()
-    assert call("report", "--out", there) == 0
-    assert capsys.readouterr().out.endswith(f"Open {there}/report/index.html\n")
-    assert "report/index.html" in objects(there)
+    assert call("report", "--out", remote_url) == 0
+    assert capsys.readouterr().out.endswith(f"Open {remote_url}/report/index.html\n")
+    assert "report/index.html" in objects(remote_url)
 
 
 def test_external_videos_are_scored_into_a_bucket(bucket: str, capsys: pytest.CaptureFixture[str]) -> None:
-    there = f"{bucket}/scores"
+    remote_url = f"{bucket}/scores"
     for name, level in (("a.mkv", 10), ("b.mkv", 30)):
         with VideoWriter(Path(name), 8.0) as video:
             video.write(np.full((12, 32, 32, 3), level, np.uint8))
-    words = ["score", "a.mkv", "b.mkv", "--metrics", "scuts", "--no-cache", "--executor", "serial", "--out", there]
+    words = ["score", "a.mkv", "b.mkv", "--metrics", "scuts", "--no-cache", "--executor", "serial", "--out", remote_url]
     assert call(*words, "--dry-run") == 0
     assert "2 videos to score, 0 to score again, by this process" in capsys.readouterr().out
-    assert objects(there) == {}
+    assert objects(remote_url) == {}
     assert call(*words) == 0
-    assert f"{there}: 2 videos ok. Next: python -m bench report --out {there}" in capsys.readouterr().out
-    records = open_store(there).records()
+    assert f"{remote_url}: 2 videos ok. Next: python -m bench report --out {remote_url}" in capsys.readouterr().out
+    records = open_store(remote_url).records()
     assert [record.source for record in records] == [str(Path(name).absolute()) for name in ("a.mkv", "b.mkv")]
-    before = objects(there)
+    before = objects(remote_url)
     assert set(before) == {"run.json", *(f"cells/{record.method}/{record.key}.json" for record in records)}
     Path("b.mkv").rename("c.mkv")  # not scored again: its content is known, and its new path is kept
     assert call(*[word.replace("b.mkv", "c.mkv") for word in words]) == 0
     assert "videos]" not in capsys.readouterr().err
-    assert {Path(record.source).name for record in open_store(there).records()} == {"a.mkv", "c.mkv"}
-    assert call("report", "--out", there) == 0
-    assert "report/index.html" in objects(there)
+    assert {Path(record.source).name for record in open_store(remote_url).records()} == {"a.mkv", "c.mkv"}
+    assert call("report", "--out", remote_url) == 0
+    assert "report/index.html" in objects(remote_url)
 
 
 def test_failures_are_logged_in_the_bucket(bucket: str) -> None:
     import fsspec
 
-    there = f"{bucket}/run"
-    lay_start(there)
+    remote_url = f"{bucket}/run"
+    lay_start(remote_url)
     Path("plugin.py").write_text(FAULTY)
     for _ in range(2):
         words = ("--methods", "faulty", "--plugin", "plugin.py", "--executor", "serial", "--redo", "failed")
-        assert call("run", *GRID, *words, "--out", there) == 1
-    log = fsspec.filesystem("s3").cat_file(f"{there}/run.log").decode()
+        assert call("run", *GRID, *words, "--out", remote_url) == 1
+    log = fsspec.filesystem("s3").cat_file(f"{remote_url}/run.log").decode()
     assert log.count("ZeroDivisionError: division by zero\n") == 2
 
 
 def test_a_missing_or_corrupt_video_in_a_bucket_is_regenerated(bucket: str, capsys: pytest.CaptureFixture[str]) -> None:
     import fsspec
 
-    there = f"{bucket}/run"
-    lay_start(there)
-    assert call("run", *GRID, "--executor", "serial", "--out", there) == 0
-    before = objects(there)
+    remote_url = f"{bucket}/run"
+    lay_start(remote_url)
+    assert call("run", *GRID, "--executor", "serial", "--out", remote_url) == 0
+    before = objects(remote_url)
     first, second = (name for name in before if name.startswith("cells/") and name.endswith(".mkv"))
     fsspec.get_filesystem_class("s3").clear_instance_cache()  # connected to the server of other tests
     files = fsspec.filesystem("s3")
-    files.rm_file(f"{there}/{first}")
-    files.pipe_file(f"{there}/{second}", b"torn")
+    files.rm_file(f"{remote_url}/{first}")
+    files.pipe_file(f"{remote_url}/{second}", b"torn")
     capsys.readouterr()
-    assert call("run", *GRID, "--executor", "serial", "--out", there) == 0
-    assert "the video is missing" in (said := capsys.readouterr().err)
-    assert "the video has 4 bytes" in said
-    after = objects(there)
+    assert call("run", *GRID, "--executor", "serial", "--out", remote_url) == 0
+    assert "the video is missing" in (stderr := capsys.readouterr().err)
+    assert "the video has 4 bytes" in stderr
+    after = objects(remote_url)
     assert {first: before[first], second: before[second]} == {first: after[first], second: after[second]}
 
 
@@ -191,16 +193,16 @@ def test_an_unwritable_bucket_gives_a_one_line_error(
 
 def test_any_fsspec_url_is_accepted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    there = f"file://{tmp_path}/run"
-    lay_start(there)
-    assert call("run", *GRID, "--executor", "serial", "--out", there) == 0
+    remote_url = f"file://{tmp_path}/run"
+    lay_start(remote_url)
+    assert call("run", *GRID, "--executor", "serial", "--out", remote_url) == 0
     assert len(Store("run").records()) == 2
-    assert call("verify", there) == 0
+    assert call("verify", remote_url) == 0
     (video,) = Path("run").glob("cells/still/*.mkv")
     content = bytearray(video.read_bytes())
     content[-1] ^= 1
     video.write_bytes(content)
-    assert call("verify", there) == 4
+    assert call("verify", remote_url) == 4
 
 
 def test_missing_storage_package_is_named_in_the_error() -> None:

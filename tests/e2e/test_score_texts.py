@@ -125,19 +125,22 @@ def test_external_videos_are_scored_with_the_active_prompt(workdir: Path, capsys
     lists = prompts(
         "p.jsonl", {"prompts": ["rain", "sun"]}, "\n", {"prompt": [{"at": 0, "text": "a"}, {"at": "1s", "text": "b"}]}
     )
-    found = score("a.mkv", "b.mkv", "--prompts", lists, "--switch-every", "2s")
-    assert found["a.mkv"].scores["words"].text == "rain\n[16] sun"
-    assert found["b.mkv"].scores["words"].text == "a\n[8] b"
-    assert found["a.mkv"].scores["words"].parts["prompt"] == "PromptSchedule('rain', ((16, 'sun'),))"
-    found = score("a.mkv", "b.mkv", "--prompts", lists, "--switch-every", "2s", "--fps", "4")
-    assert found["a.mkv"].scores["words"].text == "rain\n[8] sun"
+    result = score("a.mkv", "b.mkv", "--prompts", lists, "--switch-every", "2s")
+    assert result["a.mkv"].scores["words"].text == "rain\n[16] sun"
+    assert result["b.mkv"].scores["words"].text == "a\n[8] b"
+    assert result["a.mkv"].scores["words"].parts["prompt"] == "PromptSchedule('rain', ((16, 'sun'),))"
+    result = score("a.mkv", "b.mkv", "--prompts", lists, "--switch-every", "2s", "--fps", "4")
+    assert result["a.mkv"].scores["words"].text == "rain\n[8] sun"
 
 
 def test_manifest_cell_may_list_several_prompts(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """The list may be JSON, or formatted as pandas writes a column of lists."""
     Path("m.csv").write_text("""path;prompts\na.mkv;"[""rain"", ""sun""]"\nb.mkv;['a', 'b']\n""")
-    found = score("--manifest", "m.csv", "--switch-every", "2s")
-    assert (found["a.mkv"].scores["words"].text, found["b.mkv"].scores["words"].text) == ("rain\n[16] sun", "a\n[16] b")
+    result = score("--manifest", "m.csv", "--switch-every", "2s")
+    assert (result["a.mkv"].scores["words"].text, result["b.mkv"].scores["words"].text) == (
+        "rain\n[16] sun",
+        "a\n[16] b",
+    )
     assert "prompts change every" not in capsys.readouterr().err
     score("--manifest", "m.csv")
     assert "prompts change every 10s; set another interval with --switch-every" in capsys.readouterr().err
@@ -145,10 +148,10 @@ def test_manifest_cell_may_list_several_prompts(workdir: Path, capsys: pytest.Ca
 
 def test_manifest_sets_frame_rates_and_scoring_prompts(workdir: Path) -> None:
     Path("m.csv").write_text("video;caption;score_prompt;fps\na.mkv;a long text;a text;24000/1001\nb.mkv;another;;\n")
-    found: Any = score("--manifest", "m.csv")
-    assert found["a.mkv"].scores["both"].text == "a text"
-    assert found["a.mkv"].fps == pytest.approx(23.976, abs=1e-3)
-    assert (found["b.mkv"].scores["both"].text, found["b.mkv"].fps) == ("another", 8.0)
+    result: Any = score("--manifest", "m.csv")
+    assert result["a.mkv"].scores["both"].text == "a text"
+    assert result["a.mkv"].fps == pytest.approx(23.976, abs=1e-3)
+    assert (result["b.mkv"].scores["both"].text, result["b.mkv"].fps) == ("another", 8.0)
 
 
 def test_report_shows_the_generation_and_scoring_prompts(workdir: Path) -> None:

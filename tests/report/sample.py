@@ -53,7 +53,7 @@ def score(values: list[float], scale: float = 1.0) -> StoredScore:
 
 def record(method: str, prompt: Prompt, level: float, **changes: object) -> Record:
     rising = [level * (1 + t / NUM_FRAMES) for t in range(NUM_FRAMES)]
-    made = Record(
+    new_record = Record(
         key=f"{method}-{prompt.id}",
         method=method,
         title=method.title(),
@@ -70,7 +70,7 @@ def record(method: str, prompt: Prompt, level: float, **changes: object) -> Reco
         cost={"seconds_per_frame": 0.5, "peak_rss_mb": 100.0 + level, "seconds_to_first_chunk": 2.0, "cold": 0.0},
         scores={"wobble": score(rising, 2.0), "match": score([30.0 - level] * NUM_FRAMES)},
     )
-    return replace(made, **changes)
+    return replace(new_record, **changes)
 
 
 def run_info(methods: tuple[str, ...], plugin: Path) -> RunInfo:

@@ -60,16 +60,16 @@ def store(tmp_path: Path) -> Store:
     )  # fmt: skip
     for number, method in enumerate(METHODS):
         for prompt in PROMPTS:
-            made = Record(
+            new_record = Record(
                 f"{method}-{prompt.id}", method, method.title(), prompt, 0, "ok", start=prompt.id, num_frames=30,
                 height=16, width=24, fps=10.0, seams=(8, 16),
                 scores={"wobble": StoredScore(1.0 + number, version="1", profile="mini")},
             )  # fmt: skip
-            with VideoWriter(store.video_path(made), 10.0) as video:
+            with VideoWriter(store.video_path(new_record), 10.0) as video:
                 video.write(np.random.default_rng(number).integers(0, 255, (30, 16, 24, 3), dtype=np.uint8))
-            path = store.video_path(made)
+            path = store.video_path(new_record)
             digest = file_digest(path)
-            store.save(replace(made, video_sha256=digest, video_bytes=path.stat().st_size))
+            store.save(replace(new_record, video_sha256=digest, video_bytes=path.stat().st_size))
     return store
 
 
@@ -101,14 +101,14 @@ def test_a_preview_has_faststart_and_frequent_keyframes(tmp_path: Path) -> None:
     with av.open(str(tmp_path / "a.mp4")) as video:
         stream = video.streams.video[0]
         assert (stream.codec_context.name, stream.width, stream.height) == ("h264", 160, 128)
-        pictures = list(video.decode(video=0))
-    assert len(pictures) == 40
-    assert [float(picture.time) for picture in pictures[:3]] == pytest.approx([0.0, 0.1, 0.2])
-    keys = [index for index, picture in enumerate(pictures) if picture.key_frame]
+        decoded = list(video.decode(video=0))
+    assert len(decoded) == 40
+    assert [float(frame.time) for frame in decoded[:3]] == pytest.approx([0.0, 0.1, 0.2])
+    keys = [index for index, frame in enumerate(decoded) if frame.key_frame]
     assert keys[0] == 0
     assert 0 < max(np.diff([*keys, 40])) <= KEYFRAME_INTERVAL
-    grey = [picture.to_ndarray(format="rgb24").mean(axis=(0, 2)) for picture in pictures]
-    assert [int(row.reshape(40, 4).mean(axis=1).argmax()) for row in grey] == list(range(40))
+    gray = [frame.to_ndarray(format="rgb24").mean(axis=(0, 2)) for frame in decoded]
+    assert [int(row.reshape(40, 4).mean(axis=1).argmax()) for row in gray] == list(range(40))
 
 
 def test_previews_are_reused_and_stale_ones_are_deleted(store: Store) -> None:
@@ -294,10 +294,10 @@ def test_judge_adds_exported_answers_to_the_report(
     file = write_export(tmp_path / "j.json", *answers)
     for _ in range(2):  # the same export counts once
         main(["judge", str(file), "--out", str(store.path)])
-    said = capsys.readouterr().out
-    assert "One: +" in said
-    assert "2 judgements" in said
-    assert "Wobble orders 100 % of the pairs as the judges do" in said
+    output = capsys.readouterr().out
+    assert "One: +" in output
+    assert "2 judgements" in output
+    assert "Wobble orders 100 % of the pairs as the judges do" in output
     assert "2 pairwise judgements" in (store.path / "report" / "index.html").read_text()
     (first, second) = fit_judgements(read_judgements(file, store.records())).items()
     assert (first[0], second[0]) == ("one", "two")
@@ -391,8 +391,8 @@ def test_an_undone_answer_is_removed_by_the_next_export(
     second.write_text(json.dumps({**json.loads(second.read_text()), **says}))
     for file in (first, second, *([first] if says else [])):
         main(["judge", str(file), "--out", str(store.path)])
-    found, _ = load_saved_judgements([store.path], store.records())
-    assert [judgement.answer for judgement in found] == ["a"] * (1 + shared)
+    loaded, _ = load_saved_judgements([store.path], store.records())
+    assert [judgement.answer for judgement in loaded] == ["a"] * (1 + shared)
 
 
 def test_the_answers_of_a_file_can_be_removed(store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -415,8 +415,8 @@ def test_judgements_of_hidden_videos_are_excluded_and_reported(
     main(["judge", str(write_export(tmp_path / "j.json", *answers)), "--out", str(store.path)])
     (kept,) = (store.path / "judgements").iterdir()
     kept.write_text(kept.read_text().replace(f'"two-{PROMPTS[0].id}"', '"made anew since"'))
-    found, others = load_saved_judgements([store.path], store.records())
-    assert (len(found), others) == (len(PROMPTS) - 1, 1)
+    loaded, others = load_saved_judgements([store.path], store.records())
+    assert (len(loaded), others) == (len(PROMPTS) - 1, 1)
     page = write_report(store).read_text()
     assert "(1 more are about videos that this table does not show)" in page
     main(["report", "--out", str(store.path), "--methods", "one"])
@@ -448,9 +448,9 @@ def test_an_outdated_answer_does_not_block_the_others(
     known = {"a": "one-fox", "b": "two-fox", "answer": "a"}
     file = write_export(tmp_path / "j.json", {"a": "one-fox", "b": "made anew", "answer": "b"}, known)
     main(["judge", str(file), "--out", str(store.path)])
-    said = capsys.readouterr().out
-    assert "One: +" in said
-    assert "1 judgements are about videos that this table does not show, and do not count" in said
+    output = capsys.readouterr().out
+    assert "One: +" in output
+    assert "1 judgements are about videos that this table does not show, and do not count" in output
 
 
 @pytest.mark.parametrize("known_by", [{"id": "1"}, {}])
@@ -460,8 +460,8 @@ def test_a_judgement_in_two_folders_counts_once(store: Store, tmp_path: Path, kn
     folders = [store.path, tmp_path / "copy"]
     for folder in folders:
         save_judgements(file, folder)
-    found, others = load_saved_judgements(folders, store.records())
-    assert (len(found), others) == (1, 0)
+    loaded, others = load_saved_judgements(folders, store.records())
+    assert (len(loaded), others) == (1, 0)
 
 
 def test_judgements_from_a_combined_report_are_added_to_both_runs(

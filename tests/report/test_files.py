@@ -135,12 +135,12 @@ def test_latex_compiles_without_an_overfull_box(data: Report, tmp_path: Path, pa
     (tmp_path / "protocol.tex").write_text(protocol.format_protocol_latex(table))
     (tmp_path / "all.tex").write_text(DOCUMENT % page)
     command = ["pdflatex", "-interaction=nonstopmode", "-halt-on-error", "-no-shell-escape", "-draftmode", "all.tex"]
-    made = subprocess.run(
+    result = subprocess.run(
         command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=120,
         env={**os.environ, "TEXMFVAR": str(tmp_path), "HOME": str(tmp_path)},
     )  # fmt: skip
-    assert made.returncode == 0, made.stdout[-2000:]
-    assert "Overfull" not in made.stdout, made.stdout
+    assert result.returncode == 0, result.stdout[-2000:]
+    assert "Overfull" not in result.stdout, result.stdout
     labels = re.findall(r"newlabel\{tab:(.+?)\}", (tmp_path / "all.aux").read_text())
     assert labels == ["table1", "scores", "costs", "costs-playback", "protocol"]
 

@@ -146,9 +146,9 @@ def copy_as_external(run: Store, folder: Path, **changes: object) -> Store:
     """Return a copy of a run in which all videos are external."""
     given = Store(folder / "given")
     shutil.copytree(run.path, given.path, ignore=shutil.ignore_patterns("report"))
-    for made in run.records():
-        source = str(run.video_path(made).absolute()) if made.status == "ok" else ""
-        given.save(replace(made, start="", seams=(), source=source, **changes))
+    for stored in run.records():
+        source = str(run.video_path(stored).absolute()) if stored.status == "ok" else ""
+        given.save(replace(stored, start="", seams=(), source=source, **changes))
     return given
 
 

@@ -233,8 +233,8 @@ def _report_with_several_leaders(without: tuple[str, Sequence[int]] = ("", ())) 
 
 
 def test_with_several_leaders_the_headline_names_the_unbeaten_model() -> None:
-    said = "No model leads on every metric, but on MAWE and Flicker none is significantly better than D."
-    assert _report_with_several_leaders().headline[0] == said
+    message = "No model leads on every metric, but on MAWE and Flicker none is significantly better than D."
+    assert _report_with_several_leaders().headline[0] == message
 
 
 def test_a_model_with_fewer_videos_is_not_called_unbeaten() -> None:
@@ -242,7 +242,7 @@ def test_a_model_with_fewer_videos_is_not_called_unbeaten() -> None:
 
 
 def test_a_leader_is_not_better_than_all_others_where_some_have_no_score() -> None:
-    scores = {name: [10.0 * place + i % 2 for i in range(14)] for place, name in enumerate("abcdef")}
+    scores = {name: [10.0 * position + i % 2 for i in range(14)] for position, name in enumerate("abcdef")}
     data = with_metrics(data_of(scores), {"seams": scores})
     records = [replace(r, scores={"mawe": r.scores["mawe"]}) if r.method == "f" else r for r in data.results.records]
     assert report_of(data.info, records).headline == (
@@ -288,8 +288,8 @@ def test_a_significant_difference_is_named_where_the_best_mean_has_none() -> Non
 def test_the_headline_abbreviates_long_lists_of_metrics() -> None:
     data = data_of({"a": [1.0] * 12, "b": [2.0] * 12})
     same = {f"m{n}": {"a": [1.0] * 12, "b": [2.0] * 12} for n in range(9)}
-    (said,) = with_metrics(data, same).headline
-    assert said == "On MAWE, M0, M1, M2 and 6 more metrics, A is significantly better than B."
+    (headline,) = with_metrics(data, same).headline
+    assert headline == "On MAWE, M0, M1, M2 and 6 more metrics, A is significantly better than B."
 
 
 def test_models_that_generate_their_own_first_chunk_are_marked() -> None:
@@ -340,8 +340,8 @@ def test_a_better_mean_over_easier_prompts_is_no_win() -> None:
     assert row(data, "a").scores["mawe"].mean < row(data, "b").scores["mawe"].mean
     assert not row(data, "a").marks
     assert not row(data, "b").tied
-    (said,) = data.headline
-    assert said == "On MAWE, B is significantly better than A."
+    (headline,) = data.headline
+    assert headline == "On MAWE, B is significantly better than A."
     assert [flag.word for flag in row(data, "b").flags] == []
 
 
@@ -404,8 +404,8 @@ def test_differences_can_be_significant_among_very_many_pairs() -> None:
 
 def test_only_baselines_that_beat_every_model_are_named() -> None:
     scores = {"svd": [3.0] * 8, "seine": [4.0] * 8, "still": [0.0] * 8, "pan": [0.0] * 8}
-    said = data_of(scores, GROUPS).headline
-    assert "On MAWE, a trivial baseline (Still, Pan) has a better mean than every model." in said
+    headline = data_of(scores, GROUPS).headline
+    assert "On MAWE, a trivial baseline (Still, Pan) has a better mean than every model." in headline
     level = scores | {"still": [3.0 + 1e-12] * 8, "pan": [3.0] * 8}
     assert not any("baseline" in sentence for sentence in data_of(level, GROUPS).headline)
 
@@ -417,9 +417,9 @@ def test_the_only_model_with_a_score_is_not_a_winner() -> None:
         for r in data.results.records
     ]
     info = replace(data.info, metrics=(MAWE, CLIP))
-    said = " ".join(report_of(info, scored).headline)
-    assert "Svd" in said
-    assert "CLIP" not in said
+    headline = " ".join(report_of(info, scored).headline)
+    assert "Svd" in headline
+    assert "CLIP" not in headline
 
 
 def with_other_settings(**changes: object) -> Report:
@@ -450,10 +450,10 @@ def test_incomparable_scores_are_marked_in_every_format_and_never_win(changes: d
     data = with_other_settings(**changes)
     assert [r.method for r in data.rows] == ["svd", "opensora", "seine", "pan"]
     assert [flag.word for flag in row(data, "seine").flags] == ([word] if word else [])
-    said, apart = " ".join(data.headline), " ".join(data.caveats)
-    assert "Svd" in said
-    assert "Pan" not in said
-    assert "Seine" not in said
+    headline, apart = " ".join(data.headline), " ".join(data.caveats)
+    assert "Svd" in headline
+    assert "Pan" not in headline
+    assert "Seine" not in headline
     reason = {"other size": "resolution", "other rate": "frame rate", "other coding": "compression"}.get(word)
     assert (f"Seine cannot be compared on MAWE: the videos differ in {reason}" in apart) == bool(word)
     assert f"0.50 {NOT_COMPARED}" in format_results_markdown(data)
@@ -498,10 +498,10 @@ def test_human_agreement_uses_only_comparable_scores(tmp_path: Path, mode: str, 
 def test_extra_videos_are_flagged_and_the_headline_counts_shared_prompts() -> None:
     data = data_of({"a": [5.0] * 4 + [1.0] * 6, "b": [4.0] * 10, "c": [4.5] * 10}, without=("b", range(4, 10)))
     records = [r for r in data.results.records if r.method != "c" or int(r.prompt.id[1:]) < 4]
-    found = report_of(data.info, records)
-    assert [flag.word for flag in row(found, "a").flags] == ["6 more videos"]
-    assert not row(found, "b").flags
-    assert "With 4 prompts, no difference" in " ".join(found.headline)
+    new_report = report_of(data.info, records)
+    assert [flag.word for flag in row(new_report, "a").flags] == ["6 more videos"]
+    assert not row(new_report, "b").flags
+    assert "With 4 prompts, no difference" in " ".join(new_report.headline)
 
 
 @pytest.mark.parametrize(
@@ -511,8 +511,8 @@ def test_extra_videos_are_flagged_and_the_headline_counts_shared_prompts() -> No
 def test_rounded_and_unknown_frame_rates_are_not_mismatches(
     fps: float, flags: tuple[str, ...], words: list[str]
 ) -> None:
-    found = with_other_settings(fps=fps, flags=flags)
-    assert [flag.word for flag in row(found, "seine").flags] == words
+    new_report = with_other_settings(fps=fps, flags=flags)
+    assert [flag.word for flag in row(new_report, "seine").flags] == words
 
 
 def test_the_note_states_the_holm_family_which_depends_on_the_selected_models() -> None:
@@ -574,9 +574,9 @@ def test_flickering_is_not_compared_at_another_rate() -> None:
     column = MetricInfo("flickering", "Flickering", "1 - difference / 255", "higher", "1")
     data = data_of({"a": [0.9] * 8, "b": [0.8] * 8, "c": [0.99] * 8}, column=column)
     records = [replace(r, fps=24.0) if r.method == "c" else r for r in data.results.records]
-    found = report_of(data.info, records)
-    assert [row(found, method).marks.get("flickering") for method in "abc"] == ["best", "second", None]
-    assert any("C cannot be compared on Flicker-free: the videos differ in frame rate" in s for s in found.caveats)
+    new_report = report_of(data.info, records)
+    assert [row(new_report, method).marks.get("flickering") for method in "abc"] == ["best", "second", None]
+    assert any("C cannot be compared on Flicker-free: the videos differ in frame rate" in s for s in new_report.caveats)
 
 
 def test_two_models_are_corrected_over_metrics_as_in_compare() -> None:
@@ -643,10 +643,10 @@ def test_only_the_model_with_mixed_resolutions_is_flagged() -> None:
     sizes = {record.key: 96 if record.key in ("ours-p0", "ours-p1") else 90 for record in data.results.records}
     flow = replace(data.results.records[0].scores["mawe"], settings={"flow": "dis"})
     records = [replace(r, width=160, height=sizes[r.key], scores={"mawe": flow}) for r in data.results.records]
-    found = report_of(data.info, records)
-    assert [flag.word for flag in row(found, "ours").flags] == ["other size"]
-    assert row(found, "theirs").flags == ()
-    assert found.caveats[0].startswith("Ours cannot be compared on MAWE: the videos differ in resolution")
+    new_report = report_of(data.info, records)
+    assert [flag.word for flag in row(new_report, "ours").flags] == ["other size"]
+    assert row(new_report, "theirs").flags == ()
+    assert new_report.caveats[0].startswith("Ours cannot be compared on MAWE: the videos differ in resolution")
 
 
 def test_an_unranked_model_shows_the_reason() -> None:
@@ -655,25 +655,25 @@ def test_an_unranked_model_shows_the_reason() -> None:
     records = [
         replace(r, scores={**r.scores, "stillness": loop}) if r.method == "glide" else r for r in data.results.records
     ]
-    found = report_of(data.info, records)
-    assert "Glide is not ranked: all 3 videos loop." in found.headline
-    glide = next(line for line in format_summary(found).splitlines() if line.startswith("Glide "))
+    new_report = report_of(data.info, records)
+    assert "Glide is not ranked: all 3 videos loop." in new_report.headline
+    glide = next(line for line in format_summary(new_report).splitlines() if line.startswith("Glide "))
     assert glide.endswith("not ranked: all 3 videos loop")
-    breaks = [(one.method, one.kind, one.frame) for one in found.results.breaks.itertuples()]
+    breaks = [(one.method, one.kind, one.frame) for one in new_report.results.breaks.itertuples()]
     assert breaks == [("glide", "loop", 12)] * 3
-    (loops,) = summarize_break_kinds(found.results.breaks).itertuples()
+    (loops,) = summarize_break_kinds(new_report.results.breaks).itertuples()
     assert (loops.kind, loops.videos, loops.frame) == ("loop", 3, 12)
 
 
 def test_every_format_warns_about_toy_models() -> None:
     data = data_of({"svd": [1.0] * 3, "seine": [2.0] * 3})
     settings = {"methods": {"svd": {"weights": "mini:svd"}, "seine": {"weights": "mini:seine"}}}
-    found = report_of(replace(data.info, settings=settings), data.results.records)
-    assert format_summary(found).startswith("Toy models, not the pretrained ones.\n")
-    assert "Toy models, not the pretrained ones." in format_results_latex(found)
+    new_report = report_of(replace(data.info, settings=settings), data.results.records)
+    assert format_summary(new_report).startswith("Toy models, not the pretrained ones.\n")
+    assert "Toy models, not the pretrained ones." in format_results_latex(new_report)
     settings["methods"]["seine"] = {"weights": "hub:seine"}
-    found = report_of(replace(data.info, settings=settings), data.results.records)
-    assert found.caveats[0] == "Svd: toy models, not the pretrained ones."
+    new_report = report_of(replace(data.info, settings=settings), data.results.records)
+    assert new_report.caveats[0] == "Svd: toy models, not the pretrained ones."
 
 
 def test_cuts_that_the_cut_metric_misses_are_reported_as_such() -> None:
@@ -683,15 +683,19 @@ def test_cuts_that_the_cut_metric_misses_are_reported_as_such() -> None:
     records = [
         replace(r, scores={**r.scores, "stillness": jump}) if r.key == "a-p1" else r for r in data.results.records
     ]
-    found = report_of(data.info, records)
-    assert [*describe_breaks(found.results, found.rows)] == ["A: one video has cuts that SCuts misses."]
+    new_report = report_of(data.info, records)
+    assert [*describe_breaks(new_report.results, new_report.rows)] == ["A: one video has cuts that SCuts misses."]
 
 
 def test_a_break_that_most_models_share_is_reported_once() -> None:
     data = data_of({name: [0.0] * 4 for name in "abc"})
     jump = StoredScore(0.0, {}, {"difference": [1.0] * 20 + [60.0] + [1.0] * 18}, "1")
-    found = report_of(data.info, [replace(r, scores={**r.scores, "stillness": jump}) for r in data.results.records])
-    assert [*describe_breaks(found.results, found.rows)] == ["3 of 3 models have cuts in most of their videos."]
+    new_report = report_of(
+        data.info, [replace(r, scores={**r.scores, "stillness": jump}) for r in data.results.records]
+    )
+    assert [*describe_breaks(new_report.results, new_report.rows)] == [
+        "3 of 3 models have cuts in most of their videos."
+    ]
 
 
 def test_a_selection_of_models_counts_only_their_prompts() -> None:
@@ -720,8 +724,8 @@ def test_models_with_the_same_breaks_share_a_sentence() -> None:
     records = [
         replace(r, scores={**r.scores, **jump}) if r.key in ("a-p1", "c-p2") else r for r in data.results.records
     ]
-    found = report_of(data.info, records)
-    assert describe_breaks(found.results, found.rows) == ("A and C, each: one video has cuts.",)
+    new_report = report_of(data.info, records)
+    assert describe_breaks(new_report.results, new_report.rows) == ("A and C, each: one video has cuts.",)
 
 
 @pytest.mark.parametrize(

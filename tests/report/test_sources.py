@@ -67,12 +67,12 @@ def test_a_model_without_shared_prompts_changes_no_verdict(tmp_path: Path) -> No
     speed = replace(WOBBLE, name="speed", title="Speed")
     others = [Prompt(f"other-{prompt.id}", f"another {prompt.text}") for prompt in PROMPTS]
     methods = ["svd", "seine", "opensora"]
-    about = replace(info("a", methods, prompts=[*PROMPTS, *others]), metrics=(WOBBLE, speed))
-    store = run(tmp_path / "a", about, {})
+    run_info = replace(info("a", methods, prompts=[*PROMPTS, *others]), metrics=(WOBBLE, speed))
+    store = run(tmp_path / "a", run_info, {})
     for number, method in enumerate(methods):
         for prompt in PROMPTS if number < 2 else others:
-            made = record(method, prompt, float(number))
-            store.save(replace(made, scores={**made.scores, "speed": made.scores["wobble"]}))
+            new_record = record(method, prompt, float(number))
+            store.save(replace(new_record, scores={**new_record.scores, "speed": new_record.scores["wobble"]}))
     pair = build_report(store, methods="svd,seine").comparisons["p_holm"].tolist()
     together = build_report(store)
     assert len(rows_by_title(together)) == 3
@@ -84,8 +84,8 @@ def test_a_formerly_ranked_metric_is_now_diagnostic(tmp_path: Path) -> None:
     store = run(tmp_path / "a", replace(info("a", ["svd", "seine"]), metrics=(WOBBLE, collapse)), {})
     for method, level in (("svd", 1.0), ("seine", 2.0)):
         for prompt in PROMPTS:
-            made = record(method, prompt, level)
-            store.save(replace(made, scores={**made.scores, "collapse": StoredScore(level, version="2")}))
+            new_record = record(method, prompt, level)
+            store.save(replace(new_record, scores={**new_record.scores, "collapse": StoredScore(level, version="2")}))
     assert [row.marks for row in build_report(store).rows] == [{"wobble": "second"}, {"wobble": "best"}]
 
 
@@ -99,13 +99,13 @@ def test_titles_from_earlier_releases_are_sanitized(tmp_path: Path) -> None:
 
 def test_a_later_command_replaces_only_its_own_model(tmp_path: Path) -> None:
     run(tmp_path / "a", info("a", ["pan", "svd"]), {"pan": 1.0, "svd": 1.0})
-    about = replace(info("a", ["svd"]), cells=tuple(f"svd/new-{prompt.id}" for prompt in PROMPTS))
-    store = run(tmp_path / "a", about, {})
+    run_info = replace(info("a", ["svd"]), cells=tuple(f"svd/new-{prompt.id}" for prompt in PROMPTS))
+    store = run(tmp_path / "a", run_info, {})
     for prompt in PROMPTS:
         store.save(record("svd", prompt, 7.0, key=f"new-{prompt.id}"))
-    found = rows_by_title(build_report(store))
-    assert (found["Svd"].scores["wobble"].mean, found["Svd"].planned) == (7.0, 3)
-    assert (found["Pan"].scores["wobble"].mean, found["Pan"].planned) == (2.0, 3)
+    rows = rows_by_title(build_report(store))
+    assert (rows["Svd"].scores["wobble"].mean, rows["Svd"].planned) == (7.0, 3)
+    assert (rows["Pan"].scores["wobble"].mean, rows["Pan"].planned) == (2.0, 3)
 
 
 def test_models_missing_from_run_json_are_shown(tmp_path: Path) -> None:
@@ -118,8 +118,8 @@ def test_models_missing_from_run_json_are_shown(tmp_path: Path) -> None:
     store.open(info("a", ["svd"]))
     for index, prompt in enumerate(PROMPTS):
         store.save(record("svd", prompt, 4.0 + index))
-    found = rows_by_title(build_report(store))
-    means = {title: (row.scores["wobble"].mean, row.planned) for title, row in found.items()}
+    rows = rows_by_title(build_report(store))
+    means = {title: (row.scores["wobble"].mean, row.planned) for title, row in rows.items()}
     assert means == {"Svd": (5.0, 3), "Pan": (2.0, 3), "Seine": (4.0, 2)}
     (store.path / "cells" / "pan" / "pan-fox-24.json").write_text("torn")
     assert rows_by_title(build_report(store))["Pan"].ok == 3  # the older record is used instead
@@ -130,9 +130,9 @@ def test_videos_with_other_prompts_seeds_or_length_are_omitted_with_a_note(tmp_p
     run(tmp_path / "a", info("a", ["naive"], frames=48), {"naive": 1.0}, frames=48)
     store = run(tmp_path / "a", info("a", ["svd"], prompts=PROMPTS[:2]), {"svd": 4.0})
     data = build_report(store)
-    found = rows_by_title(data)
-    assert list(found) == ["Svd", "Pan"]
-    assert (found["Pan"].ok, found["Pan"].planned, found["Pan"].scores["wobble"].mean) == (2, 2, 1.5)
+    rows = rows_by_title(data)
+    assert list(rows) == ["Svd", "Pan"]
+    assert (rows["Pan"].ok, rows["Pan"].planned, rows["Pan"].scores["wobble"].mean) == (2, 2, 1.5)
     text = "\n".join(data.notes)
     assert "Pan: 1 of its videos is not shown (generated with other prompts)." in text
     assert "Naive: 2 of its videos are not shown (generated with another length (48 frames))." in text
@@ -176,9 +176,9 @@ def test_several_folders_make_one_table(tmp_path: Path) -> None:
     other = run(tmp_path / "b", info("b", ["svd", "seine"]), {"seine": 2.0})
     for prompt in PROMPTS:
         other.save(record("svd", prompt, 9.0, key=f"svd-{prompt.id}-24-b"))
-    about = other.info()
-    cells = tuple(f"{cell}-b" if cell.startswith("svd/") else cell for cell in about.cells)
-    other.open(replace(about, cells=cells))
+    run_info = other.info()
+    cells = tuple(f"{cell}-b" if cell.startswith("svd/") else cell for cell in run_info.cells)
+    other.open(replace(run_info, cells=cells))
     data = build_report(first, other)
     means = {row.method: (row.title, row.scores["wobble"].mean) for row in data.rows}
     assert means == {
@@ -202,12 +202,12 @@ def test_the_same_model_in_two_folders_is_listed_once(tmp_path: Path) -> None:
 def test_a_table_can_be_made_in_parts(tmp_path: Path) -> None:
     """A method with the same settings on other prompts is one model. With other settings it is a separate model."""
     first = run(tmp_path / "a", info("a", ["svd"], prompts=PROMPTS[:2]), {"svd": 4.0})
-    about = info("b", ["svd"], prompts=PROMPTS[2:])
-    other = run(tmp_path / "b", about, {"svd": 10.0})
+    run_info = info("b", ["svd"], prompts=PROMPTS[2:])
+    other = run(tmp_path / "b", run_info, {"svd": 10.0})
     data = build_report(first, other)
     assert [(row.title, row.ok, row.scores["wobble"].mean) for row in data.rows] == [("Svd", 3, pytest.approx(19 / 3))]
     assert not [note for note in data.notes if "same prompts" in note]
-    other.open(replace(about, settings={**about.settings, "methods": {"svd": {"steps": 2}}}))
+    other.open(replace(run_info, settings={**run_info.settings, "methods": {"svd": {"steps": 2}}}))
     assert list(rows_by_title(build_report(first, other))) == ["Svd", "Svd (b)"]
 
 
@@ -225,12 +225,12 @@ def test_overlapping_runs_of_one_model_are_merged(tmp_path: Path) -> None:
     small = run(tmp_path / "small", info("small", ["svd"], prompts=PROMPTS[:2]), {"svd": 4.0})
     large = run(tmp_path / "large", info("large", ["svd"]), {"svd": 4.0})
     shine = replace(WOBBLE, name="shine", title="Shine")
-    about = replace(large.info(), metrics=(WOBBLE, shine))
-    large.open(about)
+    run_info = replace(large.info(), metrics=(WOBBLE, shine))
+    large.open(run_info)
     for index, prompt in enumerate(PROMPTS):
         score = StoredScore(float(index), {}, {}, "1", "", {"scale": 1.0})
-        made = record("svd", prompt, 4.0 + index)
-        large.save(replace(made, scores={**made.scores, "shine": score}))
+        new_record = record("svd", prompt, 4.0 + index)
+        large.save(replace(new_record, scores={**new_record.scores, "shine": score}))
     for stores in ((small, large), (large, small)):
         (row,) = build_report(*stores).rows
         assert (row.method, row.title, row.ok, row.planned) == ("svd", "Svd", 3, 3)
@@ -315,18 +315,20 @@ def shown(tmp_path: Path) -> Store:
     """Two models of external videos with unknown prompts. All files are outside the results folder."""
     store = run(tmp_path / "a", replace(info("a", []), prompts=(), prompt_set="of the videos", settings={}), {})
     cells, method_infos = [], {}
-    for row in ("one", "two"):
-        method_infos[row] = external_method_info(row, row.title())
+    for model in ("one", "two"):
+        method_infos[model] = external_method_info(model, model.title())
         for level in (40, 80, 120):
-            path = film(tmp_path / f"{row} {level}.mkv", level + len(method_infos))
-            key = f"{row}-{level}"
-            cells.append(f"{row}/{key}")
-            about = {"source": str(path), "content": content_hash(path), "video_bytes": path.stat().st_size}
-            made = record(row, Prompt(path.stem, ""), level, key=key, start="", video_sha256=file_digest(path), **about)
+            path = film(tmp_path / f"{model} {level}.mkv", level + len(method_infos))
+            key = f"{model}-{level}"
+            cells.append(f"{model}/{key}")
+            fields = {"source": str(path), "content": content_hash(path), "video_bytes": path.stat().st_size}
+            new_record = record(
+                model, Prompt(path.stem, ""), level, key=key, start="", video_sha256=file_digest(path), **fields
+            )
             store.open(
                 replace(store.info(), methods=tuple(method_infos), method_infos=method_infos, cells=tuple(cells))
             )
-            store.save(made)
+            store.save(new_record)
     return store
 
 
@@ -373,9 +375,9 @@ def test_a_bundle_of_several_folders_round_trips(tmp_path: Path) -> None:
     stores = [run(tmp_path / name, info(name, [method]), {}) for name, method in (("a", "svd"), ("b", "pan"))]
     for store, method in zip(stores, ("svd", "pan"), strict=True):
         for level, prompt in enumerate(PROMPTS, start=40):
-            made = record(method, prompt, 3.0)
-            path = film(store.video_path(made), level)
-            store.save(replace(made, video_sha256=file_digest(path), video_bytes=path.stat().st_size))
+            new_record = record(method, prompt, 3.0)
+            path = film(store.video_path(new_record), level)
+            store.save(replace(new_record, video_sha256=file_digest(path), video_bytes=path.stat().st_size))
     write_report(*stores, folder=tmp_path / "both", options=ReportOptions(bundle=tmp_path / "both.zip"))
     back = gather([unpack(tmp_path / "both.zip", tmp_path / "back")])
     assert back.info.methods == ("svd", "pan")

@@ -172,10 +172,10 @@ def test_loading_time_is_excluded_from_the_first_chunk_latency() -> None:
 )
 def test_times_that_include_loading_are_labeled(known: dict[str, float | None], release: str) -> None:
     """The first times are from a program started once per video, the others from a method in an earlier release."""
-    info, anew = run_info(("a",), Path("none")), {"generation_seconds": 60.0, "cold": 1.0, **known}
+    info, cold_start = run_info(("a",), Path("none")), {"generation_seconds": 60.0, "cold": 1.0, **known}
     names = []
     for last in (1.0, 0.0):
-        costs = (anew, {**anew, "cold": last})
+        costs = (cold_start, {**cold_start, "cold": last})
         made = zip(PROMPTS, costs, strict=False)
         records = [record("a", prompt, 1.0, cost=cost, release=release) for prompt, cost in made]
         names.append(format_cost_label(report_of(info, records).rows[0]))

@@ -83,8 +83,8 @@ def estimate_strengths(by_prompt: Mapping[str, Wins], *, seed: int = 0) -> dict[
     """
     models = sorted({model for wins in by_prompt.values() for pair in wins for model in pair})
     won = np.array([[[wins.get((a, b), 0.0) for b in models] for a in models] for wins in by_prompt.values()])
-    draws = np.random.default_rng(seed).integers(0, len(won), size=(STRENGTH_RESAMPLES, len(won)))
-    replicates = [fit_strengths(won[draw].sum(axis=0)) for draw in draws]
+    resamples = np.random.default_rng(seed).integers(0, len(won), size=(STRENGTH_RESAMPLES, len(won)))
+    replicates = [fit_strengths(won[resample].sum(axis=0)) for resample in resamples]
     lows, highs = np.quantile(replicates, [(1 - LEVEL) / 2, (1 + LEVEL) / 2], axis=0).tolist()
     values = fit_strengths(won.sum(axis=0)).tolist()
     games = won.sum(axis=(0, 1)) + won.sum(axis=(0, 2))

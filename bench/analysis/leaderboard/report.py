@@ -125,7 +125,7 @@ class Report:
                 titles.setdefault(row.profile, []).append(row.title)
         if len(titles) < 2:
             return next(iter(titles), self.info.profile)
-        return "; ".join(f"{profile} for {', '.join(rows)}" for profile, rows in titles.items())
+        return "; ".join(f"{profile} for {', '.join(model_titles)}" for profile, model_titles in titles.items())
 
     @property
     def steps(self) -> dict[int, TableRow]:
@@ -297,8 +297,8 @@ def _load_catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, tuple[s
 
     A plugin file listed in run.json is untrusted. It is imported only if this user has passed it to a command before.
     """
-    given = {PurePath(file).name for file in named}
-    others = [file for file in info.plugins if PurePath(file).name not in given]
+    given_names = {PurePath(file).name for file in named}
+    others = [file for file in info.plugins if PurePath(file).name not in given_names]
     trusted = [file for file in others if is_trusted_plugin(file)]
     try:
         catalog = find_plugins([*named, *trusted])

@@ -270,7 +270,7 @@ def _compare_metrics(
     paired = [*chain(*zip(*runs.pair_videos(results), strict=True))]
     obstacles = {metric.name: runs.why_incomparable(paired, metric.name) for metric in metrics}
     tested = compare_pairs(
-        {name: () if why else (NEW, OLD) for name, why in obstacles.items()},
+        {name: () if obstacle else (NEW, OLD) for name, obstacle in obstacles.items()},
         metrics,
         results.scores,
         durations=results.durations,

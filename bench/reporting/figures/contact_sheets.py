@@ -35,7 +35,7 @@ CAPTION_LINES = 4
 def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> None:
     """Write a contact sheet for every model, and `together.png` if several models have a video of the first prompt."""
     finished = [record for record in report.results.records if record.status == "ok"]
-    together = []
+    combined = []
     with report_style():
         for row in report.rows:
             records = [record for record in finished if record.method == row.method and record.key in previews.by_key]
@@ -44,9 +44,9 @@ def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> Non
                 _draw_sheet(strips, f"contact-{quote(row.method, safe='')[:100]}.png", folder)
             for record in records:
                 if (record.prompt_key, record.seed) == (finished[0].prompt_key, finished[0].seed):
-                    together.append((row.title, previews.by_key[record.key]))
-        if len(together) > 1:
-            _draw_sheet(together, "together.png", folder)
+                    combined.append((row.title, previews.by_key[record.key]))
+        if len(combined) > 1:
+            _draw_sheet(combined, "together.png", folder)
 
 
 def _choose_caption(record: Record) -> str:
@@ -67,8 +67,8 @@ def _draw_sheet(rows: Sequence[tuple[str, Preview]], name: str, folder: ReportFo
     height = 2 * MARGIN + ROW_PITCH * len(rows)
     sheet = Image.new("RGB", (2 * MARGIN + TEXT_WIDTH + max(strip.width for strip in strips), height), "white")
     sheet.paste(_draw_captions([caption for caption, _ in rows], height))
-    for place, strip in enumerate(strips, start=1):
-        sheet.paste(strip, (MARGIN + TEXT_WIDTH, MARGIN + ROW_PITCH * place - STRIP_HEIGHT))
+    for position, strip in enumerate(strips, start=1):
+        sheet.paste(strip, (MARGIN + TEXT_WIDTH, MARGIN + ROW_PITCH * position - STRIP_HEIGHT))
     with folder.replacing(name) as temporary:
         sheet.save(temporary, format="PNG", compress_type=zlib.Z_RLE)  # The fastest strategy that suits photos.
 
@@ -80,8 +80,8 @@ def _draw_captions(captions: Sequence[str], height: int) -> Image:
 
     width = MARGIN + TEXT_WIDTH
     figure = create_figure(width / DPI, height / DPI)
-    for place, caption in enumerate(captions, start=1):
-        middle = 1 - (MARGIN + ROW_PITCH * place - STRIP_HEIGHT / 2) / height
+    for position, caption in enumerate(captions, start=1):
+        middle = 1 - (MARGIN + ROW_PITCH * position - STRIP_HEIGHT / 2) / height
         lines = "\n".join(_wrap(escape_label(caption)))
         figure.text(MARGIN / width, middle, lines, va="center", fontsize=9, fontweight="bold")
     canvas = FigureCanvasAgg(figure)

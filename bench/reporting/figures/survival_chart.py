@@ -156,13 +156,13 @@ def _draw_panels(report: Report) -> Figure:
     figure = create_figure(PANEL_INCHES[0] * PANEL_COLUMNS, height)
     figure.subplots_adjust(left=0.09, right=0.98, bottom=0.5 / height, top=1 - 0.35 / height, hspace=0.6, wspace=0.12)
     rows = {row.method: row for row in report.rows}
-    for place, model in enumerate(order_survival_curves(report)):
-        axes = figure.add_subplot(panel_rows, PANEL_COLUMNS, place + 1)
+    for position, model in enumerate(order_survival_curves(report)):
+        axes = figure.add_subplot(panel_rows, PANEL_COLUMNS, position + 1)
         _plot_curve(axes, report, model, None)
         _format_axes(axes, report)
         title = textwrap.fill(format_legend_label(rows[model.row.method]), PANEL_TITLE_LENGTH)
         axes.set_title(title, fontsize=8, pad=4, y=1.0)
-        axes.tick_params(labelleft=place % PANEL_COLUMNS == 0, labelsize=8)
+        axes.tick_params(labelleft=position % PANEL_COLUMNS == 0, labelsize=8)
     figure.supxlabel(_label_time_axis(report), fontsize=9)
     figure.supylabel("videos not yet degraded", fontsize=9)
     return figure

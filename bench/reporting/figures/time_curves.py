@@ -99,9 +99,9 @@ def _draw_heat_map(report: Report, metric: MetricInfo, lines: ModelCurves) -> Fi
     width = first["stop_seconds"] - first["start_seconds"]
     count = round(max(line["stop_seconds"].max() for line in lines.values()) / width)
     values = np.full((len(rows), count), np.nan)
-    for place, row in enumerate(rows):
+    for position, row in enumerate(rows):
         line = lines[row.method]
-        values[place, (line["start_seconds"] / width).round().astype(int)] = line["mean"]
+        values[position, (line["start_seconds"] / width).round().astype(int)] = line["mean"]
     height = 0.9 + 0.15 * len(rows)
     figure = create_figure(FIGURE_WIDTH, height)
     figure.subplots_adjust(left=0.48, right=0.93, top=1 - 0.4 / height, bottom=0.45 / height)

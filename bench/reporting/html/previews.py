@@ -193,6 +193,6 @@ def _draw_strip(thumbnails: Sequence[Frames], path: Path) -> None:
 
     pitch = thumbnails[0].shape[1] + STRIP_GAP
     row = Image.new("RGB", (len(thumbnails) * pitch - STRIP_GAP, STRIP_HEIGHT), "white")
-    for place, thumbnail in enumerate(thumbnails):
-        row.paste(Image.fromarray(thumbnail), (place * pitch, 0))
+    for position, thumbnail in enumerate(thumbnails):
+        row.paste(Image.fromarray(thumbnail), (position * pitch, 0))
     row.save(path, format="JPEG", quality=92, subsampling=0)

@@ -39,7 +39,7 @@ def describe_skipped_checks(reasons: Mapping[str, str]) -> list[str]:
         >>> describe_skipped_checks({"scuts": "the video has one frame"})
         ['Not checked: scuts (the video has one frame).']
     """
-    checks = {gauge.metric: f"whether {KINDS[gauge.kind]}" for gauge in GAUGES}
+    checks = {drift_rule.metric: f"whether {KINDS[drift_rule.kind]}" for drift_rule in GAUGES}
     return [f"Not checked: {checks.get(name, name)} ({reason})." for name, reason in reasons.items()]
 
 

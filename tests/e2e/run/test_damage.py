@@ -107,10 +107,10 @@ def test_verify_reads_everything_and_changes_nothing(here: Path, capsys: pytest.
     before = {p: (p.lstat().st_mtime_ns, p.lstat().st_size) for p in Path("out").rglob("*")}
     capsys.readouterr()
     assert call("verify", "out") == 4
-    said = capsys.readouterr().out
+    output = capsys.readouterr().out
     for path in ("out/run.json", str(record), "out/cells/walk/pipe.json", str(start.with_suffix(".mkv"))):
-        assert f"{path}: " in said
-    assert said.endswith("out: 1 records, 1 videos, 3 first chunks: 4 corrupt\n")
+        assert f"{path}: " in output
+    assert output.endswith("out: 1 records, 1 videos, 3 first chunks: 4 corrupt\n")
     assert before == {p: (p.lstat().st_mtime_ns, p.lstat().st_size) for p in Path("out").rglob("*")}
 
 
@@ -136,5 +136,5 @@ def test_corrupt_first_chunk_is_not_passed_to_a_method(
                 os.mkfifo(path)
     assert call(*arguments("--set", without_weights)) == 1
     assert {record.status for record in Store("out").records()} == {"skipped"}
-    assert "first chunks]" not in (said := capsys.readouterr().err)
-    assert "out/starts/" in said
+    assert "first chunks]" not in (stderr := capsys.readouterr().err)
+    assert "out/starts/" in stderr

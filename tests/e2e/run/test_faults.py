@@ -48,9 +48,9 @@ def test_skipped_videos_are_generated_once_weights_are_fetched(
     assert command(*options, methods="faulty,still") == 0
     assert "4 videos ok, 4 skipped" in capsys.readouterr().out
     assert command(*options, methods="faulty,still") == 0
-    said = capsys.readouterr()
-    assert "4 videos ok, 4 skipped" in said.out
-    assert "[4/4 videos] faulty" in said.err
+    captured = capsys.readouterr()
+    assert "4 videos ok, 4 skipped" in captured.out
+    assert "[4/4 videos] faulty" in captured.err
     assert call(*arguments(*options, "--dry-run", methods="faulty,still")) == 0
     assert "4 videos to generate" in capsys.readouterr().out
     Path("fetched").touch()
@@ -68,14 +68,14 @@ def test_skipped_scores_are_computed_once_weights_are_fetched(
     with monkeypatch.context() as unread:
         unread.setattr("bench.execution.worker.read_verified_video", None)  # without a metric, no video is read
         assert command(*options) == 1
-    said = capsys.readouterr()
-    assert "4 videos ok, darkness not computed. " in said.out
-    assert "error: requested metrics were not computed: darkness" in said.err
+    captured = capsys.readouterr()
+    assert "4 videos ok, darkness not computed. " in captured.out
+    assert "error: requested metrics were not computed: darkness" in captured.err
     Path("fetched").touch()
-    made = videos("out")
+    hashes = videos("out")
     assert command(*options) == 0
     assert "out: 4 videos ok. " in capsys.readouterr().out
-    assert videos("out") == made
+    assert videos("out") == hashes
     assert command(*options) == 0
     assert "videos]" not in capsys.readouterr().err
 
@@ -108,17 +108,17 @@ def test_a_method_without_its_weights_is_skipped_before_the_run_and_keeps_its_vi
     Path("weights/me/mine").mkdir(parents=True)
     options = ["--plugin", "networked.py", "--weights-dir", "weights"]
     assert command(*options, methods="networked,still") == 0
-    made = videos("out")
+    hashes = videos("out")
     first, _ = sorted(Path("out/cells/networked").glob("*.json"))
     first.unlink()
     Path("weights/me/mine").rmdir()
     capsys.readouterr()
     assert command(*options, "--redo", "all", methods="networked,still") == 0
-    said = capsys.readouterr()
-    assert "3 videos ok, 1 skipped" in said.out
-    assert "1 x no me/mine" in said.err
-    assert "[2/2 videos] still" in said.err
-    assert videos("out") == made
+    captured = capsys.readouterr()
+    assert "3 videos ok, 1 skipped" in captured.out
+    assert "1 x no me/mine" in captured.err
+    assert "[2/2 videos] still" in captured.err
+    assert videos("out") == hashes
     assert command(*options, methods="networked,still") == 0
     assert "videos]" not in capsys.readouterr().err
     Path("weights/me/mine").mkdir()

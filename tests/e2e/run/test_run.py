@@ -155,12 +155,12 @@ def test_the_same_command_again_does_nothing_and_loads_nothing(here: Path) -> No
     script = (
         f"import sys; from bench.cli import main\ntry: main({arguments()!r})\nfinally: print('torch' in sys.modules)"
     )
-    began = processor_seconds()
-    answer = subprocess.run(
+    start_time = processor_seconds()
+    result = subprocess.run(
         [sys.executable, "-c", script], env=environment(), capture_output=True, text=True, check=True
     )
-    assert processor_seconds() - began < 3
-    assert answer.stdout.endswith("\nout: 2 videos ok. Next: python -m bench report --out out\nFalse\n")
+    assert processor_seconds() - start_time < 3
+    assert result.stdout.endswith("\nout: 2 videos ok. Next: python -m bench report --out out\nFalse\n")
     assert before == {path: path.stat().st_mtime_ns for path in Path("out").glob("cells/*/*")}
 
 
@@ -347,9 +347,9 @@ def test_another_list_of_prompts_in_the_same_folder_keeps_the_means(here: Path) 
 def test_a_duplicate_prompt_is_generated_once(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     Path("p.txt").write_text("A\nB\nA\n")
     assert call(*arguments("--dry-run")) == 0
-    said = capsys.readouterr()
-    assert "p.txt repeats 1 of its prompts" in said.err
-    assert "walk   2 " in said.out
+    captured = capsys.readouterr()
+    assert "p.txt repeats 1 of its prompts" in captured.err
+    assert "walk   2 " in captured.out
 
 
 def test_no_first_chunk_is_generated_if_no_method_needs_it(tmp_path: Path) -> None:
@@ -410,8 +410,8 @@ def test_help_and_lists_load_nothing_heavy(words: list[str]) -> None:
         "finally: print(sorted({'torch', 'diffusers', 'cv2', 'av', 'matplotlib', 'open_clip'} & sys.modules.keys()))"
     )
     options: dict[str, Any] = {"env": environment(), "capture_output": True, "text": True, "check": True}
-    answer = subprocess.run([sys.executable, "-c", script], **options)
-    assert answer.stdout.endswith("[]\n")
+    result = subprocess.run([sys.executable, "-c", script], **options)
+    assert result.stdout.endswith("[]\n")
 
 
 def test_run_json_is_written_before_the_first_video(here: Path) -> None:

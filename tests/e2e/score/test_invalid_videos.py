@@ -41,8 +41,8 @@ def test_video_modified_during_scoring_is_reported(here: Path, monkeypatch: pyte
         Path("a.mkv").write_bytes(Path("b.mkv").read_bytes())
 
     monkeypatch.setattr(VideoReader, "frames", frames)
-    found = score("a.mkv", "--executor", "serial", code=1)
-    assert "changed while the command ran" in str(found)
+    result = score("a.mkv", "--executor", "serial", code=1)
+    assert "changed while the command ran" in str(result)
 
 
 def test_invalid_files_are_quarantined_and_counted(here: Path) -> None:

@@ -69,9 +69,9 @@ def test_name_with_line_breaks_and_control_characters_prints_on_one_line(here: P
 def test_videos_without_prompts_can_be_told_apart_in_the_tables(here: Path) -> None:
     with VideoWriter(Path("c.mkv"), 8.0) as video:
         video.write(np.full((6, 32, 32, 3), 50, np.uint8))
-    for place, name in (("w/a/0001.mkv", "a.mkv"), ("w/b/0001.mkv", "b.mkv"), ("w/b/c/2.mkv", "c.mkv")):
-        Path(place).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(name, place)
+    for relative_path, name in (("w/a/0001.mkv", "a.mkv"), ("w/b/0001.mkv", "b.mkv"), ("w/b/c/2.mkv", "c.mkv")):
+        Path(relative_path).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(name, relative_path)
     shutil.copy("text.mp4", "w/b/2.mp4")
     score("w/*/*.mkv", "w/b/c/2.mkv", "w/b/2.mp4", "--method", "mine", code=1)
     assert [record["prompt"]["id"] for record in load_records()] == ["a/0001", "b/0001", "b/c/2", "b/2"]

@@ -54,24 +54,24 @@ def scored(rows: Path, *names: str, **options: object) -> dict[str, list[float |
 
 
 def test_every_model_is_compared_with_the_reference(rows: Path) -> None:
-    found = scored(rows, "int4", "same", reference=rows / "bf16", prompts=["a boat", "a fox"])
-    assert found["same"] == [IDENTICAL_PSNR] * 2
-    assert found["int4"] == pytest.approx([10 * np.log10(255**2 / 2)] * 2)  # half of the frames are 2 levels off
-    assert np.isnan(found["bf16"]).all()
+    result = scored(rows, "int4", "same", reference=rows / "bf16", prompts=["a boat", "a fox"])
+    assert result["same"] == [IDENTICAL_PSNR] * 2
+    assert result["int4"] == pytest.approx([10 * np.log10(255**2 / 2)] * 2)  # half of the frames are 2 levels off
+    assert np.isnan(result["bf16"]).all()
 
 
 def test_the_reference_is_not_excluded_for_having_no_score(rows: Path) -> None:
     words = [rows / "int4", "--reference", rows / "bf16", "--metrics", "psnr", "--out", rows / "out"]
     call("score", *map(str, [*words, "--json", rows / "scores.json"]))
-    assert [row["excluded"] for row in json.loads((rows / "scores.json").read_text())["rows"]] == [0, 0]
+    assert [model["excluded"] for model in json.loads((rows / "scores.json").read_text())["rows"]] == [0, 0]
 
 
 def test_report_says_how_long_each_model_matches_the_reference(rows: Path, blank_figures: None) -> None:
     scored(rows, "int4", "same", reference=rows / "bf16", prompts=["a boat", "a fox"])
     folder = report(rows / "out").parent
-    answer = (folder / "table1.txt").read_text()
-    assert "same is identical to bf16." in answer
-    assert "int4 follows bf16 for all 2 s (PSNR above 25 dB)." in answer
+    table_text = (folder / "table1.txt").read_text()
+    assert "same is identical to bf16." in table_text
+    assert "int4 follows bf16 for all 2 s (PSNR above 25 dB)." in table_text
     table = pd.read_csv(folder / "fidelity.csv").set_index(["method", "metric"]).value
     assert table["int4", "psnr"] == pytest.approx(10 * np.log10(255**2 / 2))
 
@@ -87,9 +87,9 @@ def test_every_table_labels_its_first_seconds_columns(rows: Path, blank_figures:
 
 def test_videos_without_prompts_pair_by_their_names_in_the_report_too(rows: Path, blank_figures: None) -> None:
     scored(rows, "int4", reference=rows / "bf16")
-    answer = (report(rows / "out").parent / "table1.txt").read_text()
-    assert "cannot be compared" not in answer
-    assert "int4 follows bf16" in answer
+    table_text = (report(rows / "out").parent / "table1.txt").read_text()
+    assert "cannot be compared" not in table_text
+    assert "int4 follows bf16" in table_text
 
 
 def test_scored_reference_can_be_given_by_model_name(rows: Path) -> None:
@@ -101,12 +101,12 @@ def test_scored_reference_can_be_given_by_model_name(rows: Path) -> None:
 
 def test_changed_reference_video_is_compared_again(rows: Path) -> None:
     scored(rows, "same", reference=rows / "bf16")
-    for picture in (rows / "bf16" / "fox").iterdir():
-        picture.unlink()
+    for image_file in (rows / "bf16" / "fox").iterdir():
+        image_file.unlink()
     (rows / "bf16" / "fox").rmdir()
     video(rows / "bf16" / "fox", added=4)
-    found = scored(rows, "same", reference=rows / "bf16")["same"]
-    assert sorted(found) == [pytest.approx(10 * np.log10(255**2 / 8)), IDENTICAL_PSNR]
+    result = scored(rows, "same", reference=rows / "bf16")["same"]
+    assert sorted(result) == [pytest.approx(10 * np.log10(255**2 / 8)), IDENTICAL_PSNR]
 
 
 @pytest.mark.parametrize(
@@ -132,10 +132,10 @@ def test_a_method_can_be_the_reference(tmp_path: Path) -> None:
 
 def test_gate_compares_videos_with_their_reference(rows: Path) -> None:
     scored(rows, "bf16", "int4", "same", prompts=["a boat", "a fox"])
-    old, new, same = (f"{rows}/out:{row}" for row in ("bf16", "int4", "same"))
-    found = bench.compare(old, new, margin={"psnr": 46}, reference=True)
-    assert found.table.new.item() == pytest.approx(10 * np.log10(255**2 / 2))
-    assert found.failures == {"psnr": ("45.12 is beyond the margin of 46",)}
+    old, new, same = (f"{rows}/out:{model}" for model in ("bf16", "int4", "same"))
+    comparison = bench.compare(old, new, margin={"psnr": 46}, reference=True)
+    assert comparison.table.new.item() == pytest.approx(10 * np.log10(255**2 / 2))
+    assert comparison.failures == {"psnr": ("45.12 is beyond the margin of 46",)}
     assert bench.compare(old, new, margin={"psnr": 45}, reference=True).passed
     assert bench.compare(old, same, margin="psnr=46,ssim=1", reference=True).table.verdict.tolist() == ["equal"] * 2
     files = ["--json", f"{rows}/gate.json", "--junit", f"{rows}/gate.xml"]
@@ -174,10 +174,10 @@ def test_the_terminal_says_what_is_identical_and_why_videos_are_rejected(
     refused = "short: 1 video is not compared with bf16: the reference is longer"
     for _ in range(2):  # also where nothing is left to do
         assert call(*words, "--reference", f"{rows}/bf16") == 0
-        said = capsys.readouterr()
-        assert refused in said.err
-        assert "identical" in said.out
-        assert " 200" not in said.out
+        captured = capsys.readouterr()
+        assert refused in captured.err
+        assert "identical" in captured.out
+        assert " 200" not in captured.out
     assert refused in (report(rows / "out").parent / "table1.txt").read_text()
 
 
@@ -185,9 +185,9 @@ def test_video_shorter_than_a_second_can_diverge(tmp_path: Path, blank_figures: 
     video(tmp_path / "bf16" / "fox", frames=12)
     video(tmp_path / "far" / "fox", added=50, frames=12)
     scored(tmp_path, "far", reference=tmp_path / "bf16", fps=16)
-    answer = (report(tmp_path / "out").parent / "table1.txt").read_text()
-    assert answer.split()[:4] == ["model", "PSNR", "0–0.8", "s"]
-    assert "far diverges from bf16 in the first second" in answer
+    table_text = (report(tmp_path / "out").parent / "table1.txt").read_text()
+    assert table_text.split()[:4] == ["model", "PSNR", "0–0.8", "s"]
+    assert "far diverges from bf16 in the first second" in table_text
 
 
 def test_videos_that_cannot_be_compared_are_not_read_to_the_end() -> None:
@@ -249,8 +249,8 @@ def test_a_metric_that_was_named_and_compared_no_pair_fails_the_command(rows: Pa
 
 def test_reference_model_can_be_the_old_version_in_a_gate(rows: Path, blank_figures: None) -> None:
     score([rows / "same"], metrics="psnr,scuts", reference=rows / "bf16", out=rows / "out")
-    found = bench.compare(f"{rows}/out:bf16", f"{rows}/out:same")
-    assert (found.passed, found.table["metric"].tolist()) == (True, ["scuts"])
+    comparison = bench.compare(f"{rows}/out:bf16", f"{rows}/out:same")
+    assert (comparison.passed, comparison.table["metric"].tolist()) == (True, ["scuts"])
     report(rows / "out", bundle=rows / "b.zip")
     with pytest.raises(ConfigError, match=r"has none\. Pass the results folder instead"):
         bench.compare(f"{rows}/b.zip:bf16", f"{rows}/b.zip:same", reference=True)

@@ -29,9 +29,9 @@ def write_rows(names, lost=(), sidecar="", num_frames=4):
     """Write the rows `base` and `fast` with different content per name. `lost` lists files such as "fast/a" to omit."""
     for index, name in enumerate(names):
         frames = np.random.default_rng(index).integers(0, 200, (num_frames, 16, 16, 3), dtype=np.uint8)
-        for row, offset in (("base", 0), ("fast", 2)):
-            if f"{row}/{name}" not in lost:
-                path = Path(row, f"{name}.mkv")
+        for model, offset in (("base", 0), ("fast", 2)):
+            if f"{model}/{name}" not in lost:
+                path = Path(model, f"{name}.mkv")
                 path.parent.mkdir(parents=True, exist_ok=True)
                 with VideoWriter(path, 8.0) as video:
                     video.write(frames + np.uint8(offset))
@@ -56,8 +56,8 @@ def test_equal_file_names_in_different_folders_are_different_videos(paths, optio
     write_rows([f"idx_{prompt:04}/{sample:04}" for prompt in (0, 1) for sample in (0, 1)])
     if isinstance(paths, list):  # The reference is the name of a row here, not a folder.
         Path("videos").mkdir()
-        for row in ("fast", "base"):
-            Path(row).rename(Path("videos", row))
+        for model in ("fast", "base"):
+            Path(model).rename(Path("videos", model))
         paths = [f"videos/{path}" for path in paths]
     assert fast_scores(paths, **options).value.tolist() == [RIGHT_PARTNER] * 4
 

@@ -71,9 +71,9 @@ def test_plugin_metric_is_scored_unless_other_metrics_are_requested(
                     *options,
                 ]
             )
-        said = capsys.readouterr()
-        assert ("brightness" in said.out) == scored
-        assert ("plugin metric brightness is not scored" in said.err) != scored
+        captured = capsys.readouterr()
+        assert ("brightness" in captured.out) == scored
+        assert ("plugin metric brightness is not scored" in captured.err) != scored
 
 
 def test_files_folders_and_globs_are_scored(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -217,9 +217,9 @@ def test_results_are_printed_even_if_the_json_cannot_be_written(
 
     monkeypatch.setattr("bench.reporting.terminal.scores_table.write_results", full)
     score("a.mkv", code=4)
-    said = capsys.readouterr()
-    assert "a.mkv" in said.out
-    assert "No space left" in said.err
+    captured = capsys.readouterr()
+    assert "a.mkv" in captured.out
+    assert "No space left" in captured.err
 
 
 def test_globs_pair_with_prompts_in_the_order_of_numbers(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -242,9 +242,9 @@ def test_a_dry_run_says_what_would_be_scored_and_changes_nothing(
     words = ["score", "[ab].mkv", "--metrics", "brightness", "--plugin", "plugin.py", "--executor", "serial"]
     before = sorted(Path().rglob("*"))
     main([*words, "--dry-run"])
-    said = capsys.readouterr().out
-    assert "2 videos to score, 0 to score again, by this process" in said
-    assert "results/scores has no timings yet for" in said
+    output = capsys.readouterr().out
+    assert "2 videos to score, 0 to score again, by this process" in output
+    assert "results/scores has no timings yet for" in output
     main([*words, "--dry-run", "--shard", "2/2"])
     assert "1 videos to score" in capsys.readouterr().out
     assert sorted(Path().rglob("*")) == before
@@ -252,9 +252,9 @@ def test_a_dry_run_says_what_would_be_scored_and_changes_nothing(
     replace_stored_score(10.0, 99.0)
     capsys.readouterr()
     main([*words, "--dry-run", "--set", "metrics.brightness.limit=7"])
-    said = capsys.readouterr().out
-    assert "1 videos to score, 1 to score again" in said
-    assert [line.split()[1:4] for line in said.splitlines() if line.startswith(f"{here.name} ")] == [["2", "1", "1"]]
+    output = capsys.readouterr().out
+    assert "1 videos to score, 1 to score again" in output
+    assert [line.split()[1:4] for line in output.splitlines() if line.startswith(f"{here.name} ")] == [["2", "1", "1"]]
     assert [record["scores"]["brightness"]["value"] for record in load_records()] == [99.0]
 
 
@@ -270,8 +270,8 @@ def test_a_dry_run_names_the_metrics_whose_weights_are_missing(
 ) -> None:
     monkeypatch.setattr("bench.planning.readiness.find_weights", lambda *_: None)
     main(["score", "a.mkv", "--metrics", "mawe,scuts,clip", "--dry-run"])
-    said = capsys.readouterr().out
-    assert "skipping mawe and clip: weights are missing. Run `python -m bench fetch mawe clip`" in said
+    output = capsys.readouterr().out
+    assert "skipping mawe and clip: weights are missing. Run `python -m bench fetch mawe clip`" in output
     main(["score", "a.mkv", "--metrics", "mawe,scuts", "--flow", "dis", "--dry-run"])
     assert "skipping" not in capsys.readouterr().out
 
@@ -282,10 +282,10 @@ def test_moved_video_is_missing_not_corrupt(here: Path, capsys: pytest.CaptureFi
     capsys.readouterr()
     with pytest.raises(SystemExit) as end:
         main(["verify", "results/scores"])
-    said = capsys.readouterr().out
+    output = capsys.readouterr().out
     assert end.value.code == 0
-    assert "a.mkv: moved or deleted. Its scores are intact" in said
-    assert said.endswith("2 records, 1 videos, 0 first chunks, 1 external videos moved: all intact\n")
+    assert "a.mkv: moved or deleted. Its scores are intact" in output
+    assert output.endswith("2 records, 1 videos, 0 first chunks, 1 external videos moved: all intact\n")
 
 
 def test_shards_partition_external_videos(here: Path, capsys: pytest.CaptureFixture[str]) -> None:

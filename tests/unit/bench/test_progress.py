@@ -23,10 +23,10 @@ CELLS = {method: Cell(method, method, Prompt("p1", "a ball"), 0, "start") for me
 
 def test_each_task_prints_one_line_with_speed_and_remaining_time(capsys: Any) -> None:
     still, svd = (Task("video", cell) for cell in CELLS.values())
-    made = Record("still", "still", "Still", still.cell.prompt, 0, "ok", num_frames=20)
+    new_record = Record("still", "still", "Still", still.cell.prompt, 0, "ok", num_frames=20)
     display = ProgressDisplay()
     with display.phase("cells", [still, svd, svd], workers=1):
-        display.done(Outcome(still, "ok", "", 2.0, made))
+        display.done(Outcome(still, "ok", "", 2.0, new_record))
         display.note("svd is slow")
         display.done(Outcome(svd, "failed", "no \x1bluck", 6.0))
     first, note, second = capsys.readouterr().err.splitlines()
@@ -116,7 +116,7 @@ def test_missing_weights_suggest_a_weightless_setting() -> None:
         "clip": StoredScore(None, status="skipped", settings={"clip_model": "ViT-B-32"}),
         "seams": StoredScore(None, status="skipped", settings={"flow": "raft_large", "clip_model": "ViT-B-32"}),
     }
-    made = Record("a", "ours", "Ours", Prompt("p1", "a ball"), 0, "ok", num_frames=20, scores=lost)
-    assert suggest_weightless_options([made]) == [
+    new_record = Record("a", "ours", "Ours", Prompt("p1", "a ball"), 0, "ok", num_frames=20, scores=lost)
+    assert suggest_weightless_options([new_record]) == [
         "To score mawe and seams without weights, use --flow dis (less accurate optical flow).",
     ]

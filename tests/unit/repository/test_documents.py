@@ -57,23 +57,27 @@ def unknown_words(module: str, words: list[str]) -> list[str]:
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(REPOSITORY)))
 def test_page_has_valid_links_files_and_commands(page: Path) -> None:
     text = page.read_text(encoding="utf-8")
-    wrong = []
+    broken_links = []
     for target in re.findall(r"\]\(([^)\s]+)\)", CODE.sub("", text)):
         path, _, anchor = target.partition("#")
-        there = (page.parent / path) if path else page
-        if "://" not in target and not (there.exists() and (not anchor or anchor in anchors(there))):
-            wrong.append(target)
-    wrong += [file for file in FILE.findall(text) if not (REPOSITORY / file).exists() and not file.startswith(BUILT)]
+        linked_path = (page.parent / path) if path else page
+        if "://" not in target and not (linked_path.exists() and (not anchor or anchor in anchors(linked_path))):
+            broken_links.append(target)
+    broken_links += [
+        file for file in FILE.findall(text) if not (REPOSITORY / file).exists() and not file.startswith(BUILT)
+    ]
     for module, line in COMMAND.findall(text.replace("\\\n", " ")):
-        wrong += unknown_words(module, shlex.split(re.sub(r"\[[A-Z]+\]", "", line)))
-    wrong += re.findall(r"pip install longvideo-bench.*", text)  # not on PyPI; extras use the installed copy
+        broken_links += unknown_words(module, shlex.split(re.sub(r"\[[A-Z]+\]", "", line)))
+    broken_links += re.findall(r"pip install longvideo-bench.*", text)  # not on PyPI; extras use the installed copy
     for language, code in CODE.findall(text):
-        wrong += ["sbatch refuses a script without #!"] if "#SBATCH" in code and not code.startswith("#!/") else []
+        broken_links += (
+            ["sbatch refuses a script without #!"] if "#SBATCH" in code and not code.startswith("#!/") else []
+        )
         for node in ast.walk(ast.parse(code)) if language == "python" else ():
             if isinstance(node, ast.ImportFrom):
                 module = importlib.import_module(str(node.module))
-                wrong += [f"{node.module}.{name.name}" for name in node.names if not hasattr(module, name.name)]
-    assert wrong == []
+                broken_links += [f"{node.module}.{name.name}" for name in node.names if not hasattr(module, name.name)]
+    assert broken_links == []
 
 
 def test_readme_has_one_line_that_runs_the_tests() -> None:

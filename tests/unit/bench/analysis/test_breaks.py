@@ -48,15 +48,15 @@ def kinds(found: Sequence[Break]) -> dict[str, int]:
     ids=lambda value: value.kind if isinstance(value, Fault) else "",
 )
 def test_an_injected_artifact_is_found_at_its_frame(fault: Fault, kind: str, frame: int) -> None:
-    found = kinds(detect_toy_breaks(frames_of(fault), ""))
-    assert bool(found) == bool(kind)
-    assert not kind or abs(found[kind] - frame) <= 5
+    breaks = kinds(detect_toy_breaks(frames_of(fault), ""))
+    assert bool(breaks) == bool(kind)
+    assert not kind or abs(breaks[kind] - frame) <= 5
 
 
 def test_blur_that_saturates_is_found_at_its_onset() -> None:
     """Edge width stops growing, which used to make the fitted line start too early."""
-    found = kinds(detect_toy_breaks(frames_of(Fault("blur", 4.0, at=16)), ""))
-    assert abs(found["sharpness"] - 19) <= 4
+    breaks = kinds(detect_toy_breaks(frames_of(Fault("blur", 4.0, at=16)), ""))
+    assert abs(breaks["sharpness"] - 19) <= 4
 
 
 def test_noise_that_grows_is_found() -> None:
@@ -66,9 +66,9 @@ def test_noise_that_grows_is_found() -> None:
 
 def test_a_gradual_subject_change_is_found_at_its_onset() -> None:
     scene = parse("a striped purple square standing still on sand, the camera pans left")
-    sound, other = (FaultyClip(scene, 5, Fault("identity", share, at=16), 64).render(0, 64) for share in (0.0, 0.6))
+    clean, other = (FaultyClip(scene, 5, Fault("identity", share, at=16), 64).render(0, 64) for share in (0.0, 0.6))
     assert abs(kinds(detect_toy_breaks(other, "a square"))["identity"] - 16) <= 4
-    assert "identity" not in kinds(detect_toy_breaks(sound, "a square"))
+    assert "identity" not in kinds(detect_toy_breaks(clean, "a square"))
 
 
 def test_motion_in_a_short_video_is_not_a_drift() -> None:
@@ -83,8 +83,8 @@ def test_hue_wraparound_is_not_a_cut() -> None:
     series = {"stillness": {"difference": moving, "frozen": [0.0] * 60}, "scuts": {"cuts": [30.0]}}
     assert breaks_of(series, 10.0) == []
     moving[29] = 20.0
-    (found,) = breaks_of(series, 10.0)
-    assert (found.kind, found.frame, found.seconds) == ("cut", 30, 3.0)
+    (breaks,) = breaks_of(series, 10.0)
+    assert (breaks.kind, breaks.frame, breaks.seconds) == ("cut", 30, 3.0)
 
 
 def test_a_jump_in_a_fast_video_is_found_without_a_cut_detector() -> None:
@@ -118,9 +118,9 @@ def test_per_chunk_losses_are_a_drift_only_if_they_accumulate(afresh: bool, drif
     frames, seams = np.arange(240), range(16, 240, 16)
     cosine = 0.9 - 0.003 * (frames % 16 if afresh else frames)
     difference = [30.0 if frame in seams else 2.0 for frame in frames[1:]]
-    found = breaks_of({"clip": {"cosine": cosine.tolist()}, "stillness": {"difference": difference}}, 10.0, seams)
-    assert "seam" in kinds(found)
-    assert ("text" in kinds(found)) == drifts
+    breaks = breaks_of({"clip": {"cosine": cosine.tolist()}, "stillness": {"difference": difference}}, 10.0, seams)
+    assert "seam" in kinds(breaks)
+    assert ("text" in kinds(breaks)) == drifts
 
 
 @pytest.mark.parametrize("lost", [0.0, 0.6])
@@ -129,23 +129,23 @@ def test_prompt_drift_at_seams_is_found_at_its_onset(lost: float) -> None:
     seams, chunks = range(16, 1200, 16), np.arange(1200) // 16
     cosine = 0.9 - lost * np.clip((chunks - 10) / 15, 0, 1) + np.random.default_rng(0).normal(0, 0.08, 75)[chunks]
     difference = [30.0 if frame in seams else 2.0 for frame in range(1, 1200)]
-    found = kinds(breaks_of({"clip": {"cosine": cosine.tolist()}, "stillness": {"difference": difference}}, 10.0))
-    assert found.get("text") == (pytest.approx(176, abs=32) if lost else None)
+    breaks = kinds(breaks_of({"clip": {"cosine": cosine.tolist()}, "stillness": {"difference": difference}}, 10.0))
+    assert breaks.get("text") == (pytest.approx(176, abs=32) if lost else None)
 
 
 def test_a_weak_drift_is_found_despite_camera_motion() -> None:
     scene = parse("a red circle sliding left and right at sea, the camera pans left")
-    sound, brighter = (
-        FaultyClip(scene, 5, Fault("exposure", grey_levels, at=16), 64).render(0, 64) for grey_levels in (0.0, 8.0)
+    clean, brighter = (
+        FaultyClip(scene, 5, Fault("exposure", gray_levels, at=16), 64).render(0, 64) for gray_levels in (0.0, 8.0)
     )
-    assert kinds(detect_toy_breaks(sound, "")) == {}
+    assert kinds(detect_toy_breaks(clean, "")) == {}
     assert abs(kinds(detect_toy_breaks(brighter, ""))["exposure"] - 16) <= 5
 
 
 def test_panning_to_a_brighter_area_is_not_a_drift() -> None:
     y, x = np.mgrid[:64, :256]
-    place = 80 + 0.25 * x + 30 * np.sin(x / 11) * np.cos(y / 9)
-    levels = np.stack([place[:, 2 * at : 2 * at + 128] for at in range(60)])
+    background = 80 + 0.25 * x + 30 * np.sin(x / 11) * np.cos(y / 9)
+    levels = np.stack([background[:, 2 * at : 2 * at + 128] for at in range(60)])
     assert levels[-1].mean() > levels[0].mean() + 25
     assert kinds(detect_toy_breaks(np.repeat(levels[..., None], 3, axis=3).astype(np.uint8), "")) == {}
 
@@ -219,9 +219,9 @@ def test_the_command_prints_the_breaks_of_a_file(
         video.write(frames_of(Fault("cut", 1.0, at=40)))
     monkeypatch.setattr(constants, "HF_HUB_CACHE", str(tmp_path / "hub"))
     assert call("breaks", str(tmp_path / "clip.mkv")) == 0
-    told = capsys.readouterr()
-    assert ["4.0", "s", "40", "cut"] in [line.split()[:4] for line in told.out.splitlines()]
-    assert "Not checked: whether the subject changes" in told.err
-    assert "fetch breaks" in told.err
-    assert "--prompt" in told.err
+    captured = capsys.readouterr()
+    assert ["4.0", "s", "40", "cut"] in [line.split()[:4] for line in captured.out.splitlines()]
+    assert "Not checked: whether the subject changes" in captured.err
+    assert "fetch breaks" in captured.err
+    assert "--prompt" in captured.err
     assert call("breaks", str(tmp_path / "none.mkv")) == 2

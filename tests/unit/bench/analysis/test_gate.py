@@ -50,15 +50,15 @@ def write_scored_run(
     store = Store(folder)
     prompts = PROMPTS[: len(next(iter(values.values())))]
     store.open(replace(info(folder.name, tuple(values), prompts=prompts, frames=frames), seeds=(seed,)))
-    for row, scores in values.items():
+    for model, scores in values.items():
         for number, (prompt, value) in enumerate(zip(prompts, scores, strict=True)):
-            made = record(row, prompt, value or 0.0, frames, seed=seed)
+            new_record = record(model, prompt, value or 0.0, frames, seed=seed)
             if number == lost:
-                store.save(replace(made, status="failed", reason="out of memory", num_frames=0, scores={}))
+                store.save(replace(new_record, status="failed", reason="out of memory", num_frames=0, scores={}))
                 continue
             reason = "" if value is not None else "nothing moves"
-            score = replace(made.scores["wobble"], value=value, reason=reason, settings={"scale": scale})
-            store.save(replace(made, scores={"wobble": score}))
+            score = replace(new_record.scores["wobble"], value=value, reason=reason, settings={"scale": scale})
+            store.save(replace(new_record, scores={"wobble": score}))
     return folder
 
 
@@ -69,11 +69,11 @@ def old(tmp_path: Path) -> Path:
 
 def test_a_loss_fails_the_gate_and_a_gain_passes(old: Path, tmp_path: Path) -> None:
     worse = write_scored_run(tmp_path / "worse", {"ours": (12 + SPREAD[::-1]).tolist()})
-    found = compare(old, worse)
-    (metric,) = found.rows
+    comparison = compare(old, worse)
+    (metric,) = comparison.rows
     assert (metric.verdict, metric.videos, metric.prompts) == ("worse", 12, 12)
     assert metric.new - metric.old == pytest.approx(metric.difference) == pytest.approx(2.0)
-    assert not found.passed
+    assert not comparison.passed
     assert compare(worse, old).rows[0].verdict == "better"
     assert compare(worse, old).passed
     assert call("compare", str(old), str(worse)) == 0
@@ -94,9 +94,9 @@ def test_models_of_one_run_are_selected_after_a_colon(tmp_path: Path) -> None:
 
 def test_a_missing_video_cannot_improve_the_mean(old: Path, tmp_path: Path) -> None:
     new = write_scored_run(tmp_path / "new", {"ours": (10 + SPREAD).tolist()}, lost=int(np.argmax(SPREAD)))
-    found = compare(old, new)
-    assert found.rows[0].old == found.rows[0].new  # both means are over the pairs
-    assert "1 × video failed (out of memory)" in found.failures["wobble"][0]
+    comparison = compare(old, new)
+    assert comparison.rows[0].old == comparison.rows[0].new  # both means are over the pairs
+    assert "1 × video failed (out of memory)" in comparison.failures["wobble"][0]
     assert call("compare", str(old), str(new), "--fail-if-worse") == 1
     assert call("compare", str(old), str(new), "--fail-if-worse", "--allow-missing") == 0
 
@@ -119,7 +119,7 @@ def test_decibels_are_compared_as_in_a_report(tmp_path: Path) -> None:
     store.open(replace(store.info(), metrics=(decibels,)))
     (metric,) = compare(f"{run}:old", f"{run}:new").rows
     report = report_of(Store(run).info(), Store(run).records())
-    means = {row.method: row.scores["wobble"].mean for row in report.rows}
+    means = {model.method: model.scores["wobble"].mean for model in report.rows}
     (test,) = report.comparisons.itertuples()
     assert (metric.old, metric.new) == (pytest.approx(means["old"]), pytest.approx(means["new"]))
     assert metric.new == pytest.approx(23.01, abs=0.01)  # half of the errors of 20 dB
@@ -129,14 +129,14 @@ def test_decibels_are_compared_as_in_a_report(tmp_path: Path) -> None:
 
 
 def test_static_videos_never_count_as_better(old: Path, tmp_path: Path) -> None:
-    for name, looks, verdict in (("moving", [0.5, 0.6] * 12, "better"), ("frozen", [0.5] * 24, "not worse")):
+    for name, levels, verdict in (("moving", [0.5, 0.6] * 12, "better"), ("frozen", [0.5] * 24, "not worse")):
         new = write_scored_run(tmp_path / name, {"ours": (8 + SPREAD).tolist()})
-        picture = StoredScore(1.0, series=dict.fromkeys(("luma", "saturation", "contrast"), looks), version="1")
-        for made in Store(new).records():
-            Store(new).save(replace(made, scores={**made.scores, "exposure": picture}))
-        found = compare(old, new)
-        assert found.rows[0].verdict == verdict
-        assert ("all 12 videos are frozen" in " ".join(found.notes)) == (name == "frozen")
+        exposure = StoredScore(1.0, series=dict.fromkeys(("luma", "saturation", "contrast"), levels), version="1")
+        for stored in Store(new).records():
+            Store(new).save(replace(stored, scores={**stored.scores, "exposure": exposure}))
+        comparison = compare(old, new)
+        assert comparison.rows[0].verdict == verdict
+        assert ("all 12 videos are frozen" in " ".join(comparison.notes)) == (name == "frozen")
 
 
 def test_the_verdict_comes_first_and_each_reason_appears_once(
@@ -148,23 +148,23 @@ def test_the_verdict_comes_first_and_each_reason_appears_once(
     )
     for folder in (old, new):
         store = Store(folder)
-        about, lacking = store.info(), StoredScore(None, status="skipped", reason="no weights here")
-        further = [replace(about.metrics[0], name=name, title=name.title()) for name in ("warp", "glow")]
-        store.open(replace(about, metrics=(*about.metrics, *further)))
-        for made in store.load_records()[0]:
-            store.save(replace(made, scores={**made.scores, "warp": lacking, "glow": lacking}))
-    answer = f"{new} is worse on Wobble; not compared on Warp and Glow."
+        run_info, skipped_score = store.info(), StoredScore(None, status="skipped", reason="no weights here")
+        further = [replace(run_info.metrics[0], name=name, title=name.title()) for name in ("warp", "glow")]
+        store.open(replace(run_info, metrics=(*run_info.metrics, *further)))
+        for stored in store.load_records()[0]:
+            store.save(replace(stored, scores={**stored.scores, "warp": skipped_score, "glow": skipped_score}))
+    summary = f"{new} is worse on Wobble; not compared on Warp and Glow."
     assert call("compare", str(old), str(new)) == 0
-    told = capsys.readouterr().out
-    assert told.startswith(f"{answer}\n")
-    assert told.count("no weights here") == 1
-    assert "FAILS" not in told
+    output = capsys.readouterr().out
+    assert output.startswith(f"{summary}\n")
+    assert output.count("no weights here") == 1
+    assert "FAILS" not in output
     assert call("compare", str(old), str(new), "--markdown", "-") == 0
     assert "FAILS" not in "".join(capsys.readouterr())
     assert call("compare", str(old), str(new), "--fail-if-worse") == 1
-    told = capsys.readouterr().out
-    assert told.startswith(f"FAILS: {answer}\n")
-    assert told.count("no weights here") == 1
+    output = capsys.readouterr().out
+    assert output.startswith(f"FAILS: {summary}\n")
+    assert output.count("no weights here") == 1
     assert call("compare", str(old), str(old), "--margin", "wobble=5%") == 0
     assert capsys.readouterr().out.startswith(f"PASSES: {old} is equal on Wobble; ")
 
@@ -181,15 +181,15 @@ def test_a_missing_run_error_names_both_ways_to_create_one(
     monkeypatch.chdir(tmp_path)
     for words in (("report", "nothere"), ("compare", "nothere", "nothere"), ("report",)):
         assert call(*words) == 4
-        told = capsys.readouterr().err
-        assert "bench run`" in told
-        assert "bench score`" in told
+        stderr = capsys.readouterr().err
+        assert "bench run`" in stderr
+        assert "bench score`" in stderr
 
 
 def test_extra_videos_of_the_new_version_are_counted_but_not_missing(old: Path, tmp_path: Path) -> None:
     fewer = write_scored_run(tmp_path / "fewer", {"ours": (10 + SPREAD[:9]).tolist()})
-    found = compare(fewer, old)
-    assert (found.pairs, found.only_old, found.only_new, found.passed) == (9, 0, 3, True)
+    comparison = compare(fewer, old)
+    assert (comparison.pairs, comparison.only_old, comparison.only_new, comparison.passed) == (9, 0, 3, True)
     assert "3 × no video" in compare(old, fewer).failures["wobble"][0]
 
 
@@ -199,15 +199,15 @@ def test_too_few_prompts_do_not_pass_silently(tmp_path: Path) -> None:
         "3 prompts are too few to detect any loss: at least 6 are needed"
         in compare(f"{few}:a", f"{few}:b").failures["wobble"]
     )
-    answer = summarize_comparison(compare(f"{few}:a", f"{few}:b"))
-    assert answer == f"3 prompts cannot tell whether {few}:b is worse or better on Wobble."
+    summary = summarize_comparison(compare(f"{few}:a", f"{few}:b"))
+    assert summary == f"3 prompts cannot tell whether {few}:b is worse or better on Wobble."
     assert compare(f"{few}:a", f"{few}:a").passed  # nothing changed at all
 
 
 def test_a_relative_margin_of_a_zero_mean_does_not_fail_an_equal_run(tmp_path: Path) -> None:
     old = write_scored_run(tmp_path / "old", {"ours": [0.0] * 12})
-    found = compare(old, old, margin="wobble=5%")
-    assert found.passed
+    comparison = compare(old, old, margin="wobble=5%")
+    assert comparison.passed
     once = write_scored_run(tmp_path / "once", {"ours": [0.0] * 11 + [1.0]})
     assert compare(old, once, margin="wobble=5%").passed
     worse = write_scored_run(tmp_path / "worse", {"ours": (3 + SPREAD).tolist()})
@@ -221,8 +221,8 @@ def test_power_analysis_needs_only_the_old_version(old: Path, capsys: pytest.Cap
     assert many is not None
     assert few < many
     assert call("compare", str(old), "--margin", "wobble=0.5") == 0
-    told = capsys.readouterr().out
-    needed = int(re.findall(r"Wobble ↓ .* ≤ (\d+)", told)[0])
+    output = capsys.readouterr().out
+    needed = int(re.findall(r"Wobble ↓ .* ≤ (\d+)", output)[0])
     rng = np.random.default_rng(0)
     equal = rng.choice(SPREAD, (300, needed)) - rng.choice(SPREAD, (300, needed))
     tests = paired_tests(equal + 0.5, 0 * equal, range(needed))
@@ -258,9 +258,9 @@ def test_the_gate_detects_common_failures_without_weights_or_flow(
     old = [VideoSpec(scene, 0) for scene in range(10)]
     new = [VideoSpec(scene, 1, fault) for scene in range(10)]
     scores = sound | {task: render_and_score(task) for task in new if task not in sound}
-    found = compare_videos(old, new, scores)
-    assert found.passed == (not seen)
-    assert seen in ("", *found.failures)
+    comparison = compare_videos(old, new, scores)
+    assert comparison.passed == (not seen)
+    assert seen in ("", *comparison.failures)
 
 
 def test_a_margin_passes_only_if_the_test_is_significant(old: Path, tmp_path: Path) -> None:
@@ -285,9 +285,9 @@ def test_an_invalid_margin_is_rejected(old: Path, words: str) -> None:
 
 def test_scores_with_other_settings_or_lengths_are_not_compared(old: Path, tmp_path: Path) -> None:
     values = {"ours": (9 + SPREAD).tolist()}
-    found = compare(old, write_scored_run(tmp_path / "scaled", values, scale=2.0))
-    assert found.rows[0].verdict == "not compared"
-    assert "scale = 2.0" in found.failures["wobble"][0]
+    comparison = compare(old, write_scored_run(tmp_path / "scaled", values, scale=2.0))
+    assert comparison.rows[0].verdict == "not compared"
+    assert "scale = 2.0" in comparison.failures["wobble"][0]
     longer = compare(old, write_scored_run(tmp_path / "longer", values, frames=20))
     assert "different lengths" in longer.failures["wobble"][0]
     assert list_comparison_notes(longer)[0].endswith("videos from 12 prompts.")  # no p-value is mentioned
@@ -302,12 +302,12 @@ def test_the_error_for_unpaired_runs_describes_both(old: Path, tmp_path: Path) -
 
 
 def test_external_seeds_are_paired_as_in_a_report(old: Path, tmp_path: Path) -> None:
-    brought = write_scored_run(tmp_path / "brought", {"ours": (12 + SPREAD).tolist()}, seed=42)
-    for made in Store(brought).load_records()[0]:
-        Store(brought).save(replace(made, source="clip.mp4"))
-    found = compare(old, brought)
-    assert (found.pairs, found.rows[0].verdict) == (12, "worse")
-    assert found.notes[0] == f"{brought}: seed 42 is paired with seed 0."
+    external = write_scored_run(tmp_path / "brought", {"ours": (12 + SPREAD).tolist()}, seed=42)
+    for stored in Store(external).load_records()[0]:
+        Store(external).save(replace(stored, source="clip.mp4"))
+    comparison = compare(old, external)
+    assert (comparison.pairs, comparison.rows[0].verdict) == (12, "worse")
+    assert comparison.notes[0] == f"{external}: seed 42 is paired with seed 0."
 
 
 def test_a_metric_without_a_margin_says_why_it_was_not_compared(
@@ -316,17 +316,19 @@ def test_a_metric_without_a_margin_says_why_it_was_not_compared(
     folders = [old, write_scored_run(tmp_path / "new", {"ours": (10 + SPREAD + 0.1 * SPREAD[::-1]).tolist()})]
     for folder in folders:
         store = Store(folder)
-        about, lacking = store.info(), StoredScore(None, status="skipped", reason="no weights here")
-        store.open(replace(about, metrics=(*about.metrics, replace(about.metrics[0], name="warp", title="Warp"))))
-        for made in store.load_records()[0]:
-            store.save(replace(made, scores={**made.scores, "warp": lacking}))
+        run_info, skipped_score = store.info(), StoredScore(None, status="skipped", reason="no weights here")
+        store.open(
+            replace(run_info, metrics=(*run_info.metrics, replace(run_info.metrics[0], name="warp", title="Warp")))
+        )
+        for stored in store.load_records()[0]:
+            store.save(replace(stored, scores={**stored.scores, "warp": skipped_score}))
     assert compare(*folders).rows[0].smallest == compare(*folders, "wobble").rows[0].smallest
     for options in (("--margin", "wobble=5%"), ("--fail-if-worse", "--allow-missing")):
         assert call("compare", *map(str, folders), *options) == 0
-        told = capsys.readouterr().out
-        assert told.startswith("PASSES")
-        assert "\nWarp: scores are missing" in told
-        assert "no weights here" in told
+        output = capsys.readouterr().out
+        assert output.startswith("PASSES")
+        assert "\nWarp: scores are missing" in output
+        assert "no weights here" in output
 
 
 def test_all_output_formats_agree(old: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -350,11 +352,11 @@ def test_all_output_formats_agree(old: Path, tmp_path: Path, capsys: pytest.Capt
 
 def test_control_characters_are_escaped_in_every_format(old: Path, tmp_path: Path) -> None:
     new = write_scored_run(tmp_path / "new", {"ours": (12 + SPREAD).tolist()})
-    found = replace(compare(old, new), new="\x1b[31m\x00red\ud800 | *new*")
-    suite = ElementTree.fromstring(format_comparison_junit(found))
+    comparison = replace(compare(old, new), new="\x1b[31m\x00red\ud800 | *new*")
+    suite = ElementTree.fromstring(format_comparison_junit(comparison))
     assert suite.attrib["name"].startswith(r"\x1b[31m\x00red\ud800")
-    assert "\x1b" not in format_comparison_markdown(found)
-    assert r"red\\ud800 \| \*new\*" in format_comparison_markdown(found)
+    assert "\x1b" not in format_comparison_markdown(comparison)
+    assert r"red\\ud800 \| \*new\*" in format_comparison_markdown(comparison)
 
 
 @pytest.mark.parametrize(("series", "metric"), [("noise", "noise"), ("edge_width", "blur")])
@@ -367,10 +369,10 @@ def test_noise_and_blur_are_compared_without_a_metric_of_their_own(tmp_path: Pat
             measured[series] = [level + more] * 24
             store.save(replace(made, scores={**made.scores, "exposure": StoredScore(0.0, {}, measured, "1")}))
         runs.append(store.path)
-    found = compare(*runs)
-    assert {one.metric: one.verdict for one in found.rows if one.verdict != "equal"} == {metric: "worse"}
-    assert not found.passed
-    assert found.notes == (NO_BREAKS_NOTE,)
+    comparison = compare(*runs)
+    assert {one.metric: one.verdict for one in comparison.rows if one.verdict != "equal"} == {metric: "worse"}
+    assert not comparison.passed
+    assert comparison.notes == (NO_BREAKS_NOTE,)
     back = {one.metric: one.verdict for one in compare(*reversed(runs)).rows if one.verdict != "equal"}
     assert back == {metric: "not worse"}, "compression takes noise out, too"
 
@@ -378,8 +380,8 @@ def test_noise_and_blur_are_compared_without_a_metric_of_their_own(tmp_path: Pat
 def test_a_note_warns_if_only_some_videos_have_noise_scores(old: Path, tmp_path: Path) -> None:
     assert compare(old, old).notes == ()
     store = Store(write_scored_run(tmp_path / "some", {"ours": SPREAD.tolist()}))
-    (made, *_) = store.records()
-    store.save(replace(made, scores={**made.scores, "exposure": StoredScore(0.0, version="1")}))
+    (stored, *_) = store.records()
+    store.save(replace(stored, scores={**stored.scores, "exposure": StoredScore(0.0, version="1")}))
     assert "Noise and blur are not compared" in compare(old, store.path).notes[0]
 
 

@@ -42,15 +42,15 @@ def planned(tmp_path: Path, section: str, *overrides: str, **options: Any) -> Gr
 
 
 def test_section_defines_a_model_with_settings_and_a_key(tmp_path: Path) -> None:
-    told = 'title = "Mine"\npaper = "p"\nlicence = "l"\ngroup = "g"\n'
-    spec = planned(tmp_path, WAN + told, "methods.mine.arguments.guidance_scale=3.5", "methods.mine.num_frames=17")
+    metadata = 'title = "Mine"\npaper = "p"\nlicence = "l"\ngroup = "g"\n'
+    spec = planned(tmp_path, WAN + metadata, "methods.mine.arguments.guidance_scale=3.5", "methods.mine.num_frames=17")
     assert spec.titles == {"mine": "Mine"}
     assert spec.methods["mine"]["arguments"] == {"guidance_scale": 3.5}
     assert spec.methods["mine"]["num_frames"] == 17
     assert "title" not in spec.methods["mine"]
     info = run_info(spec, find_plugins().with_sections(spec.profile.methods), "x").method_infos["mine"]
     assert (info.title, info.paper, info.licence, info.group, info.continues_start) == ("Mine", "p", "l", "g", True)
-    assert "mine" in [cell.method for cell in planned(tmp_path, WAN + told, methods="g").cells]
+    assert "mine" in [cell.method for cell in planned(tmp_path, WAN + metadata, methods="g").cells]
 
 
 def test_key_depends_on_settings_but_not_on_descriptions(tmp_path: Path) -> None:
@@ -187,17 +187,17 @@ def test_prompt_changes_affect_the_video_key_but_not_the_first_chunk_key(tmp_pat
 
 
 def test_chunk_ends_where_the_prompt_changes() -> None:
-    told: list[tuple[str, int]] = []
+    metadata: list[tuple[str, int]] = []
 
     def make(text: str, history: np.ndarray, seed: int, wanted: int) -> np.ndarray:
-        told.append((text, wanted))
+        metadata.append((text, wanted))
         return np.repeat(history[-1:], 8, axis=0)
 
     request = Request("a", 0, 40, 8, 8, 8.0, (TextChange(4, "b"), TextChange(20, "c"), TextChange(99, "d")))
     start = np.zeros((16, 8, 8, 3), np.uint8)
     chunks = continue_video(make, request, start, (8, 8), keep=1, pad="once", unpad=True)
     assert [len(chunk) for chunk in chunks] == [4, 8, 8, 4]
-    assert told == [("b", 4), ("c", 20), ("c", 12), ("c", 4)]
+    assert metadata == [("b", 4), ("c", 20), ("c", 12), ("c", 4)]
 
 
 def test_clip_compares_each_frame_with_the_active_prompt() -> None:

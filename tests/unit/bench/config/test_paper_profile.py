@@ -90,12 +90,12 @@ def test_model_without_weights_is_skipped_with_the_fetch_command(method: str, tm
     record = Worker(spec, store).run(Task("video", spec.cells[0])).record
     assert record is not None
     assert record.status == "skipped", record.reason
-    typed = f"`python -m bench fetch {method}`"
+    command = f"`python -m bench fetch {method}`"
     if method == UNRELEASED:
         assert record.reason.startswith("nobody has released weights of StreamingT2V on OpenSora")
-        assert typed not in record.reason
+        assert command not in record.reason
     else:
-        assert typed in record.reason
+        assert command in record.reason
 
 
 def test_first_chunk_without_weights_reports_the_fetch_command(tmp_path: Path) -> None:
@@ -113,5 +113,5 @@ def test_expected_memory_matches_the_documentation() -> None:
     assert sorted(stated) == released
     guide = (REPOSITORY / "docs" / "studies" / "table-1.md").read_text(encoding="utf-8")
     rows = [[cell.strip() for cell in line.split("|")] for line in guide.splitlines() if line.startswith("| `")]
-    told = {cells[1].strip("`"): cells[6] for cells in rows if len(cells) > 6}
-    assert {method: told.get(method) for method in released} == stated
+    listed = {cells[1].strip("`"): cells[6] for cells in rows if len(cells) > 6}
+    assert {method: listed.get(method) for method in released} == stated

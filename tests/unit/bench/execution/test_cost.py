@@ -44,9 +44,9 @@ def test_operations_of_other_shapes_are_counted_like_torch_does() -> None:
             image = torch.ones(2, 3, size, 16)
             _ = layers[0](image), layers[1](image), layers[2](image)
 
-    with torch.no_grad(), FlopCounterMode(display=False) as theirs:
+    with torch.no_grad(), FlopCounterMode(display=False) as reference:
         run()
-    assert counted(run) == theirs.get_total_flops() > 0
+    assert counted(run) == reference.get_total_flops() > 0
 
 
 def test_fused_attention_is_counted() -> None:
@@ -185,8 +185,8 @@ with meter.step():
     held.clear()
 print(first["peak_rss_mb"], meter.finish(0.0)["peak_rss_mb"])
 """
-    found = subprocess.run([sys.executable, "-c", program], check=True, capture_output=True, text=True)
-    first, later = map(float, found.stdout.split())
+    result = subprocess.run([sys.executable, "-c", program], check=True, capture_output=True, text=True)
+    first, later = map(float, result.stdout.split())
     assert 140 < first < 250
     assert 140 < later < 250
 
@@ -215,19 +215,19 @@ def test_compiled_methods_are_not_counted() -> None:
 
 def test_gpu_memory_excludes_metric_networks(monkeypatch: pytest.MonkeyPatch) -> None:
     allocated = [1000]  # bytes allocated by the metrics of earlier videos
-    initialised: list[bool] = []
+    initialized: list[bool] = []
 
     def stats(device: int) -> dict[str, dict[str, dict[str, int]]]:
         assert device == 1, "another GPU than the method's"
         return {"allocated_bytes": {"all": {"current": allocated[0], "peak": allocated[0] + 50}}}
 
     def reset(device: int) -> None:
-        if not initialised:
+        if not initialized:
             raise RuntimeError(f"Invalid device argument {device}: did you call init?")
 
     # torch calls this CUDA function, which rejects the index of a GPU that has not been used yet.
-    monkeypatch.setattr(torch.cuda, "_lazy_init", lambda: initialised.append(True))
-    monkeypatch.setattr(torch.cuda.memory, "is_initialized", lambda: bool(initialised))
+    monkeypatch.setattr(torch.cuda, "_lazy_init", lambda: initialized.append(True))
+    monkeypatch.setattr(torch.cuda.memory, "is_initialized", lambda: bool(initialized))
     monkeypatch.setattr(torch._C, "_cuda_memoryStats", stats, raising=False)
     monkeypatch.setattr(torch._C, "_cuda_resetPeakMemoryStats", reset, raising=False)
     monkeypatch.setattr(torch.cuda, "is_available", lambda: True)

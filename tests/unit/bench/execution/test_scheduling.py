@@ -250,8 +250,8 @@ def test_the_note_on_a_killed_process_says_what_may_have_killed_it() -> None:
 
 def test_the_record_names_the_machine(tmp_path: Path) -> None:
     (tmp_path / "driver/nvidia").mkdir(parents=True)
-    said = "NVRM version: NVIDIA UNIX Open Kernel Module for x86_64  570.86.15  Release Build"
-    (tmp_path / "driver/nvidia/version").write_text(said)
+    message = "NVRM version: NVIDIA UNIX Open Kernel Module for x86_64  570.86.15  Release Build"
+    (tmp_path / "driver/nvidia/version").write_text(message)
     (tmp_path / "cpuinfo").write_text("processor\t: 0\nmodel name\t: AMD EPYC  9654\n")
     assert set(describe_machine("cpu", tmp_path)) == {"node", "device", "processor"}
     assert describe_machine("cpu", tmp_path)["processor"] == "AMD EPYC 9654"

@@ -108,8 +108,8 @@ def test_a_metric_that_fails_keeps_the_others(
     scores = scored({"faulty": {"where": where}, "brightness": {}}, features)
     assert list(scores) == ["faulty", "brightness"]
     assert (scores["faulty"].status, scores["faulty"].value) == (status, None)
-    place = r" \(test_scorer\.py, line \d+\)" if status == "failed" else ""
-    assert re.fullmatch(re.escape(reason) + place, scores["faulty"].reason)
+    location = r" \(test_scorer\.py, line \d+\)" if status == "failed" else ""
+    assert re.fullmatch(re.escape(reason) + location, scores["faulty"].reason)
     assert (scores["brightness"].status, scores["brightness"].value) == ("ok", 7.0)
 
 
@@ -138,8 +138,8 @@ def test_scores_by_another_version_of_the_detector_are_stale_and_not_compared(
         return Record(method, method, method, Prompt("p", "a prompt"), 0, "ok", num_frames=6, fps=8.0, scores=scores)
 
     old, also_old, new = scored("a", "0.7.1"), scored("b", "0.7.1"), scored("c", "0.7.2")
-    wanted, cell = TaskPlanner(catalog, metrics), Cell("k", "a", old.prompt, 0, "")
-    assert [list(wanted.stale(cell, record)) for record in (old, also_old, new)] == [["scuts"], ["scuts"], []]
+    planner, cell = TaskPlanner(catalog, metrics), Cell("k", "a", old.prompt, 0, "")
+    assert [list(planner.stale(cell, record)) for record in (old, also_old, new)] == [["scuts"], ["scuts"], []]
     assert find_other_settings([old, also_old, new], "scuts") == {"c"}
 
 

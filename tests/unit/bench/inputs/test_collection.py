@@ -58,8 +58,8 @@ def test_prompts_are_paired_by_position_on_request(tmp_path: Path, monkeypatch: 
     with pytest.raises(ConfigError, match=r"numeric order\. .*pair them in list order with --names '\*'"):
         collect(expanded, "three.txt", "")
     for words, names in ((["clip_*.mp4"], ""), (["clip_*.mp4"], "*"), (expanded, "*")):
-        found = collect(words, "three.txt", "", "", names)
-        assert [(v.path, v.prompt) for v in found] == [
+        entries = collect(words, "three.txt", "", "", names)
+        assert [(v.path, v.prompt) for v in entries] == [
             ("clip_1.mp4", "one"),
             ("clip_2.mp4", "two"),
             ("clip_10.mp4", "three"),
@@ -128,9 +128,9 @@ def test_manifest_without_prompts_can_be_combined_with_a_prompt_list(tmp_path: P
         (tmp_path / video).touch()
     rows = "wan/0.mp4,Wan,7\nwan/1.mp4,Wan,7\npika/0.mp4,Pika,\npika/1.mp4,Pika,\n"
     (tmp_path / "m.csv").write_text(f"path,method,seed\n{rows}")
-    found = collect([f"{tmp_path}/m.csv"], ["a cat", "a dog"], "")
-    assert found == collect([], ["a cat", "a dog"], f"{tmp_path}/m.csv")
-    assert [(video.method, video.prompt, video.seed) for video in found] == [
+    entries = collect([f"{tmp_path}/m.csv"], ["a cat", "a dog"], "")
+    assert entries == collect([], ["a cat", "a dog"], f"{tmp_path}/m.csv")
+    assert [(video.method, video.prompt, video.seed) for video in entries] == [
         ("Wan", "a cat", "7"),
         ("Wan", "a dog", "7"),
         ("Pika", "a cat", ""),
@@ -143,8 +143,8 @@ def test_manifest_without_prompts_can_be_combined_with_a_prompt_list(tmp_path: P
 def test_a_manifest_and_a_list_are_joined_by_their_ids(tmp_path: Path) -> None:
     (tmp_path / "m.csv").write_text("path,id,style,score_prompt\nx7.mp4,2,ink,cat\nk2.mp4,1,,\nx8.mp4,2,,\n")
     (tmp_path / "p.csv").write_text("id,prompt\n1,a dog\n2,a cat\n")
-    found = collect([], f"{tmp_path}/p.csv", f"{tmp_path}/m.csv")
-    assert [(Path(video.path).stem, video.prompt, video.style, video.score_prompt) for video in found] == [
+    entries = collect([], f"{tmp_path}/p.csv", f"{tmp_path}/m.csv")
+    assert [(Path(video.path).stem, video.prompt, video.style, video.score_prompt) for video in entries] == [
         ("x7", "a cat", "ink", "cat"),
         ("k2", "a dog", "", ""),
         ("x8", "a cat", "", ""),
@@ -190,5 +190,5 @@ def test_ids_take_precedence_over_file_name_order(tmp_path: Path, names: str, id
     (tmp_path / "p.csv").write_text(f"id,prompt\n{ids[1]},a cat\n{ids[0]},a dog\n")
     for name in names:
         (tmp_path / f"{name}.mp4").touch()
-    found = collect([], f"{tmp_path}/p.csv", f"{tmp_path}/m.csv")
-    assert [video.prompt for video in found] == ["a dog", "a cat"]
+    entries = collect([], f"{tmp_path}/p.csv", f"{tmp_path}/m.csv")
+    assert [video.prompt for video in entries] == ["a dog", "a cat"]

@@ -76,32 +76,32 @@ FILES: dict[str, File] = {
 
 def write_videos(folder: Path, file: File, lines: range = range(len(PROMPTS))) -> dict[str, str]:
     """Write two empty videos per prompt and return the prompts by video name."""
-    prompt_of = {}
+    prompt_by_path = {}
     for line in lines:
         for sample in range(2):
             path = folder / file(PROMPTS[line], line, sample)
             path.parent.mkdir(parents=True, exist_ok=True)
             path.touch()
-            prompt_of[str(path.parent if path.suffix == ".png" else path)] = PROMPTS[line]
-    return prompt_of
+            prompt_by_path[str(path.parent if path.suffix == ".png" else path)] = PROMPTS[line]
+    return prompt_by_path
 
 
 @pytest.mark.parametrize("file", FILES.values(), ids=FILES)
 @pytest.mark.parametrize("named", ["folder", "pattern", "shell", "two models"])
 def test_every_video_has_its_own_prompt(tmp_path: Path, file: File, named: str) -> None:
-    prompt_of = write_videos(tmp_path / "ours", file)
+    prompt_by_path = write_videos(tmp_path / "ours", file)
     depth = file("a", 0, 0).count("/")
     words = [str(tmp_path / "ours")]
     if named == "pattern" and depth:
         words = [str(Path(words[0], *["*"] * (depth + 1)))] if "png" not in file("a", 0, 0) else words
     if named == "shell":
-        words = sorted(prompt_of)
+        words = sorted(prompt_by_path)
     if named == "two models":
-        prompt_of |= write_videos(tmp_path / "theirs", file)
+        prompt_by_path |= write_videos(tmp_path / "theirs", file)
         words.append(str(tmp_path / "theirs"))
-    found = collect(words, PROMPTS, "")
-    assert {video.path: video.prompt for video in found} == prompt_of
-    assert {*choose_model_titles(found)} == ({"ours", "theirs"} if named == "two models" else {"ours"})
+    entries = collect(words, PROMPTS, "")
+    assert {video.path: video.prompt for video in entries} == prompt_by_path
+    assert {*choose_model_titles(entries)} == ({"ours", "theirs"} if named == "two models" else {"ours"})
 
 
 @pytest.mark.parametrize(
@@ -167,8 +167,8 @@ def test_numbered_duplicate_downloads_are_paired_in_order(tmp_path: Path) -> Non
     names = ["video.mp4", "video (1).mp4", "video (2).mp4"]
     for name in names:
         (tmp_path / name).touch()
-    found = collect([str(tmp_path)], ["a cat", "a dog", "an owl"], "")
-    assert [(Path(video.path).name, video.prompt) for video in found] == [
+    entries = collect([str(tmp_path)], ["a cat", "a dog", "an owl"], "")
+    assert [(Path(video.path).name, video.prompt) for video in entries] == [
         *zip(names, ["a cat", "a dog", "an owl"], strict=True)
     ]
 
@@ -183,9 +183,9 @@ def test_samples_of_one_prompt_in_subfolders_share_the_prompt(tmp_path: Path) ->
 def test_videos_named_after_their_subject_are_paired(tmp_path: Path) -> None:
     for name in ("owl", "cat", "dog"):
         (tmp_path / f"{name}.mp4").touch()
-    found = collect([str(tmp_path)], ["a dog runs", "an owl turns", "a cat sleeps"], "")
-    assert [video.prompt for video in found] == ["a dog runs", "an owl turns", "a cat sleeps"]
-    assert [Path(video.path).stem for video in found] == ["dog", "owl", "cat"]
+    entries = collect([str(tmp_path)], ["a dog runs", "an owl turns", "a cat sleeps"], "")
+    assert [video.prompt for video in entries] == ["a dog runs", "an owl turns", "a cat sleeps"]
+    assert [Path(video.path).stem for video in entries] == ["dog", "owl", "cat"]
 
 
 def test_job_folders_are_not_treated_as_models(tmp_path: Path) -> None:
@@ -217,8 +217,8 @@ def test_other_files_next_to_videos_are_reported_and_ignored(
     for name in ("a_1.mp4", "a_1.png", "a_2.mp4", "a_2.png", "run.yaml", "prompts.csv"):
         (tmp_path / name).touch()
     (tmp_path / "prompts.csv").write_text("prompt\na cat\na dog\n")
-    found = collect([str(tmp_path)], "", "")
-    assert [video.prompt for video in found] == ["a cat", "a dog"]
+    entries = collect([str(tmp_path)], "", "")
+    assert [video.prompt for video in entries] == ["a cat", "a dog"]
     assert (
         capsys.readouterr().err == f"note: {tmp_path}: skipped files that are not videos: a_1.png, a_2.png, run.yaml\n"
     )
@@ -239,8 +239,8 @@ def test_several_folders_as_one_model_suggest_how_to_separate_them(
 ) -> None:
     for model in ("wan", "pika"):
         write_videos(tmp_path / "my videos" / model, FILES["line, sample, weights"])
-    found = collect([f"{tmp_path}/my videos/*/*.mp4"], "", "")
-    assert {*choose_model_titles(found)} == {"my videos"}
+    entries = collect([f"{tmp_path}/my videos/*/*.mp4"], "", "")
+    assert {*choose_model_titles(entries)} == {"my videos"}
     said, line = capsys.readouterr().err.strip().rsplit(": python -m bench score ", 1)
     assert "scores 2 folders as one model" in said
     words = expand_folder_globs(shlex.split(line))
@@ -254,8 +254,8 @@ def test_numbered_folders_can_be_models(tmp_path: Path) -> None:
     for model in ("1", "2"):
         write_videos(tmp_path / model, FILES["prompt, sample"])
     words = [str(path) for path in sorted(tmp_path.glob("*/*"))]
-    found = collect(words, PROMPTS, "")
-    assert {*choose_model_titles(found)} == {"1", "2"}
+    entries = collect(words, PROMPTS, "")
+    assert {*choose_model_titles(entries)} == {"1", "2"}
 
 
 def test_metadata_may_name_videos_in_folders_below(tmp_path: Path) -> None:
@@ -263,8 +263,8 @@ def test_metadata_may_name_videos_in_folders_below(tmp_path: Path) -> None:
     for name in ("a.mp4", "b.mp4"):
         (tmp_path / "train" / name).touch()
     (tmp_path / "metadata.csv").write_text("file_name,text\ntrain/b.mp4,a cat\ntrain/a.mp4,a dog\n")
-    found = collect([str(tmp_path)], "", "")
-    assert {Path(video.path).name: video.prompt for video in found} == {"a.mp4": "a dog", "b.mp4": "a cat"}
+    entries = collect([str(tmp_path)], "", "")
+    assert {Path(video.path).name: video.prompt for video in entries} == {"a.mp4": "a dog", "b.mp4": "a cat"}
 
 
 # -- several folders and one list --------------------------------------------------------------------------------------

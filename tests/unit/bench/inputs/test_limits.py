@@ -54,13 +54,13 @@ def test_small_file_that_declares_huge_frames_is_rejected(tmp_path: Path) -> Non
 def test_frame_size_limit_applies_to_every_video_format(
     tmp_path: Path, name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    picture, path = Image.new("RGB", (SIDE, SIDE)), tmp_path / name
+    image, path = Image.new("RGB", (SIDE, SIDE)), tmp_path / name
     if name == "pictures":
         path.mkdir()
         for number in range(2):
-            picture.save(path / f"{number}.png")
+            image.save(path / f"{number}.png")
     elif name == "a.webp":
-        picture.save(path, save_all=True, append_images=[Image.new("RGB", (SIDE, SIDE), "red")])
+        image.save(path, save_all=True, append_images=[Image.new("RGB", (SIDE, SIDE), "red")])
     else:
         write_raw_avi(path)
     assert sum(map(len, read_frames(path))) > 1
@@ -92,17 +92,17 @@ def test_a_list_of_many_lines_is_read_in_seconds(tmp_path: Path) -> None:
     """This takes about two seconds. Comparing all pairs of lines would take minutes."""
     many = tmp_path / "many.txt"
     many.write_text("".join(f"a cat on roof {number}\n" for number in range(10_000)))
-    began = time.process_time()
+    start_time = time.process_time()
     assert len(load_prompts(str(many)).prompts) == 10_000
-    assert time.process_time() - began < 30
+    assert time.process_time() - start_time < 30
 
 
 def test_many_prompts_that_differ_in_a_number_alone_are_paired_in_seconds() -> None:
     """The prompts are equal without their digits. Comparing every name with every prompt would take minutes."""
     prompts = [f"a cat on roof {number} sleeps" for number in range(1_000)]
-    began = time.process_time()
-    found = pair_videos(VideoNames("ours", tuple(f"{text}-0" for text in prompts)), PromptList("list", prompts))
-    assert (found.texts, time.process_time() - began < 30) == (tuple(prompts), True)
+    start_time = time.process_time()
+    pairing = pair_videos(VideoNames("ours", tuple(f"{text}-0" for text in prompts)), PromptList("list", prompts))
+    assert (pairing.texts, time.process_time() - start_time < 30) == (tuple(prompts), True)
 
 
 def test_empty_formatted_cells_do_not_slow_down_reading(tmp_path: Path) -> None:
@@ -113,9 +113,9 @@ def test_empty_formatted_cells_do_not_slow_down_reading(tmp_path: Path) -> None:
         book.active.append(row)
     book.active.cell(1_048_576, 16_384).fill = openpyxl.styles.PatternFill("solid", fgColor="FFFF00")
     book.save(tmp_path / "m.xlsx")
-    began = time.process_time()
+    start_time = time.process_time()
     (row,) = read_table(tmp_path / "m.xlsx", MANIFEST_SCHEMA).rows
-    assert (row.known, time.process_time() - began < 10) == ({"path": "a.mp4", "prompt": "a cat"}, True)
+    assert (row.known, time.process_time() - start_time < 10) == ({"path": "a.mp4", "prompt": "a cat"}, True)
 
 
 def test_a_large_workbook_is_rejected_before_it_is_read(tmp_path: Path) -> None:
@@ -161,10 +161,17 @@ def test_a_dry_run_names_missing_videos_and_shows_both_ends_of_a_long_plan(
     (tmp_path / "m.csv").write_text("\n".join(["path,prompt", *lines]))
     options = ["--metrics", "scuts", "--method", "ours", "--out", str(tmp_path / "out"), "--dry-run"]
     main(["score", "--manifest", str(tmp_path / "m.csv"), *options])
-    said = capsys.readouterr().out
-    assert "1 videos to score, 0 to score again" in said
-    assert "299 videos are missing or cannot be read: " in said
-    assert "and 294 more; check the paths" in said
-    assert "expected: unknown" in said
-    assert [f"cat {number} " in said for number in (0, 19, 20, 279, 280, 299)] == [True, True, False, False, True, True]
-    assert "… 260 more …" in said
+    output = capsys.readouterr().out
+    assert "1 videos to score, 0 to score again" in output
+    assert "299 videos are missing or cannot be read: " in output
+    assert "and 294 more; check the paths" in output
+    assert "expected: unknown" in output
+    assert [f"cat {number} " in output for number in (0, 19, 20, 279, 280, 299)] == [
+        True,
+        True,
+        False,
+        False,
+        True,
+        True,
+    ]
+    assert "… 260 more …" in output

@@ -44,9 +44,9 @@ def test_list_that_names_its_videos_determines_the_pairing(
     for video in OF:
         for sample in range(samples):
             (tmp_path / "ours" / f"{video}{f'_{sample}' * (samples > 1)}.mp4").touch()
-    found = collect([str(tmp_path / "ours")], str(tmp_path / name), "")
-    assert {video.split("_")[0]: prompt for video, prompt in get_prompts_by_stem(found).items()} == OF
-    assert {video.seed for video in found} == ({"0", "1"} if samples > 1 else {""})
+    entries = collect([str(tmp_path / "ours")], str(tmp_path / name), "")
+    assert {video.split("_")[0]: prompt for video, prompt in get_prompts_by_stem(entries).items()} == OF
+    assert {video.seed for video in entries} == ({"0", "1"} if samples > 1 else {""})
 
 
 def test_numbers_identify_videos_only_in_an_id_column(tmp_path: Path) -> None:
@@ -130,8 +130,8 @@ def test_list_of_first_samples_only_needs_an_explicit_name_pattern(tmp_path: Pat
         (tmp_path / "ours" / f"{video}.mp4").touch()
     rows = [f"{text},{video}.mp4" for text, video in zip(texts, names[::2], strict=True)]
     (tmp_path / "p.csv").write_text("\n".join(["prompt,file", *rows]))
-    found = collect([f"{tmp_path}/ours"], f"{tmp_path}/p.csv", "")
-    assert [video.prompt for video in found] == [text for text in texts for _ in range(2)]
+    entries = collect([f"{tmp_path}/ours"], f"{tmp_path}/p.csv", "")
+    assert [video.prompt for video in entries] == [text for text in texts for _ in range(2)]
     others = [f"{text},{video}.mp4" for text, video in zip(texts, names[-2::-2], strict=True)]
     (tmp_path / "p.csv").write_text("\n".join(["prompt,file", *others]))
     with pytest.raises(
@@ -155,8 +155,8 @@ def test_folder_of_text_files_is_a_prompt_list(tmp_path: Path) -> None:
     for name, text in OF.items():
         (tmp_path / "videos" / f"{name}_0.mp4").touch()
         (tmp_path / "texts" / f"{name}.txt").write_text(text)
-    found = collect([str(tmp_path / "videos")], str(tmp_path / "texts"), "")
-    assert get_prompts_by_stem(found) == {f"{name}_0": text for name, text in OF.items()}
+    entries = collect([str(tmp_path / "videos")], str(tmp_path / "texts"), "")
+    assert get_prompts_by_stem(entries) == {f"{name}_0": text for name, text in OF.items()}
 
 
 FILES = {"wan/1": "rain", "wan/2": "sun", "wan/3": "night", "pika/1": "sun", "pika/2": "night", "pika/3": "rain"}
@@ -176,8 +176,8 @@ def test_listed_files_take_precedence_over_numbers(tmp_path: Path, lines: list[s
     for video in FILES:
         (tmp_path / video).parent.mkdir(exist_ok=True)
         (tmp_path / f"{video}.mp4").touch()
-    found = collect([f"{tmp_path}/wan", f"{tmp_path}/pika"], f"{tmp_path}/p.csv", "")
-    assert {str(Path(video.path).relative_to(tmp_path))[:-4]: video.prompt for video in found} == FILES
+    entries = collect([f"{tmp_path}/wan", f"{tmp_path}/pika"], f"{tmp_path}/p.csv", "")
+    assert {str(Path(video.path).relative_to(tmp_path))[:-4]: video.prompt for video in entries} == FILES
     (tmp_path / "wan" / "4.mp4").touch()
     with pytest.raises(ConfigError, match=r"but not '4'|could have the prompt 'night' by .* and 'rain' by"):
         collect([f"{tmp_path}/wan"], f"{tmp_path}/p.csv", "")
@@ -191,8 +191,8 @@ def test_listed_input_files_do_not_affect_numbering(tmp_path: Path, column: str)
     (tmp_path / "ours").mkdir()
     for name in ("1", "2", "3"):
         (tmp_path / "ours" / f"{name}.mp4").touch()
-    found = collect([f"{tmp_path}/ours"], f"{tmp_path}/p.csv", "")
-    assert get_prompts_by_stem(found) == {"1": "rain", "2": "sun", "3": "night"}
+    entries = collect([f"{tmp_path}/ours"], f"{tmp_path}/p.csv", "")
+    assert get_prompts_by_stem(entries) == {"1": "rain", "2": "sun", "3": "night"}
 
 
 @pytest.mark.parametrize("source", ["source_video,{}.mp4", "gt,{}.mp4", "image,{}.png"])
@@ -206,8 +206,8 @@ def test_input_files_are_not_mistaken_for_the_videos(tmp_path: Path, source: str
         (tmp_path / "ours" / f"{name}.mp4").touch()
         rows.append(f"{file.format(other)},{text},{name}.mp4")
     (tmp_path / "p.csv").write_text("\n".join(rows))
-    found = collect([f"{tmp_path}/ours"], f"{tmp_path}/p.csv", "")
-    assert get_prompts_by_stem(found) == dict(zip(names, ("rain", "sun", "night"), strict=True))
+    entries = collect([f"{tmp_path}/ours"], f"{tmp_path}/p.csv", "")
+    assert get_prompts_by_stem(entries) == dict(zip(names, ("rain", "sun", "night"), strict=True))
 
 
 @pytest.mark.parametrize("column", ["file,out/{}.mp4", "wan,wan/{}.mp4"])
@@ -255,8 +255,8 @@ def test_numbers_in_listed_file_names_identify_prompts(tmp_path: Path, samples: 
     for name in of:
         for sample in samples:
             (tmp_path / f"{name}{sample}.mp4").touch()
-    found = collect([str(tmp_path)], f"{tmp_path}/p.json", "")
-    assert {name[:4]: text for name, text in get_prompts_by_stem(found).items()} == of
+    entries = collect([str(tmp_path)], f"{tmp_path}/p.json", "")
+    assert {name[:4]: text for name, text in get_prompts_by_stem(entries).items()} == of
 
 
 @pytest.mark.parametrize("name", ["{}.mp4", "wan-{}-s4.mp4"])
@@ -282,15 +282,15 @@ def test_numeric_file_names_can_match_any_column(tmp_path: Path) -> None:
     (tmp_path / "p.csv").write_text("prompt,seed\nrain,1234\nsun,42\nnight,77\n")
     for seed in (42, 77, 1234):
         (tmp_path / f"{seed}.mp4").touch()
-    found = collect([str(tmp_path)], f"{tmp_path}/p.csv", "")
-    assert get_prompts_by_stem(found) == {"1234": "rain", "42": "sun", "77": "night"}
+    entries = collect([str(tmp_path)], f"{tmp_path}/p.csv", "")
+    assert get_prompts_by_stem(entries) == {"1234": "rain", "42": "sun", "77": "night"}
 
 
 def test_random_suffix_after_the_prompt_is_ignored(tmp_path: Path) -> None:
     for name, end in zip(OF, ("8u3k2", "abcde", "zzy91", "q1w2e"), strict=True):
         (tmp_path / f"{OF[name].replace(' ', '_')}_{end}.mp4").touch()
-    found = collect([str(tmp_path)], list(OF.values()), "")
-    assert all(name.startswith(prompt.replace(" ", "_")) for name, prompt in get_prompts_by_stem(found).items())
+    entries = collect([str(tmp_path)], list(OF.values()), "")
+    assert all(name.startswith(prompt.replace(" ", "_")) for name, prompt in get_prompts_by_stem(entries).items())
 
 
 def test_caption_file_provides_the_prompt(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -298,8 +298,8 @@ def test_caption_file_provides_the_prompt(tmp_path: Path, capsys: pytest.Capture
         (tmp_path / f"{name}.mp4").touch()
     for name, text in (("a.txt", "a cat\nsleeps\n"), ("b.mp4.txt", "a café"), ("c.json", '{"steps": 20}')):
         (tmp_path / name).write_text(text, "utf-8")
-    found = collect([str(tmp_path)], "", "")
-    assert get_prompts_by_stem(found) == {"a": "a cat sleeps", "b": "a café", "c": ""}
+    entries = collect([str(tmp_path)], "", "")
+    assert get_prompts_by_stem(entries) == {"a": "a cat sleeps", "b": "a café", "c": ""}
     assert capsys.readouterr().err == "warning: no caption file for c.mp4; scoring without a prompt\n"
     assert {*get_prompts_by_stem(collect([f"{tmp_path}/*.mp4"], "a dog", "")).values()} == {"a dog"}
 
@@ -308,8 +308,8 @@ def test_caption_file_provides_the_prompt(tmp_path: Path, capsys: pytest.Capture
 def test_sidecar_settings_file_provides_the_prompt(tmp_path: Path, name: str, text: str) -> None:
     (tmp_path / "1.mp4").touch()
     (tmp_path / name).write_text(text)
-    found = collect([str(tmp_path)], "", "")
-    assert (get_prompts_by_stem(found), found[0].paired_by) == ({"1": "a cat"}, "caption files")
+    entries = collect([str(tmp_path)], "", "")
+    assert (get_prompts_by_stem(entries), entries[0].paired_by) == ({"1": "a cat"}, "caption files")
 
 
 @pytest.mark.parametrize(

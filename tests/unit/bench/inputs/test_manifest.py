@@ -86,9 +86,9 @@ def test_table_errors_name_the_row(tmp_path: Path, text: str, sentence: str) -> 
 
 
 def test_unknown_keys_of_json_are_shown(tmp_path: Path) -> None:
-    said = read_error_message(write(tmp_path, '[{"Plik": "a.mp4", "Wersja": "Wan"}]', "m.json"))
-    assert "entry 1: no column is called `path`" in said
-    assert "found 'Plik', 'Wersja'. Rename the path column to `path`" in said
+    message = read_error_message(write(tmp_path, '[{"Plik": "a.mp4", "Wersja": "Wan"}]', "m.json"))
+    assert "entry 1: no column is called `path`" in message
+    assert "found 'Plik', 'Wersja'. Rename the path column to `path`" in message
 
 
 @pytest.mark.parametrize(

@@ -145,9 +145,9 @@ def test_unwritable_run_gives_a_clear_error_when_saving_judgements(tmp_path: Pat
 
 
 def test_gif_without_delays_has_an_unknown_frame_rate(tmp_path: Path) -> None:
-    pictures = [Image.new("L", (16, 16), 40 * number) for number in range(4)]
+    images = [Image.new("L", (16, 16), 40 * number) for number in range(4)]
     for delay, known in ((0, False), (200, True)):
-        pictures[0].save(tmp_path / "a.gif", save_all=True, append_images=pictures[1:], duration=delay)
+        images[0].save(tmp_path / "a.gif", save_all=True, append_images=images[1:], duration=delay)
         assert probe(tmp_path / "a.gif").fps_known == known
 
 

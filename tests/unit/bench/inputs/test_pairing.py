@@ -75,10 +75,10 @@ def written(prompts: Sequence[str], scheme: Names, samples: int, seed: int) -> d
 def find_mispaired(names: Sequence[str], files: dict[str, str], prompts: Sequence[str]) -> list[tuple[str, str]]:
     """Return the names that are paired with a wrong prompt. Rejected and uninformative names do not count."""
     try:
-        found = pair_names(names, prompts)
+        pairing = pair_names(names, prompts)
     except ConfigError:
         return []
-    return [(name, text) for name, text in zip(names, found.texts, strict=True) if files[name] != text]
+    return [(name, text) for name, text in zip(names, pairing.texts, strict=True) if files[name] != text]
 
 
 @settings(max_examples=300)
@@ -107,8 +107,8 @@ def test_prompts_that_differ_only_in_case_or_punctuation_are_distinguished() -> 
         "The bund, oil painting",
         f"a boat{' and a boat' * 5}",
     ]
-    found = pair_names([f"{text.replace(' ', '_')}-0" for text in reversed(prompts)], prompts)
-    assert found.texts == tuple(reversed(prompts))
+    pairing = pair_names([f"{text.replace(' ', '_')}-0" for text in reversed(prompts)], prompts)
+    assert pairing.texts == tuple(reversed(prompts))
 
 
 TEXTS = ["a long road", "this cake is the best", "an owl", *(f"text {letter}" for letter in "abcdefg")]
@@ -159,9 +159,9 @@ def test_ambiguous_names_are_rejected_and_resolved_by_a_pattern(
             ConfigError, match=r"describe the file names with --names '.*; or add the file names to the list"
         ):
             pair_names(names, TEXTS[:count])
-    found = pair_names(names, TEXTS[:count], pattern=pattern)
-    assert found.texts == tuple(TEXTS[line] for line in lines)
-    assert bool(found.seeds and found.seeds[0]) == ("{seed}" in pattern)
+    pairing = pair_names(names, TEXTS[:count], pattern=pattern)
+    assert pairing.texts == tuple(TEXTS[line] for line in lines)
+    assert bool(pairing.seeds and pairing.seeds[0]) == ("{seed}" in pattern)
 
 
 @pytest.mark.parametrize(
@@ -194,8 +194,8 @@ def test_number_in_a_model_name_is_not_a_prompt_id() -> None:
 
 
 def test_repeated_prompts_mean_samples_not_batches() -> None:
-    found = pair_names([f"{line}_{sample}" for line in (0, 1) for sample in (0, 1)], ["a cat", "a dog"] * 2)
-    assert found.texts == ("a cat", "a cat", "a dog", "a dog")
+    pairing = pair_names([f"{line}_{sample}" for line in (0, 1) for sample in (0, 1)], ["a cat", "a dog"] * 2)
+    assert pairing.texts == ("a cat", "a cat", "a dog", "a dog")
 
 
 @pytest.mark.parametrize("listed", ["abcabc", "aabbcc"])
@@ -203,8 +203,8 @@ def test_repeated_prompts_mean_samples_not_batches() -> None:
 @pytest.mark.parametrize("numbers", [[], range(6)])
 def test_list_with_one_line_per_seed_is_paired(listed: str, videos: int, numbers: Sequence[int]) -> None:
     prompts = [f"text {letter}" for letter in listed]
-    found = pair_names([f"{line:03}_{seed}" for line in range(3) for seed in (0, 1)][:videos], prompts, numbers)
-    assert "".join(text[-1] for text in found.texts) == "aabbcc"[:videos]
+    pairing = pair_names([f"{line:03}_{seed}" for line in range(3) for seed in (0, 1)][:videos], prompts, numbers)
+    assert "".join(text[-1] for text in pairing.texts) == "aabbcc"[:videos]
 
 
 def test_zero_based_list_with_one_based_names_is_rejected() -> None:
@@ -222,8 +222,8 @@ def test_numbering_that_restarts_on_each_machine_is_rejected() -> None:
 
 def test_number_distinguishes_prompts_with_the_same_prefix() -> None:
     prompts = ["a cat on a sofa sleeps", "a cat on a sofa eats", "an owl"]
-    found = pair_names([f"{line:04}_{text[:15]}_7" for line, text in enumerate(prompts)], prompts)
-    assert (found.texts, found.seeds) == (tuple(prompts), ("7",) * 3)
+    pairing = pair_names([f"{line:04}_{text[:15]}_7" for line, text in enumerate(prompts)], prompts)
+    assert (pairing.texts, pairing.seeds) == (tuple(prompts), ("7",) * 3)
 
 
 def test_truncated_names_without_punctuation_and_digits_are_paired() -> None:

@@ -24,17 +24,17 @@ def film(path: Path, width: int, height: int, fps: int, seconds: int = 2) -> Pat
         stream = container.add_stream("ffv1", rate=fps)
         stream.width, stream.height, stream.pix_fmt = width, height, "bgr0"
         for number in range(seconds * fps):
-            picture = np.full((height, width, 3), 50 + 100 * number // fps, np.uint8)
-            picture[:, : width // 8] = 0
-            container.mux(stream.encode(av.VideoFrame.from_ndarray(picture, "rgb24")))
+            image = np.full((height, width, 3), 50 + 100 * number // fps, np.uint8)
+            image[:, : width // 8] = 0
+            container.mux(stream.encode(av.VideoFrame.from_ndarray(image, "rgb24")))
         container.mux(stream.encode(None))
     return path
 
 
 def test_videos_of_different_formats_are_converted_to_one(tmp_path: Path) -> None:
-    wanted = FrameFormat(width=32, height=32, rate=8)
-    wide = np.concatenate([*read_frames(film(tmp_path / "a.mkv", 96, 48, fps=24), wanted=wanted)])
-    tall = np.concatenate([*read_frames(film(tmp_path / "b.mkv", 32, 40, fps=8), wanted=wanted)])
+    frame_format = FrameFormat(width=32, height=32, rate=8)
+    wide = np.concatenate([*read_frames(film(tmp_path / "a.mkv", 96, 48, fps=24), wanted=frame_format)])
+    tall = np.concatenate([*read_frames(film(tmp_path / "b.mkv", 32, 40, fps=8), wanted=frame_format)])
     assert wide.shape == tall.shape == (16, 32, 32, 3)
     assert wide[:, 16, 16, 0].tolist() == tall[:, 16, 16, 0].tolist() == [50 + 100 * n // 8 for n in range(16)]
     assert wide[0, 16, 0, 0] == 50  # cropped left and right; the tall video is cropped top and bottom
@@ -96,8 +96,10 @@ def test_corrected_frame_rate_does_not_reuse_cached_frames(tmp_path: Path) -> No
 
 
 def test_videos_without_a_frame_rate_do_not_inherit_the_target_rate() -> None:
-    said = suggest_format_options([VideoSpec(32, 32, 16.0, 32), VideoSpec(32, 32, 8.0, 16), VideoSpec(32, 32, 0.0, 16)])
-    assert said == "--rate 8 (some videos have no frame rate; give it in the fps column of a manifest)"
+    message = suggest_format_options(
+        [VideoSpec(32, 32, 16.0, 32), VideoSpec(32, 32, 8.0, 16), VideoSpec(32, 32, 0.0, 16)]
+    )
+    assert message == "--rate 8 (some videos have no frame rate; give it in the fps column of a manifest)"
 
 
 def test_plan_and_report_name_the_same_options(

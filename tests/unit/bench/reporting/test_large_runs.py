@@ -31,8 +31,8 @@ def create_large_run(folder: Path, prompts: int) -> Store:
     folder.mkdir(exist_ok=True)
     texts = [Prompt(f"p{number:03}", f"A fox, take {number}") for number in range(prompts)]
     video = film(folder / "video.mkv", 90)
-    about = {"source": str(video), "video_sha256": file_digest(video), "video_bytes": video.stat().st_size}
-    return run(folder / "run", info("long", tuple(ROWS), prompts=texts), ROWS, **about)
+    fields = {"source": str(video), "video_sha256": file_digest(video), "video_bytes": video.stat().st_size}
+    return run(folder / "run", info("long", tuple(ROWS), prompts=texts), ROWS, **fields)
 
 
 @pytest.fixture(scope="module")

@@ -80,10 +80,10 @@ def test_no_bit_flip_silently_changes_a_record(path: Path) -> None:
     record = replace(read_record(path), scores={})
     write_record(path, record)
     text = path.read_bytes()
-    for place in range(0, len(text), 3):
-        path.write_bytes(text[:place] + bytes([text[place] ^ 1 << place % 8]) + text[place + 1 :])
+    for position in range(0, len(text), 3):
+        path.write_bytes(text[:position] + bytes([text[position] ^ 1 << position % 8]) + text[position + 1 :])
         with suppress(StoreError):
-            assert read_record(path) == record, text[:place]
+            assert read_record(path) == record, text[:position]
 
 
 def change(path: Path, field: str, value: Any) -> None:
@@ -133,10 +133,10 @@ def test_an_invalid_field_is_reported_as_corruption(path: Path, field: str, valu
     change(path, field, value)
     with pytest.raises(StoreError) as refused:
         read_record(path)
-    said = str(refused.value)
-    assert str(path) in said
-    assert "regenerates" in said
-    assert field.split(".")[0] in said or "it is the record of" in said
+    message = str(refused.value)
+    assert str(path) in message
+    assert "regenerates" in message
+    assert field.split(".")[0] in message or "it is the record of" in message
 
 
 @pytest.mark.parametrize(
@@ -231,8 +231,10 @@ def run_tasks(store: Store, commands: list[tuple[list[str], list[int]]], values:
                 value = values(method, prompt.text, seed)
                 series = [value, value, value, value]
                 scores = {"m": StoredScore(value, {}, {"v": series}, "1")}
-                made = Record(key, method, method, prompt, seed, "ok", "", "", 4, 8, 8, 2.0, (), "ab", 3, {}, scores)
-                store.save(made)
+                new_record = Record(
+                    key, method, method, prompt, seed, "ok", "", "", 4, 8, 8, 2.0, (), "ab", 3, {}, scores
+                )
+                store.save(new_record)
 
 
 def from_json_alone(folder: Path) -> dict[str, dict[tuple[str, int], float | None]]:

@@ -22,8 +22,8 @@ def library(code: int) -> None:
 
 @pytest.mark.parametrize(("code", "passing"), [(errno.ESTALE, True), (errno.EMFILE, True), (errno.ENOENT, False)])
 def test_an_os_error_is_found_behind_a_library_error(code: int, passing: bool) -> None:
-    wanted = TransientStorageError if passing else MetricFailure
-    with pytest.raises(wanted, match="clip raised ValueError"), wrap_errors(MetricFailure, "clip"):
+    expected_error = TransientStorageError if passing else MetricFailure
+    with pytest.raises(expected_error, match="clip raised ValueError"), wrap_errors(MetricFailure, "clip"):
         library(code)
 
 

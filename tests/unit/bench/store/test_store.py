@@ -119,8 +119,8 @@ def test_a_truncated_video_is_reported(store: Store, content: bytes | None) -> N
 def test_a_truncated_run_json_is_rewritten(store: Store, content: str) -> None:
     path = store.path / "run.json"
     path.write_text(content)
-    (said,) = store.open(info("still/k1"))
-    assert str(path) in said
+    (message,) = store.open(info("still/k1"))
+    assert str(path) in message
     assert store.info() == info("still/k1")
     assert store.open(info("still/k1")) == ()
 
@@ -142,9 +142,9 @@ def test_corrupt_records_are_listed_and_the_others_are_read(store: Store) -> Non
     other = dataclasses.replace(RECORD, key="k2")
     store.save(other)
     store.prepare_video_path(CELL).with_suffix(".json").write_text("{")
-    records, (said,) = store.load_records()
+    records, (message,) = store.load_records()
     assert records == [other]
-    assert "k1.json" in said
+    assert "k1.json" in message
 
 
 def test_other_schemas_and_missing_runs_are_refused(tmp_path: Path, store: Store) -> None:
@@ -407,8 +407,8 @@ def test_a_failure_does_not_replace_a_finished_cell(store: Store, status: Any) -
 
 
 def test_incomplete_downloads_are_not_reported_as_corrupt(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    there = f"file://{tmp_path}/run"
-    store = open_store(there)
+    remote_url = f"file://{tmp_path}/run"
+    store = open_store(remote_url)
     store.open(info("still/k1"))
     store.prepare_video_path(CELL).write_bytes(b"abc")
     digest = file_digest(store.prepare_video_path(CELL))
@@ -431,7 +431,7 @@ def test_incomplete_downloads_are_not_reported_as_corrupt(tmp_path: Path, monkey
     assert store.verified_video(made).read_bytes() == b"abc"
     monkeypatch.setattr(LocalFileSystem, "info", refuse)
     with pytest.raises(StoreError, match="HTTP 503"):
-        open_store(there, records=False).info_or_none()
+        open_store(remote_url, records=False).info_or_none()
 
 
 @pytest.mark.parametrize("key", ["ETag", "etag", "LastModified", "last_modified"])

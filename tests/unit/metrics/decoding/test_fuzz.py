@@ -95,8 +95,8 @@ def build_sample_files() -> Mapping[str, SampleFile]:
 
 
 def write(path: Path, recipe: Recipe) -> None:
-    draw = np.random.default_rng(0)
-    texture = draw.integers(0, 256, (20, 30, 3), dtype=np.uint8).repeat(5, 0).repeat(5, 1)
+    rng = np.random.default_rng(0)
+    texture = rng.integers(0, 256, (20, 30, 3), dtype=np.uint8).repeat(5, 0).repeat(5, 1)
     frames = [np.ascontiguousarray(texture[i : i + HEIGHT, 2 * i : 2 * i + WIDTH]) for i in range(FRAMES)]
     if recipe.codec in ("webp", "png"):
         first, *others = map(Image.fromarray, frames)
@@ -105,18 +105,20 @@ def write(path: Path, recipe: Recipe) -> None:
     with av.open(str(path), "w", options=dict(recipe.options or {})) as container:
         stream = container.add_stream(recipe.codec, rate=FPS)
         stream.width, stream.height, stream.pix_fmt = WIDTH, HEIGHT, recipe.pixels
-        sound = container.add_stream("aac", rate=8000) if recipe.sound else None
-        for i, picture in enumerate(frames):
-            frame = av.VideoFrame.from_ndarray(picture, format="rgb24")
+        audio_stream = container.add_stream("aac", rate=8000) if recipe.sound else None
+        for i, image in enumerate(frames):
+            frame = av.VideoFrame.from_ndarray(image, format="rgb24")
             frame.pts, frame.time_base = i, Fraction(1, FPS)
             container.mux(stream.encode(frame))
-            if sound is not None:
-                heard = av.AudioFrame.from_ndarray(np.zeros((1, 8000 // FPS), np.float32), format="fltp", layout="mono")
-                heard.sample_rate, heard.pts = 8000, i * 8000 // FPS
-                container.mux(sound.encode(heard))
+            if audio_stream is not None:
+                audio_frame = av.AudioFrame.from_ndarray(
+                    np.zeros((1, 8000 // FPS), np.float32), format="fltp", layout="mono"
+                )
+                audio_frame.sample_rate, audio_frame.pts = 8000, i * 8000 // FPS
+                container.mux(audio_stream.encode(audio_frame))
         container.mux(stream.encode())
-        if sound is not None:
-            container.mux(sound.encode())
+        if audio_stream is not None:
+            container.mux(audio_stream.encode())
 
 
 def read(path: Path) -> tuple[Video, tuple[str, ...]]:
@@ -143,20 +145,20 @@ def corruptions(draw: st.DrawFn) -> tuple[str, list[tuple[Any, ...]]]:
 
 
 def apply_corruption(data: bytes, step: tuple[Any, ...]) -> bytes:
-    kind, *how = step
-    at = len(data) * how[0] // POSITION_STEPS if isinstance(how[0], int) else 0
+    kind, *arguments = step
+    at = len(data) * arguments[0] // POSITION_STEPS if isinstance(arguments[0], int) else 0
     if kind == "end":
         return data[:at]
     if kind == "zeros":  # an unfinished download into a preallocated file
         return (data[: max(0, min(at, len(data) - 64))]).ljust(len(data), b"\0")
     if kind == "middle":
-        return data[:at] + data[at + (len(data) - at) * how[1] // POSITION_STEPS :]
+        return data[:at] + data[at + (len(data) - at) * arguments[1] // POSITION_STEPS :]
     if kind == "join":
-        return data + build_sample_files()[how[0]].data
+        return data + build_sample_files()[arguments[0]].data
     flipped = bytearray(data)
-    for place, bit in how[0]:
+    for position, bit in arguments[0]:
         if flipped:
-            flipped[len(flipped) * place // POSITION_STEPS] ^= 1 << bit
+            flipped[len(flipped) * position // POSITION_STEPS] ^= 1 << bit
     return bytes(flipped)
 
 
@@ -172,7 +174,7 @@ def test_broken_files_never_crash_hang_or_pass_as_shorter_videos(case: tuple[str
     data = build_sample_files()[name].data
     for step in steps:
         data = apply_corruption(data, step)
-    began = time.process_time()  # CPU time is not affected by other processes
+    start_time = time.process_time()  # CPU time is not affected by other processes
     with TemporaryDirectory() as folder:
         path = Path(folder) / f"broken{Path(name).suffix}"
         path.write_bytes(data)
@@ -182,13 +184,13 @@ def test_broken_files_never_crash_hang_or_pass_as_shorter_videos(case: tuple[str
             event(f"refused: {error.reason}")
             return
         finally:
-            assert time.process_time() - began < SECONDS
+            assert time.process_time() - start_time < SECONDS
     kinds = {step[0] for step in steps}
     corrupt = bool(kinds & {"end", "middle", "zeros"}) and "flip" not in kinds
     event(f"read, {'flagged' if flags else 'not flagged'}")
     inside = [name, *(step[1] for step in steps if step[0] == "join")]
     lacks_frames = corrupt and not any(
-        starts_with_all_frames(frames, build_sample_files()[film].frames) for film in inside
+        starts_with_all_frames(frames, build_sample_files()[sample].frames) for sample in inside
     )
     assert flags or not lacks_frames
 

@@ -82,8 +82,8 @@ def test_header_of_images(tmp_path):
 
 
 def test_frame_count_at_a_lower_rate(tmp_path):
-    path, wanted = write_video(tmp_path / "a.mp4", num_frames=31, fps=24), FrameFormat(16, 16, rate=8)
-    assert count_frames(path, wanted) == decoded_length(path, wanted) == 11
+    path, frame_format = write_video(tmp_path / "a.mp4", num_frames=31, fps=24), FrameFormat(16, 16, rate=8)
+    assert count_frames(path, frame_format) == decoded_length(path, frame_format) == 11
 
 
 def test_planning_decodes_a_few_frames_per_video(tmp_path, decoded, capsys):

@@ -23,8 +23,8 @@ from tests.conftest import handed
 
 
 def picture_frames(num_frames=12, height=48, width=64, seed=0):
-    draw = np.random.default_rng(seed)
-    texture = draw.integers(0, 256, (40, 60, 3), dtype=np.uint8).repeat(4, 0).repeat(4, 1)
+    rng = np.random.default_rng(seed)
+    texture = rng.integers(0, 256, (40, 60, 3), dtype=np.uint8).repeat(4, 0).repeat(4, 1)
     return np.stack([texture[i : i + height, 2 * i : 2 * i + width] for i in range(num_frames)])
 
 
@@ -32,8 +32,8 @@ def write(path, frames, codec="ffv1", fps=8, pixels="bgr0", times=None):
     with av.open(str(path), "w") as container:
         stream = container.add_stream(codec, rate=fps)
         stream.width, stream.height, stream.pix_fmt = frames.shape[2], frames.shape[1], pixels
-        for i, picture in enumerate(frames):
-            frame = av.VideoFrame.from_ndarray(picture, format="rgb24")
+        for i, image in enumerate(frames):
+            frame = av.VideoFrame.from_ndarray(image, format="rgb24")
             frame.pts, frame.time_base = (i if times is None else times[i]), Fraction(1, fps)
             container.mux(stream.encode(frame))
         container.mux(stream.encode())
@@ -134,9 +134,9 @@ def test_unreadable_input_has_an_error_reason(tmp_path):
 
 def test_audio_only_file_is_rejected(tmp_path):
     path = tmp_path / "a.mp4"
-    with wave.open(str(path), "wb") as sound:
-        sound.setparams((1, 2, 8000, 0, "NONE", ""))
-        sound.writeframes(bytes(1600))
+    with wave.open(str(path), "wb") as audio:
+        audio.setparams((1, 2, 8000, 0, "NONE", ""))
+        audio.writeframes(bytes(1600))
     assert read_error_reason(path) == "not-a-video"
 
 

@@ -41,19 +41,19 @@ def test_every_file_is_expected() -> None:
 
 @pytest.mark.parametrize("name", VALID_FILES)
 def test_frame_count_size_and_colors_match_ffmpeg(name: str) -> None:
-    facts = BY_FFMPEG[name]
+    expected = BY_FFMPEG[name]
     reader = VideoReader(INPUTS / name)
     frames = np.concatenate(list(reader.frames()))
-    assert frames.shape == (facts["frames_ffmpeg"], facts["height"], facts["width"], 3)
+    assert frames.shape == (expected["frames_ffmpeg"], expected["height"], expected["width"], 3)
     assert reader.condition.flags() == FLAGS.get(name, ())
     assert (probe(INPUTS / name).height, probe(INPUTS / name).width) == frames.shape[1:3]
-    shown = frames[facts["index"]].astype(float)
+    shown = frames[expected["index"]].astype(float)
     tolerance = TOLERANCE_HDR if "hdr" in name else TOLERANCE
-    np.testing.assert_allclose(shown.mean(axis=(1, 2)), facts["mean_rgb"], atol=tolerance)
+    np.testing.assert_allclose(shown.mean(axis=(1, 2)), expected["mean_rgb"], atol=tolerance)
     corners = [
         shown[:, y, x].mean(axis=(1, 2)) for y in (slice(8), slice(-8, None)) for x in (slice(8), slice(-8, None))
     ]
-    np.testing.assert_allclose(np.stack(corners, axis=1), facts["corners_rgb_8x8"], atol=tolerance)
+    np.testing.assert_allclose(np.stack(corners, axis=1), expected["corners_rgb_8x8"], atol=tolerance)
 
 
 @pytest.mark.parametrize("name", sorted(set(BY_FFMPEG) - set(VALID_FILES)))
@@ -85,8 +85,8 @@ def test_16_bit_gray_images_keep_their_high_byte() -> None:
     from PIL import Image
 
     for frame, file in zip(frames, sorted((INPUTS / "grey16_tiff").iterdir()), strict=True):
-        with Image.open(file) as picture:
-            values = np.asarray(picture)
+        with Image.open(file) as image:
+            values = np.asarray(image)
         assert values.max() > 255
         np.testing.assert_array_equal(frame, np.repeat((values >> 8)[..., None], 3, axis=2))
 
@@ -100,8 +100,8 @@ def test_frames_named_by_seconds_come_in_order() -> None:
 
     names = ["t0", "t0.25", "t0.5", "t0.75", "t1", "t1.25", "t1.5", "t1.75"]
     for frame, name in zip(read(INPUTS / "decimal_seconds"), names, strict=True):
-        with Image.open(INPUTS / "decimal_seconds" / f"{name}.png") as picture:
-            np.testing.assert_array_equal(frame, np.asarray(picture.convert("RGB")))
+        with Image.open(INPUTS / "decimal_seconds" / f"{name}.png") as image:
+            np.testing.assert_array_equal(frame, np.asarray(image.convert("RGB")))
 
 
 def test_duplicate_frame_numbers_are_rejected() -> None:

@@ -34,14 +34,14 @@ def read_error(path: Path) -> VideoError:
 def write(
     path: Path, codec: str = "mpeg4", pixels: str = "yuv420p", fps: int = 10, size: tuple[int, int] = (64, 48)
 ) -> Path:
-    draw = np.random.default_rng(0)
+    rng = np.random.default_rng(0)
     with av.open(str(path), "w") as container:
         stream = container.add_stream(codec, rate=fps)
         (stream.width, stream.height), stream.pix_fmt = size, pixels
         for i in range(6):
-            shades = draw.integers(0, 256, (2, 2, 3), dtype=np.uint8)
-            picture = np.ascontiguousarray(np.kron(shades, np.ones((size[1] // 2, size[0] // 2, 1), np.uint8)))
-            frame = av.VideoFrame.from_ndarray(picture, format="rgb24")
+            shades = rng.integers(0, 256, (2, 2, 3), dtype=np.uint8)
+            image = np.ascontiguousarray(np.kron(shades, np.ones((size[1] // 2, size[0] // 2, 1), np.uint8)))
+            frame = av.VideoFrame.from_ndarray(image, format="rgb24")
             frame.pts, frame.time_base = i, Fraction(1, fps)
             container.mux(stream.encode(frame))
         container.mux(stream.encode())
@@ -53,9 +53,9 @@ def write(
 
 def set_display_matrix(path: Path, a: float, b: float, c: float, d: float) -> None:
     data = bytearray(path.read_bytes())
-    place = data.index(b"tkhd") + 4 + 40
+    offset = data.index(b"tkhd") + 4 + 40
     fixed = (round(value * 65536) for value in (a, b, 0, c, d, 0, 0, 0))
-    data[place : place + 36] = struct.pack(">9i", *fixed, 1 << 30)
+    data[offset : offset + 36] = struct.pack(">9i", *fixed, 1 << 30)
     path.write_bytes(data)
 
 
@@ -178,8 +178,8 @@ def test_invalid_folder_error_explains_the_problem(tmp_path: Path, names: list[s
 
 
 def test_animated_image_in_a_frame_folder_is_rejected(tmp_path: Path) -> None:
-    pictures = [Image.new("RGB", (8, 8), (60 * i, 0, 0)) for i in range(3)]
-    pictures[0].save(tmp_path / "0.webp", save_all=True, append_images=pictures[1:])
+    images = [Image.new("RGB", (8, 8), (60 * i, 0, 0)) for i in range(3)]
+    images[0].save(tmp_path / "0.webp", save_all=True, append_images=images[1:])
     assert "contains several images" in str(read_error(tmp_path))
 
 
@@ -189,10 +189,10 @@ def test_animated_image_in_a_frame_folder_is_rejected(tmp_path: Path) -> None:
 @pytest.mark.parametrize("suffix", ["webp", "png"])
 @pytest.mark.parametrize("default_image", [False, True])
 def test_animated_images_use_their_frame_durations(tmp_path: Path, suffix: str, default_image: bool) -> None:
-    pictures = [Image.new("RGB", (8, 6), (60 * i, 0, 0)) for i in range(4)]
+    images = [Image.new("RGB", (8, 6), (60 * i, 0, 0)) for i in range(4)]
     path = tmp_path / f"a.{suffix}"
     options: dict[str, Any] = {"lossless": True} if suffix == "webp" else {"default_image": default_image}
-    pictures[0].save(path, save_all=True, append_images=pictures[1:], duration=125, **options)
+    images[0].save(path, save_all=True, append_images=images[1:], duration=125, **options)
     shown = [60, 120, 180] if suffix == "png" and default_image else [0, 60, 120, 180]
     assert read(path)[:, 0, 0, 0].tolist() == shown
     assert probe(path) == Probe(8.0, 6, 8)

@@ -41,9 +41,9 @@ def write_mp4(path, count, fps, jitter_ms=0, dropped=()):
 
 
 def read_levels(path, rate=0):
-    wanted = FrameFormat(rate=rate)
-    levels = np.concatenate(list(read_frames(path, wanted=wanted)))[:, 0, 0, 0].tolist()
-    assert count_frames(path, wanted) == len(levels)
+    frame_format = FrameFormat(rate=rate)
+    levels = np.concatenate(list(read_frames(path, wanted=frame_format)))[:, 0, 0, 0].tolist()
+    assert count_frames(path, frame_format) == len(levels)
     return levels
 
 
