@@ -31,17 +31,21 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     This is a quick look at one file, without a results folder.
     """
     from bench.analysis.leaderboard.headline import describe_video
-    from bench.analysis.temporal.single_video import score_and_find_breaks
+    from bench.analysis.temporal.single_video import has_cut_network, score_and_find_breaks
     from bench.analysis.temporal.stability import read_stability
     from bench.planning.scoring_settings import parse_seams
-    from bench.reporting.tables.breaks import describe_skipped_checks, format_breaks
+    from bench.reporting.tables.breaks import describe_skipped_checks, describe_slight_degradation, format_breaks
 
-    scored, events = score_and_find_breaks(video, prompt, parse_seams(seams, None, None), profile)
+    seam_frames = parse_seams(seams, None, None)
+    if has_cut_network() and video.exists():
+        log_message("note: detecting cuts with the TransNetV2 network, which can take longer than the video on a CPU")
+    scored, events = score_and_find_breaks(video, prompt, seam_frames, profile)
     for flag in scored.condition.flags():
         log_message(f"warning: {escape_text(str(video))}: {flag}")
     fps = scored.probe.fps if scored.probe.fps_known else 0.0
     if stability := read_stability(scored.scores, scored.num_frames, fps):
-        print_output(f"{describe_video(stability)}\n")
+        sentences = filter(None, [describe_video(stability), describe_slight_degradation(stability)])
+        print_output(f"{' '.join(sentences)}\n")
     print_output(format_breaks(events))
     if scored.scores["stillness"].value == 100:
         print_output("The video is frozen from its first frame to its last.")

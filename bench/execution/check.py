@@ -99,7 +99,7 @@ def _run_checks(info: MethodInfo | MetricInfo, checks: Iterable[Requirement]) ->
         if detail and description == CONSTRUCTION_CHECK:
             break  # All other checks would fail with the same error.
     detail = f": {'; '.join(dict.fromkeys(side_effects))}" if side_effects else ""
-    yield Check(info.name, "it leaves the process as it found it", ok=not side_effects, detail=detail)
+    yield Check(info.name, "it does not change global state", ok=not side_effects, detail=detail)
 
 
 # -- methods ---------------------------------------------------------------------------------------------------------

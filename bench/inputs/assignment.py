@@ -15,6 +15,7 @@ from bench._system.console import abbreviate, escape_text, join_words
 from bench.config.prompt import Prompt, normalize_prompt
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
+from bench.inputs.pairing.ambiguity import quote_prompt
 from bench.inputs.unknown_columns import find_differing_columns
 from bench.store.cell import Positional
 from bench.store.run_info import RunInfo
@@ -204,7 +205,7 @@ def reject_duplicates(assignments: Sequence[Assignment]) -> None:
                 advice += f". They differ in {names}: if a column names the model, rename it to `method`"
             raise ConfigError(
                 f"{escape_text(seen[key].path)} and {escape_text(assignment.video.path)} both have model "
-                f"{assignment.row!r}, prompt {escape_text(assignment.prompt.text)!r} and seed {assignment.seed}. "
+                f"{assignment.row!r}, prompt {quote_prompt(assignment.prompt.text)} and seed {assignment.seed}. "
                 f"{advice}"
             )
         seen[key] = assignment.video

@@ -118,10 +118,10 @@ def test_example_persistent_program_in_the_guide_passes_all_checks(
             "seed",
         ),
         (f"start.frames[0] = 0; {VALID_BODY}", "it leaves the shared", "changed"),
-        (f"import os; os.chdir('/'); {VALID_BODY}", "it leaves the process", "the working directory"),
+        (f"import os; os.chdir('/'); {VALID_BODY}", "it does not change global state", "the working directory"),
         (
             f"import torch; torch.set_default_dtype(torch.float64); {VALID_BODY}",
-            "it leaves the process",
+            "it does not change global state",
             "default dtype",
         ),
         ("import sys; sys.exit(0)", "it yields uint8", "SystemExit"),

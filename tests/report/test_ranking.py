@@ -523,7 +523,7 @@ def test_the_note_states_the_holm_family_which_depends_on_the_selected_models() 
         True,
         False,
     ]
-    assert "Holm-corrected over the 10 pairs of a metric" in " ".join(table.notes)
+    assert "Holm-corrected over the 10 tested pairs of a metric" in " ".join(table.notes)
 
 
 def test_equal_values_have_no_interval_and_the_notes_say_why() -> None:
@@ -590,7 +590,7 @@ def test_two_models_are_corrected_over_metrics_as_in_compare() -> None:
     ]
     sides = combine_versions(*((two.results.sources, method, method) for method in "ab"))
     assert two.comparisons["p_holm"].tolist() == compare_versions(sides, CompareOptions()).table["p_holm"].tolist()
-    assert "Holm-corrected over the 2 metrics" in " ".join(two.notes)
+    assert "Holm-corrected over the 2 tested metrics" in " ".join(two.notes)
 
 
 def as_external(data: Report, **changes: dict[str, object]) -> Report:
@@ -627,7 +627,7 @@ def test_no_model_is_best_among_incomparable_models() -> None:
         ):
             assert "best mean" not in text.lower()
             assert "only ranked" not in text
-    assert format_summary(data).splitlines()[3].endswith("not ranked: another length")
+    assert format_summary(data).splitlines()[3].endswith("not ranked: different video length")
 
 
 def test_the_best_mean_over_easier_prompts_is_not_called_best() -> None:

@@ -45,7 +45,7 @@ def with_stillness(videos, values, stability=True):
 def test_the_headline_gives_the_finding_first_and_its_certainty_last():
     assert stability_report(VIDEOS).headline == (
         "Steady holds up for all 12 s, though half of its videos hardly change.",
-        "Blurry blurs after 3.0 s, and Garish oversaturates after 7.0 s.",
+        "Blurry blurs after 3.0 s (median), and Garish oversaturates after 7.0 s.",
         "With 4 prompts, these differences are not statistically significant; that takes at least 8 prompts.",
     )
 
@@ -62,13 +62,16 @@ def test_the_headline_gives_the_finding_first_and_its_certainty_last():
             {"a": [stability_scores(2.0)] * 8, "b": [stability_scores(6.0, "noise")] * 8},
             [
                 "No model holds up; B lasts longest, 6.0 s on average.",
-                "A blurs after 2.0 s, and B turns noisy after 6.0 s.",
+                "A blurs after 2.0 s (median), and B turns noisy after 6.0 s.",
                 "With 8 prompts, the difference in stable time is statistically significant.",
             ],
         ),
         ({"a": [stability_scores(3.5, "blur,color_cast")]}, ["A degrades after 3.5 s of 12 s (blur, color cast)."]),
         ({"a": [STAGNATES]}, ["A holds up for all 12 s, though it hardly changes after 4.0 s."]),
-        ({"a": VIDEOS["blurry"]}, ["A blurs after 3.0 s.", "4 of its 4 videos degrade, after 2.0 to 9.0 s (blur)."]),
+        (
+            {"a": VIDEOS["blurry"]},
+            ["A blurs after 3.0 s (median).", "4 of its 4 videos degrade, after 2.0 to 9.0 s (blur)."],
+        ),
     ],
 )
 def test_headlines_of_ties_of_failures_and_of_a_single_model(videos, expected):
@@ -78,7 +81,7 @@ def test_headlines_of_ties_of_failures_and_of_a_single_model(videos, expected):
 def test_the_headline_of_many_models_names_the_earliest_failures_and_counts_the_rest():
     videos = {f"m{index}": [stability_scores(9.0 - index)] * 2 for index in range(7)}
     assert stability_report(videos).headline[1] == (
-        "M6 blurs after 3.0 s, M5 blurs after 4.0 s, M4 blurs after 5.0 s, "
+        "M6 blurs after 3.0 s (median), M5 blurs after 4.0 s, M4 blurs after 5.0 s, "
         "and 4 more models degrade after 6.0 to 9.0 s."
     )
 
@@ -87,7 +90,7 @@ def test_models_that_cannot_be_compared_are_described_but_not_ranked():
     info, records = stability_run({"a": [stability_scores(2.0)], "b": [stability_scores(6.0)]})
     report = report_of(info, [replace(r, prompt=replace(r.prompt, text=r.key)) for r in records])
     assert report.caveats[0].startswith("A and B cannot be compared")
-    assert report.headline == ("No model holds up.", "A blurs after 2.0 s, and B blurs after 6.0 s.")
+    assert report.headline == ("No model holds up.", "A blurs after 2.0 s (median), and B blurs after 6.0 s.")
 
 
 def test_the_headline_does_not_give_one_number_of_prompts_for_models_with_different_prompts():
@@ -102,7 +105,7 @@ def test_the_headline_does_not_give_one_number_of_prompts_for_models_with_differ
 
 def test_the_chart_ends_with_the_model_that_the_headline_names_as_the_first_to_fail():
     report = stability_report({"early": [stability_scores(2.5), HOLDS], "late": [stability_scores(5.0)] * 2})
-    assert report.headline[1] == "Early blurs after 2.5 s, and Late blurs after 5.0 s."
+    assert report.headline[1] == "Early blurs after 2.5 s (median), and Late blurs after 5.0 s."
     assert [model.row.method for model in order_survival_curves(report)] == ["late", "early"]
     assert [row.method for row in arrange_for_display(report).rows] == ["early", "late"]  # sorted by the mean
 
@@ -149,7 +152,7 @@ def test_the_terminal_is_sorted_by_stable_time_and_needs_no_legend():
     header, *lines = text.splitlines()
     assert re.split(r"\s\s+", header) == ["model", "Stable time ↑", "Degradation ↓", "Stagnation ↓", "Frozen frames ↓"]
     assert [line.split()[0] for line in lines[:4]] == ["Steady", "Shaky", "Garish", "Blurry"]
-    assert lines[3].endswith("degrades after 3.0 s (blur)")
+    assert lines[3].endswith("degrades after 3.0 s (median; blur)")
     assert "\n".join(report.headline) in text
     assert not re.search(r"[*≈≠†]| med ", text)
 
@@ -177,7 +180,7 @@ def test_the_papers_table_stays_first_for_its_own_methods():
     assert [column.name for column in report.columns[:3]] == ["mawe", "scuts", "clip"]
     assert [row.method for row in report.rows] == ["svd", "streaming_t2v"]
     assert "MAWE" in report.headline[0]
-    assert report.findings[1] == "Svd blurs after 2.0 s."
+    assert report.findings[1] == "Svd blurs after 2.0 s (median)."
 
 
 def test_time_windows_align_videos_of_different_frame_rates():

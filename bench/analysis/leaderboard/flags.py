@@ -236,7 +236,7 @@ FLAGS: Mapping[FlagKind, Flag] = {
         "other start", "continues a different first chunk than the other models.", "another first chunk", compared=False
     ),
     FlagKind.OTHER_LENGTH: Flag(
-        "other length", "its videos differ in length from the other models'.", "another length", compared=False
+        "other length", "its videos differ in length from the other models'.", "different video length", compared=False
     ),
     FlagKind.OTHER_RESOLUTION: Flag(
         "other size", "its resolution is {sizes}, so it is not compared on metrics that use optical flow."

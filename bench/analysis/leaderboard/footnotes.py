@@ -58,7 +58,7 @@ class Note:
     Attributes:
         kind: The subject of the note.
         text: The facts.
-        advice: What the user can do about them. The caption of a LaTeX table leaves this out.
+        advice: Further details, or what the user can do. The caption of a LaTeX table leaves this out.
     """
 
     kind: NoteKind
@@ -104,7 +104,9 @@ def _explain_marks(rows: Sequence[TableRow], records: Sequence[Record]) -> Itera
     else:
         yield Note(NoteKind.NO_INTERVALS, f"Confidence intervals need {MIN_CLUSTERS} prompts with different values.")
     if any(score.is_skewed for row in rows for score in row.scores.values()):
-        yield Note(NoteKind.MEDIAN, f"{MEDIAN_NOTE.capitalize()}: the two differ by more than half of the mean.")
+        yield Note(
+            NoteKind.MEDIAN, f"{MEDIAN_NOTE.capitalize()}.", "The two then differ by more than half of the mean."
+        )
     if excluded := [
         row.title
         for row in rows
@@ -146,9 +148,9 @@ def _explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
 def _explain_tests(comparisons: pd.DataFrame) -> Note:
     prompts = int(comparisons["prompts"].max())
     (tests, family) = holm_family_size(comparisons)
-    corrected = f", Holm-corrected over the {tests} {family}" if tests > 1 else ""
-    test = f"paired sign-flip test over prompts{corrected}"
-    note = f"{TIED}: no significant difference from the best model in the column ({test})."
+    corrected = f", Holm-corrected over the {tests} tested {family}" if tests > 1 else ""
+    test = f"paired sign-flip test{corrected}"
+    note = f"{TIED}: no significant difference from the best ({test})."
     if prompts >= (needed := fewest_prompts(tests)):
         return Note(NoteKind.TESTS, note)
     return Note(

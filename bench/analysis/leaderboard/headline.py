@@ -84,7 +84,7 @@ def describe_only_model(model: ModelStability) -> tuple[str, ...]:
     if model.median_seconds is None:
         finding = _describe_lasting([model], 1)
     else:
-        finding = f"{title} {_choose_verb(model)} after {format_time_range([model.median_seconds])}."
+        finding = f"{title} {_choose_verb(model)} after {format_time_range([model.median_seconds])} (median)."
     if not model.onsets:
         return finding, f"None of its {count} videos degrades."
     verb = "degrades" if len(model.onsets) == 1 else "degrade"
@@ -194,6 +194,7 @@ def _describe_failing(failing: Sequence[ModelStability]) -> str:
     for model in named:
         when = format_time_range([medians[model.row.method]])
         clauses.append(f"{model.row.title} {_choose_verb(model)} after {when}")
+    clauses[0] += " (median)"
     if others := [medians[model.row.method] for model in ordered[len(named) :]]:
         clauses.append(f"{len(others)} more models degrade after {format_time_range(others)}")
     return f"{', '.join(clauses[:-1])}, and {clauses[-1]}." if len(clauses) > 1 else f"{clauses[0]}."

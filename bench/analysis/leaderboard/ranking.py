@@ -415,7 +415,8 @@ def _describe_substitute_models(columns: Sequence[MetricInfo], finished: Sequenc
         scores = [record.scores[name] for record in finished if name in record.scores]
         settings = [score.settings for score in scores if score.value is not None]
         if name in RAFT_METRICS and (flows := sorted({str(entry.get(FLOW, RAFT)) for entry in settings} - {RAFT})):
-            yield f"{column.title} uses the optical flow {join_words(flows)}; papers use {RAFT}."
+            used = ["the toy optical flow model" if f == "mini" else f"the optical flow method {f}" for f in flows]
+            yield f"{column.title} uses {join_words(used)}; papers use {RAFT}."
         if name == "clip" and any(str(entry.get("weights")).startswith(TOY_WEIGHTS_PREFIX) for entry in settings):
             yield f"{column.title} uses our toy model, which knows only the synthetic dataset."
         models = {str(entry.get("model")) for entry in settings} if name == "clip" else set()
@@ -443,8 +444,8 @@ def _describe_incomparable_models(
         advice.append("use the same prompts for all models")
     if FlagKind.OTHER_START in kinds:
         reasons.append("they continue different first chunks")
-    if differences := _describe_format_differences(finished):
-        reasons.append(f"their videos have {differences}")
+    if differences := _describe_format_differences(models, finished):
+        reasons.append(f"the videos have {differences}")
     advice += _suggest_commands(finished)
     affects_all = len(models) - len(excluded) < 2
     subject = _format_model_list([row.title for row in (models if affects_all else excluded)])
@@ -470,12 +471,28 @@ def _describe_incomparable_metrics(
         yield f"{models} cannot be compared on {metrics}: the videos differ in {properties}", advice
 
 
-def _describe_format_differences(finished: Sequence[Record]) -> str:
+def _format_frame_range(records: Sequence[Record]) -> str:
+    frames = [record.num_frames for record in records]
+    return f"{' to '.join(map(str, dict.fromkeys([min(frames), max(frames)])))} frames"
+
+
+def _describe_lengths(models: Sequence[TableRow], finished: Sequence[Record]) -> str:
+    """Describe which models have how many frames. With many different lengths, give only their range."""
+    titles_by_range: dict[str, list[str]] = {}
+    for row in models:
+        if records := [record for record in finished if record.method == row.method]:
+            titles_by_range.setdefault(_format_frame_range(records), []).append(row.title)
+    if not 1 < len(titles_by_range) <= MAX_NAMED_MODELS:
+        return _format_frame_range(finished)
+    return " or ".join(f"{frames} ({_format_model_list(titles)})" for frames, titles in titles_by_range.items())
+
+
+def _describe_format_differences(models: Sequence[TableRow], finished: Sequence[Record]) -> str:
     """Describe how the videos differ, such as "16 to 58 frames, 3 resolutions and 8 to 24 fps"."""
-    frames = sorted({record.num_frames for record in finished})
+    frames = {record.num_frames for record in finished}
     sizes = {(record.width, record.height) for record in finished}
     rates = sorted({rate for record in finished if (rate := stated_rate(record))})
-    differences = [f"{frames[0]} to {frames[-1]} frames"] if len(frames) > 1 else []
+    differences = [_describe_lengths(models, finished)] if len(frames) > 1 else []
     differences += [f"{len(sizes)} resolutions"] if len(sizes) > 1 else []
     if rates and not nearly_equal(rates[0], rates[-1]):
         differences.append(f"{rates[0]:.3g} to {rates[-1]:.3g} fps")

@@ -31,6 +31,11 @@ SUBJECT_WEIGHTS = "hub:facebook/dinov2-small"
 """The feature extractor for subject changes. It is four times faster than VBench's."""
 
 
+def has_cut_network() -> bool:
+    """Return whether TransNetV2 is installed. Its package includes the weights."""
+    return transnet_version() != "missing"
+
+
 def score_and_find_breaks(
     video: Path,
     prompt: str = "",
@@ -57,7 +62,7 @@ def score_and_find_breaks(
     names = [
         *WEIGHT_FREE_METRICS,
         *STABILITY,
-        *(["tcuts"] if networks and transnet_version() != "missing" else []),
+        *(["tcuts"] if networks and has_cut_network() else []),
         *(["clip"] if prompt else []),
     ]
     metrics = resolve_metrics([Stillness(flow=""), *names], profile)

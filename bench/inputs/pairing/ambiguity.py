@@ -31,13 +31,18 @@ def make_ambiguity_error(videos: VideoNames, listing: PromptList, problem: str) 
         remedies.append(f"describe the file names with --names {escape_text(pattern)!r}, where {legend}")
     if len(videos.names) == len(listing.texts):
         remedies.append("pair them in list order with --names '*'")
-    remedies.append(f"add the file names to the list, as in {escape_text(name + extension)}|{escape_text(likeliest)}")
+    example = f"{name}{extension}|{_shorten_prompt(likeliest)}"
+    remedies.append(f"add the file names to the list, as in {escape_text(example)}")
     return ConfigError(f"{escape_text(videos.folder)}: {problem}. To fix this, {'; or '.join(remedies)}")
 
 
 def quote_prompt(prompt: str) -> str:
     """Return the beginning of a prompt in quotes, for a message."""
-    return repr(escape_text(prompt if len(prompt) <= MAX_QUOTED_LENGTH else f"{prompt[:MAX_QUOTED_LENGTH]}…"))
+    return repr(escape_text(_shorten_prompt(prompt)))
+
+
+def _shorten_prompt(prompt: str) -> str:
+    return prompt if len(prompt) <= MAX_QUOTED_LENGTH else f"{prompt[:MAX_QUOTED_LENGTH]}…"
 
 
 def check_pairing(videos: VideoNames, listing: PromptList, pairing: Pairing, alternatives: Sequence[Pairing]) -> None:

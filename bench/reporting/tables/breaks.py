@@ -7,11 +7,25 @@ Example:
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 
 from bench.analysis.leaderboard.columns import DEGRADATION
 from bench.analysis.temporal.breaks import DRIFTS, GAUGES, JUMP_UNIT, KINDS, Break
+from bench.analysis.temporal.stability import VideoStability
 from bench.reporting.terminal.text_table import format_text_table
+from metrics.stability.severity import CLEAR
+
+SLIGHT = 1.0
+"""The degradation score that the scale labels "slight"."""
+
+
+def describe_slight_degradation(video: VideoStability) -> str:
+    """Return a sentence if a video degrades slightly but has no onset. Empty otherwise."""
+    if video.onset is not None or video.severity is None or not SLIGHT <= video.severity < CLEAR:
+        return ""
+    score = math.floor(round(100 * video.severity, 6)) / 100  # Rounding up could reach the threshold.
+    return f"It shows slight degradation: {score:.2f} of 3, below the threshold of {CLEAR:g} for a break."
 
 
 def format_breaks(breaks: Sequence[Break]) -> str:

@@ -9,29 +9,39 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 from xml.etree import ElementTree
 
 from bench._system.console import escape_text, join_words
+from bench.analysis.leaderboard.columns import STABILITY_METRICS, display_title
 from bench.analysis.regression.gate import Verdict, VersionComparison
 from bench.analysis.regression.power import PowerAnalysis
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.reporting.tables.formatting import ARROWS, format_header, format_value
 from bench.reporting.templates import escape_markdown
 from bench.reporting.terminal.text_table import format_text_table
+from metrics.api import MetricInfo
 
-COLUMN_HEADERS = ("metric", "old", "new", "difference", "95 % interval", "p", "detectable from", "new is")
-"""The table's headers. "detectable from" is the minimum detectable difference at 80% power."""
+COLUMN_HEADERS = (
+    "metric",
+    "old",
+    "new",
+    "difference",
+    "95 % interval",
+    "p",
+    "minimum detectable difference",
+    "verdict",
+)
+"""The table's headers. The minimum detectable difference is given at 80% power."""
 
 VERDICT_PHRASES: Mapping[Verdict, str] = {
     "worse": "worse on",
     "better": "better on",
-    "not worse": "not worse on",
-    "no difference shown": "not shown to differ on",
     "equal": "equal on",
     "not compared": "not compared on",
 }
-"""The phrase for each verdict on the new version, in the order of the summary sentence."""
+"""The phrase for each verdict in the first sentence of the summary, in order. Other verdicts get their own sentence."""
 
 
 def format_comparison_text(comparison: VersionComparison, gate: bool = False) -> str:
@@ -41,6 +51,7 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False) ->
         comparison: The comparison of the two versions.
         gate: If true, also state whether the regression gate passes.
     """
+    comparison = _apply_display_titles(comparison)
     table = format_text_table([COLUMN_HEADERS, *map(format_comparison_row, comparison.rows)])
     return "\n".join([summarize_comparison(comparison, gate), "", table, "", *list_comparison_notes(comparison, gate)])
 
@@ -83,7 +94,7 @@ def format_comparison_junit(comparison: VersionComparison) -> str:
             reason = "; ".join(row.failures)
             ElementTree.SubElement(case, "failure", message=reason).text = reason  # GitLab shows the text only
         cells = zip(COLUMN_HEADERS[1:], format_comparison_row(row)[1:], strict=True)
-        ElementTree.SubElement(case, "system-out").text = ", ".join(f"{name} {cell}" for name, cell in cells)
+        ElementTree.SubElement(case, "system-out").text = "; ".join(f"{name}: {cell}" for name, cell in cells)
     for element in suite.iter():  # XML cannot represent control characters.
         element.attrib.update({name: escape_text(text) for name, text in element.attrib.items()})
         element.text = element.text and escape_text(element.text)
@@ -120,10 +131,16 @@ def summarize_comparison(comparison: VersionComparison, gate: bool = False) -> s
     ]
     parts = []
     for verdict, phrase in VERDICT_PHRASES.items():
-        titles = [row.title for row in comparison.rows if row.verdict == verdict and row.title not in undecidable]
+        titles = [row.title for row in comparison.rows if row.verdict == verdict]
         if titles:
             parts.append(f"{phrase} {join_words(titles)}")
     sentences = [f"{comparison.new} is {'; '.join(parts)}."] if parts else []
+    if titles := [
+        row.title for row in comparison.rows if row.verdict == "no difference shown" and row.smallest is not None
+    ]:
+        subject = "It" if sentences else comparison.new
+        sentences.append(f"{subject} shows no significant difference on {join_words(titles)}.")
+    sentences += _describe_uncounted_changes(comparison)
     if undecidable:
         subject = f"{_format_count(comparison.prompts, 'prompt')} cannot tell"
         sentence = f"{subject} whether {comparison.new} is worse or better on {join_words(undecidable)}."
@@ -175,6 +192,30 @@ def format_power_table(old: str, estimates: Sequence[PowerAnalysis]) -> str:
             "A percentage of a mean of 0 is 0. Give the margin in the metric's unit, as in --margin scuts=0.5."
         )
     return "\n".join(lines)
+
+
+def _apply_display_titles(comparison: VersionComparison) -> VersionComparison:
+    """Return the comparison with the titles that `report` displays. Titles that name a detector are kept."""
+    titles = [
+        row.title
+        if row.metric in STABILITY_METRICS
+        else display_title(MetricInfo(row.metric, row.title, row.unit, row.better, version=""))
+        for row in comparison.rows
+    ]
+    return replace(comparison, table=comparison.table.assign(title=titles))
+
+
+def _describe_uncounted_changes(comparison: VersionComparison) -> list[str]:
+    """Return sentences about the significant changes that count as neither worse nor better."""
+    rows = [row for row in comparison.rows if row.verdict == "not worse"]
+    losses = [row.title for row in rows if (row.difference > 0) == (row.better == "lower")]
+    gains = [row.title for row in rows if row.title not in losses]
+    sentences = []
+    if losses:
+        sentences.append(f"The loss on {join_words(losses)} is significant, but too small to count as worse.")
+    if gains:
+        sentences.append(f"The gain on {join_words(gains)} is significant, but does not count as better.")
+    return sentences
 
 
 def _format_title(comparison: VersionComparison) -> str:

@@ -14,7 +14,7 @@ import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from bench._system.console import escape_text, to_one_line
+from bench._system.console import escape_text, join_words, to_one_line
 from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS, UNKNOWN_HARDWARE
 from bench.analysis.leaderboard.columns import DEGRADATION, STABLE_TIME, is_stable_time
 from bench.analysis.leaderboard.footnotes import NOT_COMPARED, OWN_START, TIED, NoteKind
@@ -49,6 +49,9 @@ MAX_ROWS_WITH_INTERVALS = 24
 
 A row of medians counts as half a model.
 """
+
+MAX_NAMED_COLUMNS = 3
+"""Maximum number of columns that a caption lists by title."""
 
 LOWER_BOUND = r"$\geq$"
 """Precedes a mean stable time that includes videos which end before they degrade."""
@@ -187,9 +190,13 @@ def _build_first_seconds_tables(report: Report, main_label: str) -> Iterator[Tex
 
 def format_costs_latex(report: Report) -> str:
     """Return `costs.tex`: the cost of generation, and the speed of playback during generation."""
+    is_scoring_only = set(select_cost_headers(report.rows, GENERATION_COSTS)) == {"metric_seconds"}
+    caption = (
+        "Scoring time: mean per video." if is_scoring_only else "Generation cost: mean per video, and peak memory."
+    )
     return render_tex_tables(
         [
-            *_build_cost_tables(report, GENERATION_COSTS, "Generation cost: mean per video, and peak memory.", "costs"),
+            *_build_cost_tables(report, GENERATION_COSTS, caption, "costs"),
             *_build_cost_tables(report, LIVE_COSTS, "Playback during generation: mean per video.", "costs-playback"),
         ]
     )
@@ -266,7 +273,16 @@ def _describe_sample(report: Report, columns: Sequence[MetricInfo]) -> Iterator[
         *(report.protocol.caveats if report.protocol else ()),
         *write_caveats(report.rows, columns, report.results.records, advise=False),
     ]
-    yield from map(escape_latex, filter(None, sentences))
+    for sentence in filter(None, sentences):  # A model's name may start with a lowercase letter.
+        yield escape_latex(f"Note: {sentence}" if sentence[0].islower() else sentence)
+
+
+def _describe_unmarked(report: Report, columns: Sequence[MetricInfo]) -> str:
+    """Return a clause about the columns in which no score is marked as the best. Empty if there are none."""
+    titles = [column.title for column in columns if not any(format_score(row, column).mark for row in report.rows)]
+    if len(titles) > MAX_NAMED_COLUMNS:
+        return ", in the ranked columns"
+    return escape_latex(f", except for {join_words(titles)}") if titles else ""
 
 
 def _explain_marks(report: Report, columns: Sequence[MetricInfo], show_intervals: bool) -> Iterator[str]:
@@ -274,11 +290,11 @@ def _explain_marks(report: Report, columns: Sequence[MetricInfo], show_intervals
     cells = [format_score(row, column) for row in report.rows for column in columns]
     has_marks = any(cell.mark for cell in cells)
     if has_marks:
-        yield r"Best in \textbf{bold}, second best \underline{underlined}."
+        yield rf"Best in \textbf{{bold}}, second best \underline{{underlined}}{_describe_unmarked(report, columns)}."
     if any(map(is_stable_time, columns)) and find_lower_bounds(report):
-        yield f"{LOWER_BOUND}: stable time (seconds) is a lower bound, because some videos end before they degrade."
+        yield f"{LOWER_BOUND}: lower bound in seconds (some videos never degrade)."
     if any(cell.sign == NOT_COMPARED for cell in cells):
-        yield escape_latex(f"{NOT_COMPARED}: not compared, because the prompts, video formats or settings differ.")
+        yield escape_latex(f"{NOT_COMPARED}: not comparable with the other models.")
     applies = {
         NoteKind.OWN_START: True,
         NoteKind.OUTDATED_FRAMES: True,

@@ -82,8 +82,9 @@ def _write_notes(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
     outcomes = {}
     if report.leads_with_stability:
         for model in report.stability:
-            kinds = f" ({name_kinds(model.kinds[:1])})" if model.kinds else ""
-            outcomes[model.row.method] = describe_outcome(model) + kinds
+            statistic = "" if model.median_seconds is None else "median"
+            details = "; ".join(filter(None, [statistic, name_kinds(model.kinds[:1])]))
+            outcomes[model.row.method] = describe_outcome(model) + (f" ({details})" if details else "")
     notes = []
     for row in report.rows:
         parts = [outcomes.get(row.method), REFERENCE_TITLES.get(row.block)]

@@ -36,7 +36,7 @@ def test_a_model_that_never_degrades_is_listed_first_and_never_loses(shape, sort
     report = report_of(*make_run(long=(LONG, [10.0] * PROMPTS), short=(shape, [None] * PROMPTS)), sort=sort)
     rows = arrange_for_display(report).rows
     assert [row.method for row in rows] == ["short", "long"]
-    assert report.headline[:2] == ("Short holds up for all 5 s.", "Long blurs after 10.0 s.")
+    assert report.headline[:2] == ("Short holds up for all 5 s.", "Long blurs after 10.0 s (median).")
     assert "stable time" not in " ".join(report.headline)
     assert not any("stable_time" in row.marks for row in rows)
 
