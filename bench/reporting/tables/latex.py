@@ -294,7 +294,7 @@ def _explain_marks(report: Report, columns: Sequence[MetricInfo], show_intervals
     if any(map(is_stable_time, columns)) and find_lower_bounds(report):
         yield f"{LOWER_BOUND}: lower bound in seconds (some videos never degrade)."
     if any(cell.sign == NOT_COMPARED for cell in cells):
-        yield escape_latex(f"{NOT_COMPARED}: not comparable with the other models.")
+        yield escape_latex(f"{NOT_COMPARED}: not compared with the other models.")
     applies = {
         NoteKind.OWN_START: True,
         NoteKind.OUTDATED_FRAMES: True,
