@@ -38,7 +38,7 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
 
     seam_frames = parse_seams(seams, None, None)
     if has_cut_network() and video.exists():
-        log_message("note: detecting cuts with the TransNetV2 network, which can take longer than the video on a CPU")
+        log_message("note: detecting cuts with the TransNetV2 network; this is slow on a CPU")
     scored, events = score_and_find_breaks(video, prompt, seam_frames, profile)
     for flag in scored.condition.flags():
         log_message(f"warning: {escape_text(str(video))}: {flag}")
