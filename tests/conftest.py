@@ -83,7 +83,7 @@ def _forget_earlier_fetch(pytestconfig: pytest.Config) -> None:
 
 
 @pytest.fixture
-def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
+def no_retry_delays(monkeypatch: pytest.MonkeyPatch) -> None:
     """Retry failed storage operations without waiting."""
     monkeypatch.setattr("bench.store.files.RETRY_DELAYS", (0.0, 0.0, 0.0))
 
@@ -94,24 +94,24 @@ def blank_figures(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("matplotlib.figure.Figure.savefig", lambda figure, path, **options: path.write_text("<svg/>"))
 
 
-def golden(*parts: str, travels: bool = True) -> Path:
+def golden(*parts: str, bundled: bool = True) -> Path:
     """Return the path of golden data, such as `golden("metrics", "mawe")`. Skip or fail the test if it is missing.
 
     Args:
         *parts: Path components below a folder of golden data.
-        travels: True if the data is committed to the repository, False if it is too large for that.
+        bundled: True if the data is committed to the repository, False if it is too large for that.
     """
     roots = golden_roots()
     for root in roots:
         if (path := root.joinpath(*parts)).exists():
             return path
     missing = f"golden data {'/'.join(parts)} was not found: set LONGVIDEO_GOLDEN to the folder that holds it"
-    if os.environ.get("CI") == "true" and (travels or len(roots) > 1):
+    if os.environ.get("CI") == "true" and (bundled or len(roots) > 1):
         pytest.fail(missing)
     return pytest.skip(missing, allow_module_level=True)
 
 
-def golden_folders(pattern: str, *, travels: bool = True) -> list[Path]:
+def golden_folders(pattern: str, *, bundled: bool = True) -> list[Path]:
     """Return the folders with a file that matches `pattern`, such as "streamingt2v*/unet.safetensors".
 
     Only the first root with a match is used. If there is no match, skip or fail the test as `golden` does.
@@ -119,7 +119,7 @@ def golden_folders(pattern: str, *, travels: bool = True) -> list[Path]:
     for root in golden_roots():
         if folders := sorted(path.parent for path in root.glob(pattern)):
             return folders
-    return [golden(pattern, travels=travels)]
+    return [golden(pattern, bundled=bundled)]
 
 
 def golden_roots() -> list[Path]:
@@ -129,8 +129,8 @@ def golden_roots() -> list[Path]:
     return [folder for folder in [*folders, TESTS / "golden", SHARED_DATA / "golden"] if folder.is_dir()]
 
 
-def handed(*parts: str) -> Path:
-    """Return the path of third-party data in `../shared`, such as `handed("clips")`. Skip the test if it is missing."""
+def shared_data(*parts: str) -> Path:
+    """Return the path of third-party data in `../shared`. Skip the test if it is missing."""
     path = SHARED_DATA.joinpath(*parts)
     if not path.exists():
         pytest.skip(f"{'/'.join(parts)} was not found in ../shared", allow_module_level=True)

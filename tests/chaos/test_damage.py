@@ -19,7 +19,7 @@ from bench.store.ffv1 import read_whole_video
 from tests.chaos.conftest import SuiteSize
 from tests.chaos.slow_plugin import plugin_source
 from tests.chaos.snapshots import leftover_files, snapshot_results
-from tests.support.tiny_grid import arguments, call, lay_out, lay_starts
+from tests.support.tiny_grid import arguments, call, write_first_chunks, write_inputs
 
 pytestmark = [pytest.mark.chaos, pytest.mark.usefixtures("blank_figures")]
 
@@ -109,8 +109,8 @@ def is_undetectable_flip(kind: str, flipped: Path) -> bool:
 def test_random_corruption_is_detected_and_repaired(
     tmp_path: Path, extent: SuiteSize, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    lay_out(tmp_path, plugin_source(0.0))
-    lay_starts(tmp_path, "clean")
+    write_inputs(tmp_path, plugin_source(0.0))
+    write_first_chunks(tmp_path, "clean")
     monkeypatch.chdir(tmp_path)
     rescore_options = ["--set", "metrics.brightness.gain=2.0", "--quiet"]
     assert call_with_time_limit(*arguments(methods="walk,still", out="clean")) == 0

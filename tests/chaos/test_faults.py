@@ -21,7 +21,7 @@ from tests.chaos.faulty_bucket import faulty_server
 from tests.chaos.run_with_faults import rescore_options, short_retry_delays
 from tests.chaos.slow_plugin import plugin_source
 from tests.chaos.snapshots import leftover_files, snapshot_results
-from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, call, environment, lay_out, lay_starts
+from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, call, environment, write_first_chunks, write_inputs
 
 pytestmark = pytest.mark.chaos
 
@@ -35,8 +35,8 @@ FAILURE_RATE = 0.2
 @pytest.fixture
 def finished_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Return the folder of a finished run."""
-    lay_out(tmp_path, plugin_source(0.0))
-    lay_starts(tmp_path)
+    write_inputs(tmp_path, plugin_source(0.0))
+    write_first_chunks(tmp_path)
     monkeypatch.chdir(tmp_path)
     assert call(*arguments(methods="walk,still")) == 0
     return tmp_path / "out"

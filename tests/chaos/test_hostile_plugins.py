@@ -9,7 +9,7 @@ import pytest
 from bench.store.store import Store
 from tests.chaos.grid import build_command, run_command
 from tests.chaos.hostile import METHODS, METRICS, plugin_source
-from tests.support.tiny_grid import arguments, call, lay_out, lay_starts, videos
+from tests.support.tiny_grid import arguments, call, videos, write_first_chunks, write_inputs
 
 pytestmark = pytest.mark.chaos
 
@@ -22,10 +22,10 @@ EXECUTORS = {
 @pytest.mark.parametrize("executor", EXECUTORS)
 def test_hostile_methods(tmp_path: Path, executor: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    lay_out(tmp_path, plugin_source(), prompts="a red circle\n")
+    write_inputs(tmp_path, plugin_source(), prompts="a red circle\n")
     selected = [name for name, case in METHODS.items() if executor == "processes" or not case.kills]
     for out in ("clean", "out"):
-        lay_starts(tmp_path, out)
+        write_first_chunks(tmp_path, out)
     assert call(*arguments(methods="still,pan", out="clean")) == 0
     result = run_command(tmp_path, build_command(*EXECUTORS[executor], methods=",".join(["still", *selected, "pan"])))
     assert result.returncode == 1, result.stderr
@@ -50,9 +50,9 @@ def test_hostile_methods(tmp_path: Path, executor: str, monkeypatch: pytest.Monk
 @pytest.mark.parametrize("executor", EXECUTORS)
 def test_hostile_metrics(tmp_path: Path, executor: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    lay_out(tmp_path, plugin_source())
+    write_inputs(tmp_path, plugin_source())
     for out in ("clean", "out"):
-        lay_starts(tmp_path, out)
+        write_first_chunks(tmp_path, out)
     assert call(*arguments(methods="still,pan", out="clean")) == 0
     metrics = ",".join([*METRICS, "brightness"])
     result = run_command(tmp_path, build_command(*EXECUTORS[executor], "--metrics", metrics, methods="still,pan"))

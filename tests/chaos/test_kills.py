@@ -21,7 +21,7 @@ from tests.chaos.conftest import SuiteSize
 from tests.chaos.grid import build_command, run_command
 from tests.chaos.slow_plugin import plugin_source
 from tests.chaos.snapshots import leftover_files, snapshot_results
-from tests.support.tiny_grid import arguments, call, environment, lay_out, lay_starts
+from tests.support.tiny_grid import arguments, call, environment, write_first_chunks, write_inputs
 
 pytestmark = pytest.mark.chaos
 
@@ -32,9 +32,9 @@ KILLS: list[Kill] = list(itertools.product(("parent", "child", "group"), SIGNALS
 
 
 def test_a_run_resumes_after_random_kills(tmp_path: Path, extent: SuiteSize, monkeypatch: pytest.MonkeyPatch) -> None:
-    lay_out(tmp_path, plugin_source(0.02))
+    write_inputs(tmp_path, plugin_source(0.02))
     for out in ("clean", "out"):
-        lay_starts(tmp_path, out)
+        write_first_chunks(tmp_path, out)
     with monkeypatch.context() as patch:  # only briefly: any process in this folder may be killed
         patch.chdir(tmp_path)
         assert call(*arguments("--seeds", "0,1", methods="walk,still,pan", out="clean")) == 0

@@ -14,7 +14,7 @@ from bench.store.store import Store
 from tests.chaos.grid import build_command, run_command
 from tests.chaos.slow_plugin import plugin_source
 from tests.chaos.snapshots import leftover_files, snapshot_results
-from tests.support.tiny_grid import arguments, call, environment, lay_out, lay_starts
+from tests.support.tiny_grid import arguments, call, environment, write_first_chunks, write_inputs
 
 pytestmark = pytest.mark.chaos
 
@@ -29,9 +29,9 @@ def test_concurrent_identical_commands_generate_each_video_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    lay_out(tmp_path, plugin_source(0.3))
+    write_inputs(tmp_path, plugin_source(0.3))
     for out in ("clean", "out"):
-        lay_starts(tmp_path, out)
+        write_first_chunks(tmp_path, out)
     command = build_command("--seeds", "0,1", methods="walk,still")
     processes = [start(tmp_path, command) for _ in range(2)]
     result = [(process.communicate(timeout=600), process.returncode) for process in processes]
@@ -48,8 +48,8 @@ def test_concurrent_identical_commands_generate_each_video_once(
 
 
 def test_two_grids_in_one_folder_have_their_own_summaries(tmp_path: Path) -> None:
-    lay_out(tmp_path, plugin_source(0.5))
-    lay_starts(tmp_path, "out")
+    write_inputs(tmp_path, plugin_source(0.5))
+    write_first_chunks(tmp_path, "out")
     failing = start(tmp_path, build_command(methods="falls"))
     other = start(tmp_path, build_command(methods="still"))
     (stdout, stderr), (other_stdout, other_stderr) = failing.communicate(timeout=600), other.communicate(timeout=600)
@@ -62,9 +62,9 @@ def test_two_grids_in_one_folder_have_their_own_summaries(tmp_path: Path) -> Non
 def test_a_full_disk_gives_a_one_line_error(tmp_path: Path, limit: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """A file size limit simulates a full disk while writing run.json, a video or the report."""
     monkeypatch.chdir(tmp_path)
-    lay_out(tmp_path, plugin_source(0.0))
+    write_inputs(tmp_path, plugin_source(0.0))
     for out in ("clean", "out"):
-        lay_starts(tmp_path, out)
+        write_first_chunks(tmp_path, out)
     limited = f"""
 import resource, sys
 from bench.cli import main
@@ -88,8 +88,8 @@ main(sys.argv[1:])
 
 
 def test_standard_error_may_be_closed(tmp_path: Path) -> None:
-    lay_out(tmp_path, plugin_source(0.0))
-    lay_starts(tmp_path, "out")
+    write_inputs(tmp_path, plugin_source(0.0))
+    write_first_chunks(tmp_path, "out")
     command = " ".join(build_command(methods="walk"))
     result = subprocess.run(["bash", "-c", f"exec 2>&-; {command}"], cwd=tmp_path, env=environment(), check=False)
     assert result.returncode == 0

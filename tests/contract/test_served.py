@@ -25,7 +25,7 @@ from bench.execution.cost import CostMeter
 from bench.store.store import Store
 from generators.api import ChunkTiming, InitialChunk, Request, TextChange, TimedFrames
 from tests.conftest import REPOSITORY
-from tests.support.tiny_grid import BRIGHTNESS, arguments, call, lay_out, lay_starts
+from tests.support.tiny_grid import BRIGHTNESS, arguments, call, write_first_chunks, write_inputs
 
 TOY_PROGRAM = """
 import json, os, sys, time
@@ -309,14 +309,14 @@ def test_parallel_run_continues_after_a_crash_and_leaves_no_process(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     toy_command(tmp_path)
-    lay_out(tmp_path, BRIGHTNESS)
+    write_inputs(tmp_path, BRIGHTNESS)
     Path("p.txt").write_text("a fox\ncrash now\na whole boat\n")
     section = {"class": "command", "serve": True, "argv": [sys.executable, "-S", str(tmp_path / "toy.py"), "0"]}
     with Path("tiny.toml").open("a") as profile:
         profile.write(
             "\n[methods.toy]\nresult = 'out'\n" + "\n".join(f"{k} = {json.dumps(v)}" for k, v in section.items())
         )
-    lay_starts(tmp_path, "out")
+    write_first_chunks(tmp_path, "out")
     assert call(*arguments("--executor", "processes", "--workers", "1", out="out", methods="toy")) == 1
     records = {record.prompt.text: record for record in Store("out").records()}
     assert {text: record.status for text, record in records.items()} == {

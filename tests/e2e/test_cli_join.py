@@ -19,7 +19,7 @@ from bench.planning.grid import plan
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from generators.api import InitialChunk
-from tests.support.tiny_grid import BRIGHTNESS, PROFILE, call, lay_out
+from tests.support.tiny_grid import BRIGHTNESS, PROFILE, call, write_inputs
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 
@@ -51,7 +51,7 @@ class Reader:
 def workdir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Create a run of `still` in `out`, and external videos with the gray levels 10, 20 and 30."""
     monkeypatch.chdir(tmp_path)
-    lay_out(tmp_path, BRIGHTNESS, SHORT, f"{CIRCLE}\n{SQUARE}\n")
+    write_inputs(tmp_path, BRIGHTNESS, SHORT, f"{CIRCLE}\n{SQUARE}\n")
     spec = plan(
         find_plugins(), load_profile("tiny.toml", ["run.metrics=[]", "metrics={}"]), methods="still", prompts="p.txt"
     )

@@ -11,7 +11,7 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.sources import gather
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
-from tests.support.reports import report_of
+from tests.support.reports import make_report
 from tests.support.tiny_grid import BRIGHTNESS, call
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
@@ -51,7 +51,7 @@ def stored() -> dict[str, tuple[str, object]]:
 def findings() -> Report:
     """Return the findings of the report."""
     sources = gather([Store("out")])
-    return report_of(sources.info, sources.records)
+    return make_report(sources.info, sources.records)
 
 
 def test_folder_keeps_its_profile_until_another_is_passed(workdir: Path) -> None:

@@ -83,7 +83,7 @@ def test_interrupted_fetch_resumes_and_the_weights_are_usable(place: str, tmp_pa
         with pytest.raises(MissingWeightsError, match=re.escape(LARGEST_FILE)):
             resolve_weights(f"hub:{SVD.repository}", folder)
 
-        hub.go_on.set()
+        hub.resume.set()
         hub.sent.clear()
         again = subprocess.run(bench("fetch", "svd", *dir_option), capture_output=True, text=True, check=False)
         assert again.returncode == 0, again.stderr

@@ -10,7 +10,7 @@ from bench.reporting.templates import format_results_markdown
 from bench.store.bundles import unpack
 from bench.studies.readme import short_table
 from tests.conftest import REPOSITORY
-from tests.support.reports import report_of
+from tests.support.reports import make_report
 
 BUNDLE = REPOSITORY / "results/published/mini-50.zip"
 
@@ -22,7 +22,7 @@ def sources(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def data(sources):
-    return report_of(sources.info, sources.records)
+    return make_report(sources.info, sources.records)
 
 
 def test_the_published_table_has_every_score_and_the_videos_of_four_prompts(sources, data):

@@ -15,7 +15,16 @@ from PIL import Image
 import bench
 from bench import load, report, run, score
 from bench.errors import BenchError, ConfigError
-from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, call, environment, lay_out, lay_starts, videos
+from tests.support.tiny_grid import (
+    BRIGHTNESS,
+    WALK,
+    arguments,
+    call,
+    environment,
+    videos,
+    write_first_chunks,
+    write_inputs,
+)
 
 CHOICES = {"profile": "tiny.toml", "prompts": "p.txt", "plugins": ["plugin.py"], "metrics": ["brightness"]}
 
@@ -28,8 +37,8 @@ print("scored", len(scores), scores.value.notna().all())
 
 @pytest.fixture
 def workdir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    lay_out(tmp_path, WALK + BRIGHTNESS)
-    lay_starts(tmp_path)
+    write_inputs(tmp_path, WALK + BRIGHTNESS)
+    write_first_chunks(tmp_path)
     monkeypatch.chdir(tmp_path)
     return tmp_path
 
@@ -53,7 +62,7 @@ def test_script_without_a_main_guard_runs_once_with_workers(workdir: Path) -> No
 
 
 def test_run_matches_the_command_and_load(workdir: Path) -> None:
-    lay_starts(workdir, out="other")
+    write_first_chunks(workdir, out="other")
     scores = run("walk", out="out", **CHOICES)
     assert call(*arguments(out="other")) == 0
     assert videos("out") == videos("other")

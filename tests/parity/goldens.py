@@ -21,8 +21,8 @@ from tests.conftest import golden
 class Golden:
     """A folder with one model's golden data. All sizes come from its `config.json`."""
 
-    def __init__(self, name: str, *, required_file: str = "io.safetensors", travels: bool = False) -> None:
-        self.folder = golden("baselines", name, required_file, travels=travels).parent
+    def __init__(self, name: str, *, required_file: str = "io.safetensors", bundled: bool = False) -> None:
+        self.folder = golden("baselines", name, required_file, bundled=bundled).parent
         self.config: dict[str, Any] = json.loads((self.folder / "config.json").read_text())
         self.constructor: dict[str, Any] = self.config["constructor"]
         self.limit: float = self.config["tolerance"]["rel_l2"]

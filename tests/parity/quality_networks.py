@@ -9,12 +9,12 @@ from safetensors.torch import save_file
 
 from tests.conftest import golden
 
-NETWORKS = json.loads(golden("quality", "networks.json", travels=False).read_text(encoding="utf-8"))
+NETWORKS = json.loads(golden("quality", "networks.json", bundled=False).read_text(encoding="utf-8"))
 
 
 def load_fill_module():
     """Import the module that generates the seeded weights."""
-    spec = importlib.util.spec_from_file_location("fill_quality", golden("quality", "fill_quality.py", travels=False))
+    spec = importlib.util.spec_from_file_location("fill_quality", golden("quality", "fill_quality.py", bundled=False))
     rule = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(rule)
     return rule

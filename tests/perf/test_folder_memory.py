@@ -12,7 +12,7 @@ import av
 import numpy as np
 import pytest
 
-from tests.conftest import REPOSITORY, handed
+from tests.conftest import REPOSITORY, shared_data
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="reads peak memory from /proc")]
 
@@ -100,7 +100,7 @@ def test_peak_memory_is_flat(tmp_path, baseline, num_videos, num_frames):
 
 
 def test_planning_all_real_videos_takes_little_memory(tmp_path):
-    manifest = handed("real", "manifest.csv")
+    manifest = shared_data("real", "manifest.csv")
     parent_peak, _ = measure(
         tmp_path, "score", "--manifest", manifest, "--profile", "gate", "--dry-run", installation="full"
     )
@@ -110,10 +110,10 @@ def test_planning_all_real_videos_takes_little_memory(tmp_path):
 @pytest.mark.parametrize("installation", ["full", "light"])
 def test_real_videos_are_scored_and_reported_with_the_default_metrics(tmp_path, installation):
     """The first seconds of two 832x480 videos and of two smaller ones from other models."""
-    with handed("real", "manifest.csv").open(encoding="utf-8") as file:
+    with shared_data("real", "manifest.csv").open(encoding="utf-8") as file:
         rows = list(csv.DictReader(file))
-    entries = [{**row, "path": str(handed("real", row["path"]))} for row in (rows[0], rows[-1])]
-    for path in sorted(handed("real", "originals").glob("*.mp4")):
+    entries = [{**row, "path": str(shared_data("real", row["path"]))} for row in (rows[0], rows[-1])]
+    for path in sorted(shared_data("real", "originals").glob("*.mp4")):
         entries.append({"path": str(path), "method": "self-forcing", "prompt": path.stem})
     (tmp_path / "videos.json").write_text(json.dumps(entries))
     # Workers do not inherit the import hook that simulates the light installation.

@@ -13,7 +13,7 @@ from bench.reporting import write_report
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.report.sample import NUM_FRAMES, PLUGIN, PROMPTS, record, run_info, write_video
-from tests.support.reports import report_of
+from tests.support.reports import make_report
 
 
 @pytest.fixture(scope="module")
@@ -45,4 +45,4 @@ def report(store: Store) -> Path:
 
 @pytest.fixture(scope="module")
 def data(store: Store) -> Report:
-    return report_of(store.info(), store.records())
+    return make_report(store.info(), store.records())

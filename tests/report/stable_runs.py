@@ -11,7 +11,7 @@ from metrics.stability.degradation import Degradation
 from metrics.stability.stable_time import StableTime
 from metrics.stability.stagnation import Stagnation
 from tests.report.sample import FPS, NUM_FRAMES, record, run_info
-from tests.support.reports import report_of
+from tests.support.reports import make_report
 
 STABILITY_COLUMNS = (Degradation.info, Stagnation.info, StableTime.info)
 
@@ -56,4 +56,4 @@ def stability_run(videos):
 
 
 def stability_report(videos, **options):
-    return report_of(*stability_run(videos), **options)
+    return make_report(*stability_run(videos), **options)

@@ -21,7 +21,7 @@ from metrics.aggregation.drift import DRIFTS
 from metrics.alignment.clip import ClipScore
 from metrics.vbench.consistency import SubjectConsistency
 from metrics.vbench.dynamic_degree import DynamicDegree
-from tests.support.reports import report_of
+from tests.support.reports import make_report
 
 PROMPTS = tuple(Prompt(f"p{i}", f"prompt {i}") for i in range(4))
 METHODS = ("steady", "falling")
@@ -61,7 +61,7 @@ def survivors(run):
 
 def read(info, records, cls=ClipScore, reading="video"):
     """Return the report content of a run with scores over time."""
-    return report_of(info, records, classes={"clip": cls}, reading=reading)
+    return make_report(info, records, classes={"clip": cls}, reading=reading)
 
 
 def rows_of(frame):
@@ -198,9 +198,9 @@ def test_a_note_names_motion_metrics_for_columns_that_frozen_videos_win(run):
         ),
         ((SubjectConsistency.info,), "`dynamic_degree` or `stillness`, which this table does not show"),
     ):
-        notes = report_of(replace(info, metrics=metrics), records).notes
+        notes = make_report(replace(info, metrics=metrics), records).notes
         assert any(words in note for note in notes)
-    assert not any("A frozen video scores best" in note for note in report_of(info, records).notes)
+    assert not any("A frozen video scores best" in note for note in make_report(info, records).notes)
 
 
 def test_a_drift_over_fewer_videos_shows_their_count(survivors):
@@ -279,7 +279,7 @@ def test_cuts_found_by_only_one_detector():
 def test_every_cut_and_the_agreement_of_the_detectors_as_csv(run):
     both, one = cut_at(PROMPTS[0], scuts=[20.0], tcuts=[20.0, 60.0]), cut_at(PROMPTS[1], scuts=[5.0])
     one = replace(one, source="/v/one.mp4")
-    data = report_of(run[0], [both, one])
+    data = make_report(run[0], [both, one])
     rows = rows_of(data_files.tabulate_cuts(data.results))
     assert [(row["key"], row["frame"], row["seen_by"]) for row in rows] == [
         (both.key, "20", "both"),

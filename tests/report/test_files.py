@@ -39,7 +39,7 @@ from bench.reporting.templates import format_results_markdown
 from bench.store.store import Store
 from metrics.api import MetricInfo
 from tests.report.sample import NUM_FRAMES, PROMPTS, read_csv, record, row, run_info
-from tests.support.reports import report_of
+from tests.support.reports import make_report
 
 
 def test_a_carriage_return_does_not_split_a_row_of_videos_csv() -> None:
@@ -86,7 +86,7 @@ def test_markdown_is_one_table_with_marks_counts_and_notes(report: Path) -> None
 def test_latex_is_booktabs_with_everything_escaped(data: Report, report: Path) -> None:
     info = replace(data.info, prompt_set="a_b & 50%")
     hostile = replace(
-        report_of(info, data.results.records), rows=tuple(replace(r, title="X_1 & {y}") for r in data.rows)
+        make_report(info, data.results.records), rows=tuple(replace(r, title="X_1 & {y}") for r in data.rows)
     )
     text = format_results_latex(hostile)
     assert text.count(r"\toprule") == text.count(r"\bottomrule") == 1

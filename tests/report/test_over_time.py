@@ -28,7 +28,7 @@ from bench.store.records import Record, StoredScore
 from bench.store.store import Store
 from metrics.aggregation.drift import PREFIX_LENGTHS
 from tests.report.sample import NUM_FRAMES, PLUGIN, PROMPTS, read_csv, record, run_info
-from tests.support.reports import report_of
+from tests.support.reports import make_report
 
 
 def test_seam_profile_averages_each_seam_over_videos() -> None:
@@ -37,7 +37,7 @@ def test_seam_profile_averages_each_seam_over_videos() -> None:
         return record("a", prompt, 1.0, scores={"seams": StoredScore(2.0, {}, series)})
 
     records = [seamed(PROMPTS[0], [2.0, 5.0]), seamed(PROMPTS[1], [4.0, None])]
-    summary = report_of(run_info(("a",), Path("none")), records).summary
+    summary = make_report(run_info(("a",), Path("none")), records).summary
     profile = summary[summary["reading"] == "seam"]
     assert profile[["start", "mean", "n", "undefined"]].to_numpy().tolist() == [[8, 3.0, 2, 0], [16, 5.0, 1, 1]]
 

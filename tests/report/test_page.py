@@ -25,7 +25,7 @@ from bench.reporting.tables.latex import escape_latex
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.report.sample import NUM_FRAMES, PROMPTS, record, run_info
-from tests.support.reports import report_of
+from tests.support.reports import make_report
 
 
 def test_missing_results_are_grouped_by_reason() -> None:
@@ -33,7 +33,7 @@ def test_missing_results_are_grouped_by_reason() -> None:
     lost = [record("alpha", Prompt(f"p{n}", f"text {n}"), 1.0, seed=n % 2, scores=undefined) for n in range(20)]
     other = record("alpha", PROMPTS[0], 1.0, status="failed", reason="no memory", scores={})
     (first, prompts), second = list_missing_results(
-        report_of(run_info(("alpha",), Path("none")), [*lost, other])
+        make_report(run_info(("alpha",), Path("none")), [*lost, other])
     ).items()
     assert (first, len(prompts), prompts[:2]) == (
         ("alpha", "match", "undefined", "too short"),

@@ -43,7 +43,7 @@ from generators.api import MethodInfo
 from metrics.alignment.clip import ClipScore
 from metrics.api import MetricInfo, metric
 from tests.conftest import REPOSITORY
-from tests.support.reports import report_of, sources_of
+from tests.support.reports import make_report, make_sources
 
 MAWE = MetricInfo("mawe", "MAWE", "px", "lower", "1")
 CLIP = MetricInfo("clip", "CLIP", "%", "higher", "1")
@@ -101,7 +101,7 @@ def data_of(
         cells,
         method_infos,
     )
-    return report_of(info, records, sort=sort)
+    return make_report(info, records, sort=sort)
 
 
 def row(data: Report, method: str) -> TableRow:
@@ -209,7 +209,7 @@ def with_metrics(data: Report, further: dict[str, dict[str, Sequence[float]]]) -
         )
         for r in data.results.records
     ]
-    return report_of(replace(data.info, metrics=(*data.columns, *columns)), records)
+    return make_report(replace(data.info, metrics=(*data.columns, *columns)), records)
 
 
 def test_the_headline_puts_significant_differences_before_best_means() -> None:
@@ -245,7 +245,7 @@ def test_a_leader_is_not_better_than_all_others_where_some_have_no_score() -> No
     scores = {name: [10.0 * position + i % 2 for i in range(14)] for position, name in enumerate("abcdef")}
     data = with_metrics(data_of(scores), {"seams": scores})
     records = [replace(r, scores={"mawe": r.scores["mawe"]}) if r.method == "f" else r for r in data.results.records]
-    assert report_of(data.info, records).headline == (
+    assert make_report(data.info, records).headline == (
         "On MAWE, A is significantly better than all 5 others.",
         "On Jump at seams, A is significantly better than all 4 others with a score.",
     )
@@ -263,7 +263,7 @@ def test_every_table_names_a_nonstandard_flow_estimator(flow: str) -> None:
     records = [
         replace(r, scores={"mawe": replace(r.scores["mawe"], settings={"flow": flow})}) for r in data.results.records
     ]
-    data = report_of(data.info, records)
+    data = make_report(data.info, records)
     for text in (format_summary(data), format_results_markdown(data), format_results_latex(data)):
         assert ("MAWE uses the optical flow" in text) == (flow == "dis")
 
@@ -306,7 +306,7 @@ def test_own_frames_reading_excludes_the_shared_first_chunk() -> None:
         Record(**{**vars(r), "scores": {"clip": StoredScore(1.0, series={"cosine": cosines}, version="1")}})
         for r in data.results.records
     )
-    summary = report_of(data.info, scored, classes={"clip": ClipScore}).summary
+    summary = make_report(data.info, scored, classes={"clip": ClipScore}).summary
     own = summary[summary["reading"] == "own"].set_index("method")["mean"]
     assert own["svd"] == pytest.approx(50.0)
     assert own["freenoise"] == pytest.approx(100 * sum(cosines) / 40)
@@ -417,7 +417,7 @@ def test_the_only_model_with_a_score_is_not_a_winner() -> None:
         for r in data.results.records
     ]
     info = replace(data.info, metrics=(MAWE, CLIP))
-    headline = " ".join(report_of(info, scored).headline)
+    headline = " ".join(make_report(info, scored).headline)
     assert "Svd" in headline
     assert "CLIP" not in headline
 
@@ -434,7 +434,7 @@ def with_other_settings(**changes: object) -> Report:
             other = replace(score[r.key], settings={**settings, **{k: v for k, v in changes.items() if k == "mode"}})
             frames = {name: value for name, value in changes.items() if name != "mode"}
             records[number] = replace(r, scores={"mawe": other}, **frames)  # type: ignore[arg-type]
-    return report_of(info, records, sort="mawe")
+    return make_report(info, records, sort="mawe")
 
 
 @pytest.mark.parametrize(
@@ -478,7 +478,7 @@ def test_a_model_with_mixed_settings_is_not_compared() -> None:
         replace(r, scores={"mawe": replace(r.scores["mawe"], settings={"mode": "official" if i % 2 else "paper"})})
         for i, r in enumerate(data.results.records)
     ]
-    mixed = report_of(data.info, records)
+    mixed = make_report(data.info, records)
     assert all(r.incomparable == {"mawe"} and not r.marks for r in mixed.rows)
     assert mixed.comparisons.empty
 
@@ -490,7 +490,9 @@ def test_human_agreement_uses_only_comparable_scores(tmp_path: Path, mode: str, 
     (tmp_path / FOLDER).mkdir()
     answers = [{"id": str(i), "a": f"svd-p{i}", "b": f"seine-p{i}", "answer": "a"} for i in range(8)]
     (tmp_path / FOLDER / "one.json").write_text(json.dumps({"format": JUDGEMENT_FORMAT, "answers": answers}))
-    found = summarize_judgements(replace(data, results=Results(sources_of(data.info, data.results.records, tmp_path))))
+    found = summarize_judgements(
+        replace(data, results=Results(make_sources(data.info, data.results.records, tmp_path)))
+    )
     assert found is not None
     assert found.agreements["mawe"] == share
 
@@ -498,7 +500,7 @@ def test_human_agreement_uses_only_comparable_scores(tmp_path: Path, mode: str, 
 def test_extra_videos_are_flagged_and_the_headline_counts_shared_prompts() -> None:
     data = data_of({"a": [5.0] * 4 + [1.0] * 6, "b": [4.0] * 10, "c": [4.5] * 10}, without=("b", range(4, 10)))
     records = [r for r in data.results.records if r.method != "c" or int(r.prompt.id[1:]) < 4]
-    new_report = report_of(data.info, records)
+    new_report = make_report(data.info, records)
     assert [flag.word for flag in row(new_report, "a").flags] == ["6 more videos"]
     assert not row(new_report, "b").flags
     assert "With 4 prompts, no difference" in " ".join(new_report.headline)
@@ -574,7 +576,7 @@ def test_flickering_is_not_compared_at_another_rate() -> None:
     column = MetricInfo("flickering", "Flickering", "1 - difference / 255", "higher", "1")
     data = data_of({"a": [0.9] * 8, "b": [0.8] * 8, "c": [0.99] * 8}, column=column)
     records = [replace(r, fps=24.0) if r.method == "c" else r for r in data.results.records]
-    new_report = report_of(data.info, records)
+    new_report = make_report(data.info, records)
     assert [row(new_report, method).marks.get("flickering") for method in "abc"] == ["best", "second", None]
     assert any("C cannot be compared on Flicker-free: the videos differ in frame rate" in s for s in new_report.caveats)
 
@@ -600,13 +602,13 @@ def as_external(data: Report, **changes: dict[str, object]) -> Report:
         replace(r, source=f"{r.key}.mp4", **{**given, **changes.get(r.method, {})})  # type: ignore[arg-type]
         for r in data.results.records
     ]
-    return report_of(data.info, records)
+    return make_report(data.info, records)
 
 
 def test_no_model_is_best_among_incomparable_models() -> None:
     """Three models without prompts or with different lengths get no mark, card or test. The headline says why."""
     made = data_of({"a": [1.0] * 3, "b": [2.0] * 3, "c": [3.0] * 3})
-    unknown = report_of(made.info, [replace(r, prompt=Prompt(r.key, "")) for r in made.results.records])
+    unknown = make_report(made.info, [replace(r, prompt=Prompt(r.key, "")) for r in made.results.records])
     longer = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "width": 576, "height": 320}}
     unstated = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "flags": (ASSUMED_RATE_FLAG,)}}
     for data, why in (
@@ -643,7 +645,7 @@ def test_only_the_model_with_mixed_resolutions_is_flagged() -> None:
     sizes = {record.key: 96 if record.key in ("ours-p0", "ours-p1") else 90 for record in data.results.records}
     flow = replace(data.results.records[0].scores["mawe"], settings={"flow": "dis"})
     records = [replace(r, width=160, height=sizes[r.key], scores={"mawe": flow}) for r in data.results.records]
-    new_report = report_of(data.info, records)
+    new_report = make_report(data.info, records)
     assert [flag.word for flag in row(new_report, "ours").flags] == ["other size"]
     assert row(new_report, "theirs").flags == ()
     assert new_report.caveats[0].startswith("Ours cannot be compared on MAWE: the videos differ in resolution")
@@ -655,7 +657,7 @@ def test_an_unranked_model_shows_the_reason() -> None:
     records = [
         replace(r, scores={**r.scores, "stillness": loop}) if r.method == "glide" else r for r in data.results.records
     ]
-    new_report = report_of(data.info, records)
+    new_report = make_report(data.info, records)
     assert "Glide is not ranked: all 3 videos loop." in new_report.headline
     glide = next(line for line in format_summary(new_report).splitlines() if line.startswith("Glide "))
     assert glide.endswith("not ranked: all 3 videos loop")
@@ -668,11 +670,11 @@ def test_an_unranked_model_shows_the_reason() -> None:
 def test_every_format_warns_about_toy_models() -> None:
     data = data_of({"svd": [1.0] * 3, "seine": [2.0] * 3})
     settings = {"methods": {"svd": {"weights": "mini:svd"}, "seine": {"weights": "mini:seine"}}}
-    new_report = report_of(replace(data.info, settings=settings), data.results.records)
+    new_report = make_report(replace(data.info, settings=settings), data.results.records)
     assert format_summary(new_report).startswith("Toy models, not the pretrained ones.\n")
     assert "Toy models, not the pretrained ones." in format_results_latex(new_report)
     settings["methods"]["seine"] = {"weights": "hub:seine"}
-    new_report = report_of(replace(data.info, settings=settings), data.results.records)
+    new_report = make_report(replace(data.info, settings=settings), data.results.records)
     assert new_report.caveats[0] == "Svd: toy models, not the pretrained ones."
 
 
@@ -683,14 +685,14 @@ def test_cuts_that_the_cut_metric_misses_are_reported_as_such() -> None:
     records = [
         replace(r, scores={**r.scores, "stillness": jump}) if r.key == "a-p1" else r for r in data.results.records
     ]
-    new_report = report_of(data.info, records)
+    new_report = make_report(data.info, records)
     assert [*describe_breaks(new_report.results, new_report.rows)] == ["A: one video has cuts that SCuts misses."]
 
 
 def test_a_break_that_most_models_share_is_reported_once() -> None:
     data = data_of({name: [0.0] * 4 for name in "abc"})
     jump = StoredScore(0.0, {}, {"difference": [1.0] * 20 + [60.0] + [1.0] * 18}, "1")
-    new_report = report_of(
+    new_report = make_report(
         data.info, [replace(r, scores={**r.scores, "stillness": jump}) for r in data.results.records]
     )
     assert [*describe_breaks(new_report.results, new_report.rows)] == [
@@ -724,7 +726,7 @@ def test_models_with_the_same_breaks_share_a_sentence() -> None:
     records = [
         replace(r, scores={**r.scores, **jump}) if r.key in ("a-p1", "c-p2") else r for r in data.results.records
     ]
-    new_report = report_of(data.info, records)
+    new_report = make_report(data.info, records)
     assert describe_breaks(new_report.results, new_report.rows) == ("A and C, each: one video has cuts.",)
 
 
@@ -742,10 +744,10 @@ def test_models_with_the_same_breaks_share_a_sentence() -> None:
 def test_every_format_names_a_substitute_clip_model(settings: dict[str, str], said: str) -> None:
     data = data_of({"a": [1.0, 2.0]}, column=CLIP)
     records = [replace(r, scores={"clip": replace(r.scores["clip"], settings=settings)}) for r in data.results.records]
-    assert [sentence[: len(said)] for sentence in report_of(data.info, records).caveats] == ([said] if said else [])
+    assert [sentence[: len(said)] for sentence in make_report(data.info, records).caveats] == ([said] if said else [])
 
 
 def test_videos_without_any_value_are_not_called_unscored() -> None:
     data = data_of({"a": [1.0, 2.0]})
     records = [replace(r, scores={"mawe": StoredScore(None, reason="nothing moves")}) for r in data.results.records]
-    assert report_of(data.info, records).headline[0].startswith("No model has a value in these columns")
+    assert make_report(data.info, records).headline[0].startswith("No model has a value in these columns")

@@ -24,15 +24,15 @@ from bench.store.store import Store
 from generators.api import TextChange
 from metrics.api import MetricInfo
 from metrics.features.cache import content_hash
-from tests.support.reports import report_of
-from tests.support.stores import PROMPTS, WOBBLE, film, info, record, run
+from tests.support.reports import make_report
+from tests.support.stores import PROMPTS, WOBBLE, info, record, run, write_flat_video
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 
 
 def build_report(*stores: Store, methods: str = "") -> Report:
     sources = gather(stores, methods)
-    data = report_of(sources.info, sources.records)
+    data = make_report(sources.info, sources.records)
     return replace(data, footnotes=(*data.footnotes, *(Note(NoteKind.OTHER, note) for note in sources.notes)))
 
 
@@ -247,7 +247,7 @@ def test_a_failed_video_is_taken_from_the_other_folder(tmp_path: Path) -> None:
     stores[0].save(failed)
     for order in (stores, stores[::-1]):
         sources = gather(order)
-        (row,) = report_of(sources.info, sources.records).rows
+        (row,) = make_report(sources.info, sources.records).rows
         assert (row.ok, row.failed, row.scores["wobble"].mean) == (3, 0, 5.0)
         assert sources.places[f"svd-{PROMPTS[0].id}-24"][0].path == stores[1].path
 
@@ -318,7 +318,7 @@ def shown(tmp_path: Path) -> Store:
     for model in ("one", "two"):
         method_infos[model] = external_method_info(model, model.title())
         for level in (40, 80, 120):
-            path = film(tmp_path / f"{model} {level}.mkv", level + len(method_infos))
+            path = write_flat_video(tmp_path / f"{model} {level}.mkv", level + len(method_infos))
             key = f"{model}-{level}"
             cells.append(f"{model}/{key}")
             fields = {"source": str(path), "content": content_hash(path), "video_bytes": path.stat().st_size}
@@ -350,7 +350,7 @@ def test_the_page_shows_external_videos_from_their_original_location(shown: Stor
 
 def test_moved_or_changed_external_videos_are_named(shown: Store, tmp_path: Path) -> None:
     (tmp_path / "one 40.mkv").rename(tmp_path / "elsewhere.mkv")
-    film(tmp_path / "two 80.mkv", 7)
+    write_flat_video(tmp_path / "two 80.mkv", 7)
     text = write_report(shown).read_text()
     assert re.search(r"one 40\.mkv: the video was moved or deleted", text)
     assert re.search(r"two 80\.mkv: the video has changed since it was scored", text)
@@ -361,7 +361,7 @@ def test_a_combined_report_is_written_to_the_output_folder(shown: Store, tmp_pat
     made = run(tmp_path / "b", info("b", ["svd"]), {})
     for prompt in PROMPTS:
         made_record = record("svd", prompt, 3.0)
-        path = film(made.video_path(made_record), 90)
+        path = write_flat_video(made.video_path(made_record), 90)
         made.save(replace(made_record, video_bytes=path.stat().st_size, video_sha256=file_digest(path)))
     text = write_report(made, shown, folder=tmp_path / "both").read_text()
     links = re.findall(r'href="(\.\./[^"]+\.mkv)"', text)
@@ -376,7 +376,7 @@ def test_a_bundle_of_several_folders_round_trips(tmp_path: Path) -> None:
     for store, method in zip(stores, ("svd", "pan"), strict=True):
         for level, prompt in enumerate(PROMPTS, start=40):
             new_record = record(method, prompt, 3.0)
-            path = film(store.video_path(new_record), level)
+            path = write_flat_video(store.video_path(new_record), level)
             store.save(replace(new_record, video_sha256=file_digest(path), video_bytes=path.stat().st_size))
     write_report(*stores, folder=tmp_path / "both", options=ReportOptions(bundle=tmp_path / "both.zip"))
     back = gather([unpack(tmp_path / "both.zip", tmp_path / "back")])

@@ -24,7 +24,7 @@ from metrics.decoding.sources import IRREGULAR_STEPS
 from metrics.stability.degradation import Degradation
 from tests.report.sample import NUM_FRAMES, read_csv, write_video
 from tests.report.stable_runs import stability_report, stability_run, stability_scores
-from tests.support.reports import report_of, sources_of
+from tests.support.reports import make_report, make_sources
 
 HOLDS, STAGNATES = stability_scores(), stability_scores(stagnation=4.0)
 VIDEOS = {
@@ -88,7 +88,7 @@ def test_the_headline_of_many_models_names_the_earliest_failures_and_counts_the_
 
 def test_models_that_cannot_be_compared_are_described_but_not_ranked():
     info, records = stability_run({"a": [stability_scores(2.0)], "b": [stability_scores(6.0)]})
-    report = report_of(info, [replace(r, prompt=replace(r.prompt, text=r.key)) for r in records])
+    report = make_report(info, [replace(r, prompt=replace(r.prompt, text=r.key)) for r in records])
     assert report.caveats[0].startswith("A and B cannot be compared")
     assert report.headline == ("No model holds up.", "A blurs after 2.0 s (median), and B blurs after 6.0 s.")
 
@@ -96,11 +96,13 @@ def test_models_that_cannot_be_compared_are_described_but_not_ranked():
 def test_the_headline_does_not_give_one_number_of_prompts_for_models_with_different_prompts():
     info, records = stability_run({name: VIDEOS["blurry" if name in "ac" else "steady"] for name in "abcd"})
     apart = [replace(r, prompt=replace(r.prompt, text=f"{r.prompt.text}!")) if r.method in "cd" else r for r in records]
-    assert report_of(info, apart).headline[-1] == (
+    assert make_report(info, apart).headline[-1] == (
         "The models have different prompts, so this is not a ranking: only 2 of 6 pairs of models can be tested, and "
         "no difference is statistically significant."
     )
-    assert report_of(info, records[1:]).headline[-1].startswith("With 3 to 4 shared prompts per pair of models, these")
+    assert (
+        make_report(info, records[1:]).headline[-1].startswith("With 3 to 4 shared prompts per pair of models, these")
+    )
 
 
 def test_the_chart_ends_with_the_model_that_the_headline_names_as_the_first_to_fail():
@@ -114,7 +116,7 @@ def test_the_chart_ends_with_the_model_that_the_headline_names_as_the_first_to_f
 def test_one_long_video_does_not_squeeze_the_time_axis_but_its_onset_stays_visible(onset, axis_seconds):
     info, records = stability_run({"short": VIDEOS["blurry"], "long": [stability_scores(onset, num_frames=480)]})
     records[-1] = replace(records[-1], num_frames=480)
-    report = report_of(info, records, {"degradation": Degradation})
+    report = make_report(info, records, {"degradation": Degradation})
     assert choose_survival_axis(report.stability) == pytest.approx(axis_seconds)
     (long,) = (model for model in report.stability if model.row.method == "long")
     assert trace_survival(long, axis_seconds).line.endswith(" 100.00,100.0" if onset else " 100.00,0.0")
@@ -126,7 +128,7 @@ def test_one_long_video_does_not_squeeze_the_time_axis_but_its_onset_stays_visib
 def test_a_frozen_model_is_not_said_to_hold_up():
     info, records = stability_run({"frozen": [STAGNATES] * 2, "moving": [HOLDS] * 2})
     flagged = {"stillness": StoredScore(100.0, {"flag": "frozen"})}
-    report = report_of(info, [replace(r, scores=r.scores | flagged) if r.method == "frozen" else r for r in records])
+    report = make_report(info, [replace(r, scores=r.scores | flagged) if r.method == "frozen" else r for r in records])
     assert report.headline == ("Moving holds up for all 12 s.", "Frozen is not ranked: all 2 videos are frozen.")
     assert [row.method for row in arrange_for_display(report).rows] == ["moving", "frozen"]
 
@@ -134,7 +136,7 @@ def test_a_frozen_model_is_not_said_to_hold_up():
 @pytest.mark.parametrize("stability", [True, False])
 def test_no_model_is_praised_for_a_guard_metric(stability):
     run = with_stillness({"a": [HOLDS] * 12, "b": [HOLDS] * 12}, {"a": 0.0, "b": 9.0}, stability)
-    report = report_of(*run)
+    report = make_report(*run)
     sentences = [sentence for sentence in (*report.headline, *report.findings) if "Frozen frames" in sentence]
     assert sentences == ["On Frozen frames, B is significantly worse than A."]
     assert not any(row.marks for row in arrange_for_display(report).rows)
@@ -142,12 +144,12 @@ def test_no_model_is_praised_for_a_guard_metric(stability):
 
 def test_videos_without_a_frame_rate_have_no_survival_curve():
     info, records = stability_run(VIDEOS)
-    report = report_of(info, [replace(r, flags=(ASSUMED_RATE_FLAG,)) for r in records])
+    report = make_report(info, [replace(r, flags=(ASSUMED_RATE_FLAG,)) for r in records])
     assert (report.stability, report.leads_with_stability) == ((), False)
 
 
 def test_the_terminal_is_sorted_by_stable_time_and_needs_no_legend():
-    report = report_of(*with_stillness(VIDEOS, dict.fromkeys(VIDEOS, 0.0)))
+    report = make_report(*with_stillness(VIDEOS, dict.fromkeys(VIDEOS, 0.0)))
     text = format_summary(report)
     header, *lines = text.splitlines()
     assert re.split(r"\s\s+", header) == ["model", "Stable time ↑", "Degradation ↓", "Stagnation ↓", "Frozen frames ↓"]
@@ -161,12 +163,12 @@ def test_the_terminal_is_sorted_by_stable_time_and_needs_no_legend():
     "options", [ReportOptions(methods="blurry,garish,shaky,steady"), ReportOptions(sort="stagnation")]
 )
 def test_an_order_chosen_by_the_user_is_kept(options):
-    report = build_full_report(sources_of(*stability_run(VIDEOS)), options)
+    report = build_full_report(make_sources(*stability_run(VIDEOS)), options)
     assert [row.method for row in arrange_for_display(report).rows] == list(VIDEOS)
 
 
 def test_a_title_chosen_by_the_user_is_kept():
-    sources = sources_of(*with_stillness(VIDEOS, dict.fromkeys(VIDEOS, 0.0)))
+    sources = make_sources(*with_stillness(VIDEOS, dict.fromkeys(VIDEOS, 0.0)))
     report = build_full_report(sources, ReportOptions(metrics="stillness=Idle,stable_time"))
     assert [column.title for column in arrange_for_display(report).columns] == ["Idle", "Stable time"]
 
@@ -176,7 +178,7 @@ def test_the_papers_table_stays_first_for_its_own_methods():
     paper = tuple(MetricInfo(name, name.upper(), "", "lower", "1") for name in ("mawe", "scuts", "clip"))
     scores = [{metric.name: StoredScore(float(len(r.method))) for metric in paper} for r in records]
     records = [replace(r, scores=r.scores | own) for r, own in zip(records, scores, strict=True)]
-    report = arrange_for_display(report_of(replace(info, metrics=(*info.metrics, *paper)), records))
+    report = arrange_for_display(make_report(replace(info, metrics=(*info.metrics, *paper)), records))
     assert [column.name for column in report.columns[:3]] == ["mawe", "scuts", "clip"]
     assert [row.method for row in report.rows] == ["svd", "streaming_t2v"]
     assert "MAWE" in report.headline[0]
@@ -189,7 +191,7 @@ def test_time_windows_align_videos_of_different_frame_rates():
         replace(record, fps=fps, num_frames=12 * fps, scores=stability_scores(6.0, num_frames=12 * fps, fps=fps))
         for record, fps in zip(records, (16, 32), strict=True)
     ]
-    windows = summarize_time_windows(report_of(info, records, {"degradation": Degradation}).results)
+    windows = summarize_time_windows(make_report(info, records, {"degradation": Degradation}).results)
     means = windows.set_index("start_seconds")["mean"]
     assert (means[4.0], means[7.0], means[11.0]) == (0.0, 3.0, 3.0)
     assert windows["stop_seconds"].max() == 12
@@ -252,7 +254,7 @@ def test_every_latex_table_has_a_label_and_marks_lower_bounds(folder, name):
 def test_advice_is_a_comment_in_latex_and_not_part_of_the_caption():
     info, records = stability_run(VIDEOS)
     records = [replace(r, source="a.mp4", num_frames=48 if r.method == "shaky" else r.num_frames) for r in records]
-    comments, _, table = format_scores_latex(report_of(info, records)).partition(r"\begin{table*}")
+    comments, _, table = format_scores_latex(make_report(info, records)).partition(r"\begin{table*}")
     assert "Shaky cannot be compared with the other models" in table
     for advice in ("score them with --frames 24", "3 tests need 7 prompts"):
         assert advice in comments
@@ -289,7 +291,7 @@ def test_caveats_give_advice_once_and_a_reason_only_for_the_models_that_it_appli
     flow = {"stagnation": replace(HOLDS["stagnation"], settings={"flow": "dis"})}
     changes = {"c": {"width": 96}, "d": {"num_frames": 48}, "e": {"prompt": Prompt("other", "Another prompt")}}
     records = [replace(r, source="a.mp4", scores=HOLDS | flow, **changes.get(r.method, {})) for r in records]
-    first, second = report_of(info, records).caveats
+    first, second = make_report(info, records).caveats
     assert first.startswith("D and E cannot be compared with the other models: some of them share no prompts")
     assert "score them with --size" in first
     assert second == "C cannot be compared on Stagnation: the videos differ in resolution."
@@ -297,5 +299,5 @@ def test_caveats_give_advice_once_and_a_reason_only_for_the_models_that_it_appli
 
 def test_resampling_in_irregular_steps_is_flagged():
     info, records = stability_run({"a": [HOLDS]})
-    (row,) = report_of(info, [replace(records[0], flags=(f"{IRREGULAR_STEPS} from 24 to 16 fps",))]).rows
+    (row,) = make_report(info, [replace(records[0], flags=(f"{IRREGULAR_STEPS} from 24 to 16 fps",))]).rows
     assert [(flag.kind, flag.word) for flag in row.flags] == [(FlagKind.IRREGULAR_STEPS, "judder 1/1")]

@@ -21,7 +21,7 @@ from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import ChunkTime, Record, StoredScore
 from bench.store.store import Store
 from tests.report.sample import NUM_FRAMES, PROMPTS, record, row, run_info
-from tests.support.reports import report_of
+from tests.support.reports import make_report
 
 
 def test_means_leave_out_undefined_values_and_count_them(data: Report) -> None:
@@ -82,7 +82,7 @@ def test_a_column_has_no_marks_if_most_models_share_the_best_value() -> None:
 def marks_of(levels: dict[str, float]) -> dict[str, str | None]:
     info = run_info(tuple(levels), Path("none"))
     records = [record(method, prompt, level) for method, level in levels.items() for prompt in PROMPTS]
-    return {row.method: row.marks.get("match") for row in report_of(info, records).rows}
+    return {row.method: row.marks.get("match") for row in make_report(info, records).rows}
 
 
 def test_equal_durations_at_different_frame_rates_are_the_same_length() -> None:
@@ -115,7 +115,7 @@ def test_the_most_common_first_chunk_is_the_shared_one() -> None:
 
 def test_published_values_are_shown_with_measured_ones() -> None:
     info = run_info(("svd",), Path("none"))
-    data = report_of(info, [record("svd", PROMPTS[0], 1.0)])
+    data = make_report(info, [record("svd", PROMPTS[0], 1.0)])
     assert data.rows[0].published == {"mawe": 857.2, "scuts": 1.1, "clip": 23.95}
     assert "857.2 / 1.1 / 23.95" in format_results_markdown(data)
     assert data.rows[0].group == "I2V"
@@ -126,7 +126,7 @@ def test_a_flag_counts_truncated_prompts() -> None:
     whole = replace(cut, parts={"prompt_truncated": False})
     made = [record("alpha", prompt, 1.0, scores={"match": cut if n else whole}) for n, prompt in enumerate(PROMPTS)]
     others = [record("beta", prompt, 1.0, scores={"match": whole}) for prompt in PROMPTS]
-    data = report_of(run_info(("alpha", "beta"), Path("none")), [*made, *others])
+    data = make_report(run_info(("alpha", "beta"), Path("none")), [*made, *others])
     assert [[flag.word for flag in row.flags] for row in data.rows] == [["text cut 2/3"], []]
     assert any(
         note.startswith("Alpha: for 2 of its 3 videos, `match` read only part of the prompt") for note in data.notes
@@ -143,7 +143,7 @@ def test_frozen_videos_are_flagged_and_cannot_win() -> None:
         for level, (method, of_method) in enumerate(flags.items(), start=1)
         for prompt, flag in zip(PROMPTS, of_method, strict=True)
     ]
-    rows = report_of(run_info(tuple(flags), Path("none")), records).rows
+    rows = make_report(run_info(tuple(flags), Path("none")), records).rows
     assert [[flag.word for flag in row.flags] for row in rows] == [["frozen 2/3"], ["frozen 1/3"], []]
     assert [row.ranked for row in rows] == [False, True, True]
     assert [row.marks.get("match") for row in rows] == [None, "best", "second"]
@@ -152,7 +152,7 @@ def test_frozen_videos_are_flagged_and_cannot_win() -> None:
 def test_offloaded_videos_are_flagged_and_still_ranked() -> None:
     records = [record(method, prompt, 1.0) for method in ("a", "b") for prompt in PROMPTS]
     records[1] = replace(records[1], memory='offload = "model", because with "none" a raised OutOfMemoryError: x')
-    first, second = report_of(run_info(("a", "b"), Path("none")), records).rows
+    first, second = make_report(run_info(("a", "b"), Path("none")), records).rows
     assert [flag.word for flag in first.flags] == ["offloaded 1/3"]
     assert "because with" in first.flags[0].sentence
     assert (first.ranked, second.flags) == (True, ())
@@ -162,8 +162,8 @@ def test_loading_time_is_excluded_from_the_first_chunk_latency() -> None:
     cold = record("a", PROMPTS[0], 1.0, cost={"seconds_to_first_chunk": 60.0, "cold": 1.0})
     warm = record("a", PROMPTS[1], 1.0, cost={"seconds_to_first_chunk": 2.0, "cold": 0.0})
     info = run_info(("a",), Path("none"))
-    assert report_of(info, [cold, warm]).rows[0].cost["seconds_to_first_chunk"] == 2.0
-    assert report_of(info, [cold]).rows[0].cost["seconds_to_first_chunk"] == 60.0
+    assert make_report(info, [cold, warm]).rows[0].cost["seconds_to_first_chunk"] == 2.0
+    assert make_report(info, [cold]).rows[0].cost["seconds_to_first_chunk"] == 60.0
 
 
 @pytest.mark.parametrize(
@@ -178,7 +178,7 @@ def test_times_that_include_loading_are_labeled(known: dict[str, float | None], 
         costs = (cold_start, {**cold_start, "cold": last})
         made = zip(PROMPTS, costs, strict=False)
         records = [record("a", prompt, 1.0, cost=cost, release=release) for prompt, cost in made]
-        names.append(format_cost_label(report_of(info, records).rows[0]))
+        names.append(format_cost_label(make_report(info, records).rows[0]))
     assert names == ["A (with loading)", "A"]
 
 
@@ -186,7 +186,7 @@ def test_costs_get_one_table_per_hardware(tmp_path: Path) -> None:
     times = (ChunkTime(2.0, 8), ChunkTime(4.0, 8), ChunkTime(5.0, 8))
     fast, slow = {"device": "cuda:0 (NVIDIA H100)"}, {"device": "cpu", "processor": "AMD EPYC"}
     records = [record("a", PROMPTS[0], 1.0, machine=fast, chunks=times), record("b", PROMPTS[0], 2.0, machine=slow)]
-    data = report_of(run_info(("a", "b", "c"), Path("none")), records)
+    data = make_report(run_info(("a", "b", "c"), Path("none")), records)
     assert [(where, [row.method for row in rows]) for where, rows in group_by_hardware(data.rows)] == [
         ("NVIDIA H100", ["a"]),
         ("AMD EPYC", ["b"]),
@@ -206,7 +206,7 @@ def test_a_mean_is_never_over_different_hardware() -> None:
         record("a", prompt, 1.0, machine={"device": f"cuda ({gpu})"}, cost={"generation_seconds": seconds})
         for prompt, gpu, seconds in zip(PROMPTS, machines, (2.0, 90.0, 4.0), strict=True)
     ]
-    (row,) = report_of(run_info(("a",), Path("none")), records).rows
+    (row,) = make_report(run_info(("a",), Path("none")), records).rows
     assert (row.hardware, row.cost["generation_seconds"]) == ("NVIDIA H100", 3.0)
 
 

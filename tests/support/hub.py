@@ -29,7 +29,7 @@ class Hub:
         repositories: maps each repository to its files by name.
         moved: maps old repository names to new ones.
         gated: repositories whose files are denied to everyone.
-        stalls: a file whose second half is sent only after `go_on` is set.
+        stalls: a file whose second half is sent only after `resume` is set.
         blocks: files in the Hub's Xet storage, which denies all requests.
         sizes: file sizes to report instead of the true ones.
         refuses: HTTP status to return for file listings of known repositories; 0 to list the files.
@@ -46,7 +46,7 @@ class Hub:
     refuses: int = 0
     intercepts: str = ""
     page: bytes | None = None
-    go_on: threading.Event = field(default_factory=threading.Event)
+    resume: threading.Event = field(default_factory=threading.Event)
     stalled: threading.Event = field(default_factory=threading.Event)
     sent: list[str] = field(default_factory=list)
     address: str = ""
@@ -100,7 +100,7 @@ def serve(hub: Hub) -> Iterator[Hub]:
     try:
         yield hub
     finally:
-        hub.go_on.set()
+        hub.resume.set()
         server.shutdown()
         server.server_close()
         thread.join()
@@ -125,7 +125,7 @@ class HubRequestHandler(BaseHTTPRequestHandler):
         path = urllib.parse.unquote(raw_path)
         if self.hub.intercepts and self.hub.intercepts in path:
             if self.hub.page is None:
-                self.hub.go_on.wait()
+                self.hub.resume.wait()
             else:
                 self._send(200, self.hub.page, {"Content-Type": "text/html"})
             return
@@ -191,13 +191,13 @@ class HubRequestHandler(BaseHTTPRequestHandler):
         self.end_headers()
         if self.command != "GET":
             return
-        half = len(content) // 2 if stalls and not self.hub.go_on.is_set() else len(content)
+        half = len(content) // 2 if stalls and not self.hub.resume.is_set() else len(content)
         try:
             self.wfile.write(content[:half])
             if half < len(content):
                 self.wfile.flush()
                 self.hub.stalled.set()
-                self.hub.go_on.wait()
+                self.hub.resume.wait()
                 self.wfile.write(content[half:])
         except (BrokenPipeError, ConnectionResetError):
             self.close_connection = True  # the test killed the client on purpose

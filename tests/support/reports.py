@@ -10,10 +10,10 @@ from bench.analysis.sources import Sources
 from bench.store.store import Store
 
 
-def sources_of(info, records, folder=Path("nowhere")) -> Sources:
+def make_sources(info, records, folder=Path("nowhere")) -> Sources:
     store = Store(folder)
     return Sources(info, tuple(records), {record.key: (store, record) for record in records})
 
 
-def report_of(info, records, classes=None, **options) -> Report:
-    return build_short_report(Results(sources_of(info, records), classes or {}), **options)
+def make_report(info, records, classes=None, **options) -> Report:
+    return build_short_report(Results(make_sources(info, records), classes or {}), **options)

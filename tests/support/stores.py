@@ -70,7 +70,7 @@ def run(folder: Path, run_info: RunInfo, values: dict[str, float], frames: int =
     return store
 
 
-def film(path: Path, level: int, count: int = 24) -> Path:
+def write_flat_video(path: Path, level: int, count: int = 24) -> Path:
     with VideoWriter(path, 8.0) as video:
         video.write(np.full((count, 16, 16, 3), level, np.uint8))
     return path

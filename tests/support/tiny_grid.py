@@ -91,14 +91,14 @@ class Sum:
 """
 
 
-def lay_out(folder: Path, plugin: str, profile: str = PROFILE, prompts: str = PROMPTS) -> None:
+def write_inputs(folder: Path, plugin: str, profile: str = PROFILE, prompts: str = PROMPTS) -> None:
     """Write the profile, the plugin and the prompts."""
     (folder / "tiny.toml").write_text(profile)
     (folder / "plugin.py").write_text(plugin)
     (folder / "p.txt").write_text(prompts)
 
 
-def lay_starts(folder: Path, out: str = "out", overrides: Sequence[str] = ()) -> None:
+def write_first_chunks(folder: Path, out: str = "out", overrides: Sequence[str] = ()) -> None:
     """Store first chunks, so that no text-to-video model is needed."""
     profile = load_profile(str(folder / "tiny.toml"), ["run.metrics=[]", "metrics={}", *overrides])
     spec = plan(find_plugins(), profile, methods="still", prompts=str(folder / "p.txt"), seeds=[0, 1])

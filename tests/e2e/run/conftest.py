@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.run.faulty import PLUGIN
-from tests.support.tiny_grid import lay_out
+from tests.support.tiny_grid import write_inputs
 
 
 @pytest.fixture
 def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.chdir(tmp_path)
-    lay_out(tmp_path, PLUGIN)
+    write_inputs(tmp_path, PLUGIN)
     return tmp_path

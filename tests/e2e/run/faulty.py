@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from bench.store.store import Store
-from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, call, lay_starts
+from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, call, write_first_chunks
 
 PLUGIN = (
     WALK
@@ -75,7 +75,7 @@ class BreakingSum(Sum):
 
 
 def command(*options: str, out: str = "out", methods: str = "walk") -> int:
-    lay_starts(Path(), out)
+    write_first_chunks(Path(), out)
     return call(*arguments(*options, out=out, methods=methods))
 
 

@@ -11,7 +11,7 @@ import pytest
 
 from bench.store.store import Store
 from tests.e2e.run.faulty import command, scores
-from tests.support.tiny_grid import arguments, call, lay_starts, videos
+from tests.support.tiny_grid import arguments, call, videos, write_first_chunks
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 
@@ -120,7 +120,7 @@ def test_corrupt_first_chunk_is_not_passed_to_a_method(
 ) -> None:
     """The first chunk must be regenerated, but its weights are not available here."""
     without_weights = "first_chunk.weights=mini:none_such"
-    lay_starts(Path(), overrides=[without_weights])
+    write_first_chunks(Path(), overrides=[without_weights])
     for path in Path("out/starts").glob("*.base.mkv"):
         content = path.read_bytes()
         path.unlink()

@@ -28,7 +28,7 @@ from bench.store.ffv1 import read_video
 from bench.store.files import file_digest
 from bench.store.store import Store
 from tests.e2e.run.faulty import PLUGIN, command, scores
-from tests.support.tiny_grid import BRIGHTNESS, arguments, call, environment, lay_starts, videos
+from tests.support.tiny_grid import BRIGHTNESS, arguments, call, environment, videos, write_first_chunks
 
 BARS = '''
 from dataclasses import dataclass
@@ -76,7 +76,7 @@ def test_run_writes_videos_scores_and_costs(here: Path, capsys: pytest.CaptureFi
 def test_a_run_with_default_prompts_points_to_the_full_table(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     table = 'whole_table = "all 50.zip"\n'
     Path("tiny.toml").write_text(table + Path("tiny.toml").read_text().replace('"long50"', '"p.txt"'))
-    lay_starts(here)
+    write_first_chunks(here)
     own = ("run", "--methods", "walk", "--out", "out", "--profile", "tiny.toml", "--plugin", "plugin.py", "--metrics")
     end = "python -m bench report 'all 50.zip' --out page\n"
     assert call(*own, "brightness") == 0
@@ -190,7 +190,7 @@ def test_parallel_and_serial_runs_give_identical_videos(here: Path) -> None:
 def test_a_progress_bar_in_a_worker_leaves_nothing_behind(here: Path) -> None:
     Path("bars.py").write_text(BARS)
     words = [*arguments("--executor", "processes", methods="bars"), "--plugin", "bars.py"]
-    lay_starts(Path(), "out")
+    write_first_chunks(Path(), "out")
     done = subprocess.run(
         [sys.executable, "-m", "bench", *words], env=environment(), capture_output=True, text=True, timeout=240
     )
@@ -221,7 +221,7 @@ def test_a_resumed_run_completes_the_first_prompt_first(here: Path, capsys: pyte
 def test_a_killed_run_resumes_with_identical_videos(here: Path) -> None:
     Path("plugin.py").write_text(HELD)
     assert command("--seeds", "0,1", out="whole") == 0
-    lay_starts(Path(), "killed")
+    write_first_chunks(Path(), "killed")
     Path("hold").touch()
     words = [sys.executable, "-m", "bench", *arguments("--seeds", "0,1", out="killed")]
     with subprocess.Popen(words, env=environment(), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
@@ -333,7 +333,7 @@ def test_a_new_version_of_a_metric_is_scored_again_on_the_same_videos(here: Path
 def test_another_list_of_prompts_in_the_same_folder_keeps_the_means(here: Path) -> None:
     for texts in ("A\nB\nC\nD\n", "B\nC\nD\nE\n"):
         Path("p.txt").write_text(texts)
-        lay_starts(Path())
+        write_first_chunks(Path())
         assert call(*arguments()) == 0
     assert call("report", "--out", "out") == 0
     (row,) = csv.DictReader(Path("out/report/table1.csv").read_text().splitlines())
@@ -363,7 +363,7 @@ def test_no_first_chunk_is_generated_if_no_method_needs_it(tmp_path: Path) -> No
 
 
 def test_a_first_chunk_longer_than_the_video_is_truncated(here: Path) -> None:
-    lay_starts(Path(), overrides=["video.num_frames=5"])
+    write_first_chunks(Path(), overrides=["video.num_frames=5"])
     assert call(*arguments("--frames", "5")) == 0
     assert [(record.num_frames, record.seams) for record in Store("out").records()] == [(5, ())] * 2
 

@@ -17,7 +17,7 @@ from bench.execution.scorer import Scorer
 from bench.store.cell import ExternalVideo
 from bench.store.store import Store
 from metrics.decoding import VideoReader
-from tests.conftest import handed
+from tests.conftest import shared_data
 from tests.e2e.score.scoring import get_brightness, replace_stored_score, score
 
 
@@ -91,7 +91,7 @@ def test_a_truncated_record_is_scored_again_and_keeps_nothing_else(
 
 
 def test_corrupt_frames_are_reported_and_rejected_on_request(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    video = handed("inputs", "dmg_flip_base.mp4")
+    video = shared_data("inputs", "dmg_flip_base.mp4")
     content = score(str(video))
     assert (content["videos"][0]["status"], content["videos"][0]["damaged"]) == ("ok", 2)
     output = capsys.readouterr()

@@ -16,7 +16,7 @@ from metrics.reference.fidelity import ALEXNET_FILE, IDENTICAL_PSNR, Fidelity, L
 from tests.conftest import golden
 from tests.parity.quality_networks import load_fill_module
 
-GOLDEN = golden("fidelity", travels=False)
+GOLDEN = golden("fidelity", bundled=False)
 VALUES = json.loads((GOLDEN / "fidelity.json").read_text())
 REFERENCE = GOLDEN / "clips" / "ref.mkv"
 

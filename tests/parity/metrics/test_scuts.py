@@ -5,7 +5,7 @@ import json
 import pytest
 
 from metrics.continuity.scuts import SceneCuts
-from tests.conftest import golden, handed
+from tests.conftest import golden, shared_data
 from tests.parity.clips import read_clip
 
 GOLDEN = golden("metrics")
@@ -37,7 +37,7 @@ def test_cuts_of_both_rules_and_of_every_prefix(name):
 def test_cuts_of_real_clips(name):
     from metrics.decoding import probe, read_frames
 
-    clips = handed("clips")
+    clips = shared_data("clips")
     manifest = {clip["file"]: clip for clip in json.loads((clips / "manifest.json").read_text())}
     accumulator = SceneCuts().begin("", probe(clips / name).fps)
     for frames in read_frames(clips / name):

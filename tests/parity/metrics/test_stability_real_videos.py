@@ -11,10 +11,10 @@ from metrics.decoding import probe
 from metrics.stability.degradation import Degradation
 from metrics.stability.kinds import parse_kinds
 from metrics.stability.stagnation import Stagnation
-from tests.conftest import handed
+from tests.conftest import shared_data
 from tests.support.synthetic_scenes import score_frames
 
-REAL = handed("real")
+REAL = shared_data("real")
 LABELS = {label.path: label for label in read_labels(SHIPPED_LABELS)}
 
 KIND_BY_VIDEO = {

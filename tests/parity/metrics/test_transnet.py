@@ -17,11 +17,11 @@ from metrics.decoding import read_frames
 from metrics.features.networks import ShotBoundaries
 from metrics.features.transnet import resize_frame
 from metrics.scoring import VideoScorer
-from tests.conftest import golden, handed
+from tests.conftest import golden, shared_data
 from tests.parity.clips import clip_path
 
-REFERENCES = json.loads(golden("quality", "transnet.json", travels=False).read_text(encoding="utf-8"))
-SCENES = json.loads(golden("quality", "transnet_scenes.json", travels=False).read_text(encoding="utf-8"))
+REFERENCES = json.loads(golden("quality", "transnet.json", bundled=False).read_text(encoding="utf-8"))
+SCENES = json.loads(golden("quality", "transnet_scenes.json", bundled=False).read_text(encoding="utf-8"))
 CLIPS = [
     pytest.param(name, marks=pytest.mark.slow if facts["frames"] >= 150 else ())
     for name, facts in REFERENCES.items()
@@ -32,7 +32,7 @@ CLIPS = [
 
 @pytest.fixture(scope="module")
 def expected():
-    with np.load(golden("quality", "transnet.npz", travels=False)) as file:
+    with np.load(golden("quality", "transnet.npz", bundled=False)) as file:
         return {key: file[key] for key in file.files}
 
 
@@ -56,7 +56,7 @@ def split_into_shots(probabilities, threshold=0.5):
 
 def find_clip(name):
     if "." in name:
-        return handed("clips", name)
+        return shared_data("clips", name)
     return clip_path(name)
 
 
@@ -113,6 +113,6 @@ def test_a_single_frame_has_no_value(metric):
 
 def test_frames_come_from_our_video_reader():
     """The reader of the TransNetV2 package would select the largest stream of this file, which has 390 frames."""
-    with av.open(str(handed("clips", "nasa_13013_multistream.mp4"))) as container:
+    with av.open(str(shared_data("clips", "nasa_13013_multistream.mp4"))) as container:
         assert len(container.streams.video) == 2
-    assert sum(len(c) for c in read_frames(handed("clips", "nasa_13013_multistream.mp4"))) == 325
+    assert sum(len(c) for c in read_frames(shared_data("clips", "nasa_13013_multistream.mp4"))) == 325

@@ -69,7 +69,7 @@ def test_freenoise_windows() -> None:
 
 
 def test_freenoise_noise_rescheduling_is_exact() -> None:
-    golden = Golden("freenoise", required_file="noise_rescheduling.safetensors", travels=True)
+    golden = Golden("freenoise", required_file="noise_rescheduling.safetensors", bundled=True)
     noise = load_file(golden.folder / "noise_rescheduling.safetensors")
     ours = reschedule_noise(noise["noise"], noise["shuffled_indices"], golden.config["window"])
     assert torch.equal(ours, noise["rescheduled"])
@@ -100,7 +100,7 @@ def test_dynamicrafter() -> None:
 
 @torch.no_grad()
 def test_dynamicrafter_resampler() -> None:
-    golden = Golden("dynamicrafter_resampler", travels=True)
+    golden = Golden("dynamicrafter_resampler", bundled=True)
     sizes = golden.constructor
     network = Resampler(
         width=sizes["dim"],

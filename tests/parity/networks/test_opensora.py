@@ -76,7 +76,7 @@ def test_temporal_vae_of_every_length() -> None:
 
 
 def test_timestep_transform() -> None:
-    golden = Golden("opensora12_rflow_loop", travels=True)
+    golden = Golden("opensora12_rflow_loop", bundled=True)
     recorded = load_file(golden.folder / "timestep_transform.safetensors")
     sizes = [name.removeprefix("transform_") for name in recorded if name.startswith("transform_")]
     assert sizes
@@ -111,7 +111,7 @@ def schedule(golden: Golden) -> Tensor:
 
 
 def test_masked_rectified_flow() -> None:
-    golden = Golden("opensora12_rflow_loop", travels=True)
+    golden = Golden("opensora12_rflow_loop", bundled=True)
     io = golden.io
     noises = iter(io["step_noise"])
     calls: list = []
@@ -125,7 +125,7 @@ def test_masked_rectified_flow() -> None:
 
 
 def test_rectified_flow_without_mask() -> None:
-    golden = Golden("opensora12_rflow_loop", travels=True)
+    golden = Golden("opensora12_rflow_loop", bundled=True)
     io = golden.io
     velocity = guided_velocity(toy_network(io, []), golden.constructor["cfg_scale"])
     golden.check("result_no_mask", sample(velocity, io["z"], None, schedule(golden), torch.randn_like))

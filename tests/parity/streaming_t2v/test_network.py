@@ -23,7 +23,7 @@ from generators.streaming_t2v.unet import VideoUNetConfig, encode, text_attentio
 from tests.conftest import golden_folders
 from tests.parity.goldens import relative_error, resize_temporal_parts
 
-FOLDERS = golden_folders("streamingt2v*/unet.safetensors", travels=False)
+FOLDERS = golden_folders("streamingt2v*/unet.safetensors", bundled=False)
 
 # Maximum relative L2 errors of a module's output, the predicted noise, and the latents of a whole window.
 MODULE_TOLERANCE = 1e-5

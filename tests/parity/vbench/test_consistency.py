@@ -17,13 +17,13 @@ from tests.conftest import golden
 from tests.parity.clips import clip_path, clips_in, matching_names
 from tests.parity.quality_networks import NETWORKS, fill_golden_weights, write_clip_model
 
-LONG = json.loads(golden("quality", "vbench_long.json", travels=False).read_text(encoding="utf-8"))
-TABLES = json.loads(golden("quality", "vbench_long_tables.json", travels=False).read_text(encoding="utf-8"))
+LONG = json.loads(golden("quality", "vbench_long.json", bundled=False).read_text(encoding="utf-8"))
+TABLES = json.loads(golden("quality", "vbench_long_tables.json", bundled=False).read_text(encoding="utf-8"))
 FUSED_CLIPS = sorted({entry["video"] for case in LONG["fuse"].values() for entry in case["entries"]})
 
 
 def load(name):
-    with np.load(golden("quality", name, travels=False)) as file:
+    with np.load(golden("quality", name, bundled=False)) as file:
         return {key: file[key] for key in file.files}
 
 

@@ -17,7 +17,7 @@ from tests.parity.quality_networks import NETWORKS, fill_golden_weights, write_c
 
 
 def load(name):
-    with np.load(golden("quality", name, travels=False)) as file:
+    with np.load(golden("quality", name, bundled=False)) as file:
         return {key: file[key] for key in file.files}
 
 

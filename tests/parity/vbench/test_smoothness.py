@@ -15,7 +15,7 @@ from metrics.vbench.smoothness import MotionSmoothness
 from tests.conftest import golden
 from tests.parity.goldens import assert_near, inputs_and_outputs
 
-FOLDER = golden("vbench", "smoothness", "io.safetensors", travels=False).parent
+FOLDER = golden("vbench", "smoothness", "io.safetensors", bundled=False).parent
 CONFIG = json.loads((FOLDER / "config.json").read_text(encoding="utf-8"))
 LIMITS = CONFIG["tolerance"]
 FIRST_ROW = 40

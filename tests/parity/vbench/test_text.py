@@ -19,7 +19,7 @@ from tests.conftest import golden
 from tests.parity.clips import clip_path
 from tests.parity.goldens import assert_near, inputs_and_outputs, relative_error
 
-FOLDER = golden("vbench", "viclip", "io.safetensors", travels=False).parent
+FOLDER = golden("vbench", "viclip", "io.safetensors", bundled=False).parent
 CONFIG = json.loads((FOLDER / "config.json").read_text(encoding="utf-8"))
 LIMITS, STEPS, PROMPTS = CONFIG["tolerance"], CONFIG["steps"], CONFIG["prompts"]
 
@@ -120,7 +120,7 @@ def test_sampled_frame_indices(case):
 
 
 APPEARANCE = CONFIG["appearance_style"]
-STYLED = golden("vbench", "viclip", "appearance", "io.safetensors", travels=False)
+STYLED = golden("vbench", "viclip", "appearance", "io.safetensors", bundled=False)
 
 
 @pytest.fixture(scope="module")

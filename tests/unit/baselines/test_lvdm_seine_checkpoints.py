@@ -17,7 +17,7 @@ from baselines.dynamicrafter_xl.resampler import Resampler, convert_resampler_ke
 from baselines.freenoise.windows import enable_windowed_attention, reschedule_noise, shuffled_indices
 from baselines.networks.videocrafter import VideoCrafterUNet, convert_videocrafter_keys
 from baselines.seine.network import SeineUNet, convert_seine_keys
-from tests.conftest import handed
+from tests.conftest import shared_data
 
 TINY = {"block_out_channels": (32, 64), "attention_levels": (True, False), "layers_per_block": 1}
 
@@ -54,7 +54,7 @@ def test_pretrained_parameter_counts(build: Callable[[], nn.Module], millions: f
 def test_official_checkpoint_keys_and_shapes_match(
     build: Callable[[], nn.Module], convert: Callable[[dict[str, Tensor]], dict[str, Tensor]], keys_file: str
 ) -> None:
-    shapes = json.loads((handed("reference", "keys") / f"{keys_file}.json").read_text())
+    shapes = json.loads((shared_data("reference", "keys") / f"{keys_file}.json").read_text())
     official = {key: torch.empty(shape, device="meta") for key, shape in shapes.items()}
     converted = {key: tensor.shape for key, tensor in convert(official).items()}
     assert converted == {key: tensor.shape for key, tensor in build_on_meta(build).state_dict().items()}

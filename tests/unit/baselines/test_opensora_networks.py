@@ -31,7 +31,7 @@ from baselines.opensora_plan.vae import (
 )
 from generators.checkpoints import CheckpointError, read_tensors
 from generators.weights import MissingWeightsError
-from tests.conftest import handed
+from tests.conftest import shared_data
 
 
 def tensor_shapes(network: torch.nn.Module) -> dict[str, list[int]]:
@@ -49,13 +49,13 @@ def test_official_checkpoint_keys_and_shapes_match() -> None:
         temporal = TemporalVAE(TemporalVAEConfig())
         inpaint = InpaintTransformer(num_layers=1)
     assert tensor_shapes(stdit3) == json.loads(
-        (handed("reference", "keys") / "keys_opensora12_stdit3_tiny.json").read_text()
+        (shared_data("reference", "keys") / "keys_opensora12_stdit3_tiny.json").read_text()
     )
     assert tensor_shapes(temporal) == json.loads(
-        (handed("reference", "keys") / "keys_opensora12_vae_temporal.json").read_text()
+        (shared_data("reference", "keys") / "keys_opensora12_vae_temporal.json").read_text()
     )
     assert tensor_shapes(inpaint) == json.loads(
-        (handed("reference", "keys") / "keys_osp12_inpaint_1layer.json").read_text()
+        (shared_data("reference", "keys") / "keys_osp12_inpaint_1layer.json").read_text()
     )
 
 

@@ -15,7 +15,7 @@ from bench.analysis.sources import gather
 from bench.errors import BenchError, ConfigError, StoreError
 from bench.store.records import StoredScore
 from bench.store.store import Store
-from tests.support.reports import report_of
+from tests.support.reports import make_report
 from tests.support.stores import PROMPTS, info, record, run
 
 
@@ -63,7 +63,7 @@ def test_extra_columns_keep_the_order_of_the_manifest(tmp_path: Path) -> None:
 
 def test_means_match_the_results_table(store: Store) -> None:
     sources = gather([store])
-    table = {row.method: row for row in report_of(sources.info, sources.records).rows}
+    table = {row.method: row for row in make_report(sources.info, sources.records).rows}
     means = load(store.path).groupby(["method", "metric"])["value"].mean()
     assert means["svd", "wobble"] == table["svd"].scores["wobble"].mean == 5.0
 

@@ -24,7 +24,7 @@ from metrics.features.networks import DinoFeatures, MusiqScores
 from metrics.motion.mawe import Mawe
 from metrics.registry import metric_entry_points
 from metrics.vbench.dynamic_degree import DynamicDegree
-from tests.conftest import handed
+from tests.conftest import shared_data
 
 PLUGIN_SOURCE = """
 from dataclasses import dataclass
@@ -170,7 +170,7 @@ def test_num_frames_below_two_is_rejected(tmp_path: Path, num_frames: int) -> No
 
 def test_corrupt_file_triggers_a_warning() -> None:
     with pytest.warns(UserWarning, match=r"dmg_flip_base.mp4: \d damaged frames"):
-        score(handed("inputs") / "dmg_flip_base.mp4", metrics=["scuts"])
+        score(shared_data("inputs") / "dmg_flip_base.mp4", metrics=["scuts"])
 
 
 def test_prompt_schedule_survives_copying_and_pickling() -> None:

@@ -11,7 +11,7 @@ from metrics.features.cache import FeatureCache
 from metrics.files import score_file
 from metrics.motion.stillness import Stillness, detect_loop
 from metrics.scoring import VideoScorer
-from tests.conftest import handed
+from tests.conftest import shared_data
 
 WITHOUT_CLIP = Seams(flow="dis", size=128, clip_model="")
 
@@ -80,7 +80,7 @@ def test_noise_gives_no_boundary_guess():
 def test_known_seams_of_real_videos_show_clearly(file, seams, control, tmp_path):
     cache = FeatureCache(tmp_path)  # one flow pass for all three scores
     at_seams, elsewhere, undeclared = (
-        score_file(handed("clips") / file, {"seams": WITHOUT_CLIP}, seams=s, cache=cache).scores["seams"]
+        score_file(shared_data("clips") / file, {"seams": WITHOUT_CLIP}, seams=s, cache=cache).scores["seams"]
         for s in (seams, control, ())
     )
     assert min(at_seams.series["contrast"]) > 1.8

@@ -11,7 +11,7 @@ from bench.analysis.protocols.printed_tables import parse_cells, read_cells
 from bench.cli import main
 from bench.config.protocol import packaged_protocols
 from bench.errors import ConfigError
-from tests.conftest import handed
+from tests.conftest import shared_data
 
 PROTOCOLS = packaged_protocols()
 
@@ -161,7 +161,7 @@ def test_published_rows(name):
 
 
 def test_published_rows_against_the_reference_sheet():
-    sheet = json.loads(handed("reference", "protocols.json").read_text("utf-8"))["protocols"]
+    sheet = json.loads(shared_data("reference", "protocols.json").read_text("utf-8"))["protocols"]
     equivalent_names = {
         "self_forcing": "self-forcing",
         "vbench_long": "vbench-long",

@@ -19,7 +19,7 @@ from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import parse
 from metrics.api import Score
 from metrics.stability.kinds import KINDS
-from tests.conftest import handed
+from tests.conftest import shared_data
 from tests.support.stores import PROMPTS, info, record
 
 SCENE = parse("a red circle bouncing up and down on grass, the camera pans left")
@@ -101,7 +101,9 @@ def test_another_scene_is_still_a_cut():
 
 
 def test_the_flash_in_a_real_video_is_not_a_cut():
-    _, breaks = score_and_find_breaks(handed("real", "videos", "memrope", "longlive", "freckles.mp4"), networks=False)
+    _, breaks = score_and_find_breaks(
+        shared_data("real", "videos", "memrope", "longlive", "freckles.mp4"), networks=False
+    )
     assert [event for event in events(breaks) if event[0] in ("cut", "flash")] == [("flash", 477)]
 
 

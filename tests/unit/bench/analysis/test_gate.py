@@ -28,7 +28,7 @@ from bench.reporting.tables.comparison import (
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from bench.studies.regression_gate import NO_FAULT, VideoSpec, compare_videos, render_and_score
-from tests.support.reports import report_of
+from tests.support.reports import make_report
 from tests.support.stores import info, record
 from tests.support.tiny_grid import call
 
@@ -118,7 +118,7 @@ def test_decibels_are_compared_as_in_a_report(tmp_path: Path) -> None:
     decibels = replace(store.info().metrics[0], unit="dB", better="higher")
     store.open(replace(store.info(), metrics=(decibels,)))
     (metric,) = compare(f"{run}:old", f"{run}:new").rows
-    report = report_of(Store(run).info(), Store(run).records())
+    report = make_report(Store(run).info(), Store(run).records())
     means = {model.method: model.scores["wobble"].mean for model in report.rows}
     (test,) = report.comparisons.itertuples()
     assert (metric.old, metric.new) == (pytest.approx(means["old"]), pytest.approx(means["new"]))

@@ -9,7 +9,7 @@ from bench.analysis.dataframes.seeds import match_seeds, with_paired_seeds
 from bench.analysis.scores import load_scores
 from bench.analysis.sources import gather
 from bench.store.records import Record
-from tests.support.reports import report_of
+from tests.support.reports import make_report
 from tests.support.stores import PROMPTS, info, record, run
 
 
@@ -48,7 +48,7 @@ def test_a_new_seed_for_every_video_pairs_by_prompt(tmp_path: Path) -> None:
         seeds = {name: [one.seed for one in records if one.method == name] for name in "ab"}
         assert seeds["a"] == seeds["b"]
         assert "seeds differ from prompt to prompt" in notes[0]
-    data = report_of(replace(info("run", ["a", "b"]), seeds=(0, 7, 885440)), [*make_records("a", 0), *drawn])
+    data = make_report(replace(info("run", ["a", "b"]), seeds=(0, 7, 885440)), [*make_records("a", 0), *drawn])
     assert data.comparisons["prompts"].tolist() == [len(PROMPTS)]
     assert data.results.seeds == (0,)
     assert not any(flag for row in data.rows for flag in row.flags)
@@ -59,7 +59,7 @@ def test_data_files_and_the_api_show_the_original_seeds(tmp_path: Path) -> None:
     for one in make_records("b", 42, source="b.mp4"):
         store.save(one)
     sources = gather([store])
-    data = report_of(sources.info, sources.records)
+    data = make_report(sources.info, sources.records)
     assert list_seeds(data.results.sources.records, "b") == [42]
     assert data.comparisons["prompts"].tolist() == [len(PROMPTS)]
     assert sorted(load_scores([store.path]).seed.unique()) == [0, 42]

@@ -30,7 +30,7 @@ from bench.store.store import Store
 from metrics.api import MetricInfo
 from metrics.vbench.long import count_dynamic_clips
 from metrics.vbench.totals import DIMENSIONS
-from tests.conftest import handed
+from tests.conftest import shared_data
 from tests.support.stores import PROMPTS, info, record
 from tests.support.vbench_totals import compute_vbench_totals
 
@@ -364,7 +364,7 @@ def test_speeds_come_from_the_times_of_the_chunks(tmp_path: Path, gpu: str, diff
 
 
 def test_real_result_files_are_parsed() -> None:
-    folder = handed("lists", "results")
+    folder = shared_data("lists", "results")
     for path in folder.glob("*.json"):
         if "full_info" not in path.name:
             assert any(load_results(path).means.values())

@@ -10,7 +10,7 @@ from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
 from bench.reporting.tables.display import arrange_for_display
 from tests.report.stable_runs import stability_run, stability_scores
-from tests.support.reports import report_of, sources_of
+from tests.support.reports import make_report, make_sources
 
 PROMPTS = 8
 LONG = (240, 8.0)  # frames and frame rate of a 30 s video
@@ -33,7 +33,7 @@ def make_run(**models):
 @pytest.mark.parametrize("sort", ["", "stable_time"])
 @pytest.mark.parametrize("shape", [FASTER, SHORTER])
 def test_a_model_that_never_degrades_is_listed_first_and_never_loses(shape, sort):
-    report = report_of(*make_run(long=(LONG, [10.0] * PROMPTS), short=(shape, [None] * PROMPTS)), sort=sort)
+    report = make_report(*make_run(long=(LONG, [10.0] * PROMPTS), short=(shape, [None] * PROMPTS)), sort=sort)
     rows = arrange_for_display(report).rows
     assert [row.method for row in rows] == ["short", "long"]
     assert report.headline[:2] == ("Short holds up for all 5 s.", "Long blurs after 10.0 s (median).")
@@ -42,19 +42,19 @@ def test_a_model_that_never_degrades_is_listed_first_and_never_loses(shape, sort
 
 
 def test_a_failure_within_the_shared_duration_still_counts():
-    report = report_of(*make_run(long=(LONG, [10.0] * PROMPTS), short=(FASTER, [2.0] * PROMPTS)))
+    report = make_report(*make_run(long=(LONG, [10.0] * PROMPTS), short=(FASTER, [2.0] * PROMPTS)))
     assert report.headline[0] == "No model holds up; Long lasts longest, 10.0 s on average."
     assert report.headline[-1] == "With 8 prompts, the difference in stable time is statistically significant."
     assert report.comparisons.set_index("metric").loc["stable_time", "difference"] == 3.0
 
 
 def test_longer_videos_alone_do_not_make_a_model_last_longest():
-    report = report_of(*make_run(long=(LONG, [2.0, 10.0] * 4), short=(FASTER, [2.0, None] * 4)))
+    report = make_report(*make_run(long=(LONG, [2.0, 10.0] * 4), short=(FASTER, [2.0, None] * 4)))
     assert report.headline[0] == "No model holds up."
 
 
 def test_the_gate_compares_stable_time_within_the_shared_duration():
-    sources = sources_of(*make_run(long=(LONG, [10.0] * PROMPTS), short=(FASTER, [None] * PROMPTS)))
+    sources = make_sources(*make_run(long=(LONG, [10.0] * PROMPTS), short=(FASTER, [None] * PROMPTS)))
     versions = combine_versions((sources, "long", "Long"), (sources, "short", "Short"))
     (row,) = compare_versions(versions, CompareOptions(metrics=["stable_time"])).rows
     assert (row.verdict, row.old, row.new) == ("equal", 5.0, 5.0)

@@ -12,7 +12,7 @@ from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry, read_manifest
 from bench.store.files import read_json, write_json
 from metrics.decoding.natural_order import natural_order
-from tests.conftest import handed
+from tests.conftest import shared_data
 
 ODD = 'a red ball,\nthen a "blue" one\u2028\x85\v\f and 😀'
 
@@ -115,7 +115,7 @@ def test_another_encoding_or_extension_is_reported(tmp_path: Path) -> None:
 
 
 def test_shared_sample_manifests_are_read() -> None:
-    folder = handed("inputs", "manifests")
+    folder = shared_data("inputs", "manifests")
     rows = read_manifest(folder / "newline.csv")
     assert [row.prompt for row in rows] == ['a red ball,\nthen a "blue" one', "a 😀 cat"]
     assert "row 2: 3 cells for 2 columns" in read_error_message(folder / "extra.csv")

@@ -23,7 +23,7 @@ from bench.store.verify import verify
 from metrics.decoding import probe
 from metrics.decoding.sources import find_existing_spelling
 from metrics.errors import VideoError
-from tests.support.reports import report_of
+from tests.support.reports import make_report
 from tests.support.stores import PROMPTS, info, record, run
 
 LONG = "wan2.1_t2v_14b_480p_steps50_cfg5.0_shift3.0_solver-unipc_teacache_thr0."
@@ -82,7 +82,7 @@ def test_shards_from_two_machines_form_one_model(tmp_path: Path) -> None:
     shards[2].save(record("pan", PROMPTS[0], 1.0))
     for stores in (shards, shards[::-1]):
         sources = gather(stores)
-        rows = report_of(sources.info, sources.records).rows
+        rows = make_report(sources.info, sources.records).rows
         counts = {row.title: (row.ok, row.planned, row.pending) for row in rows}
         assert counts == {"Svd": (3, 3, 0), "Pan": (1, 3, 2)}
 

@@ -10,7 +10,7 @@ from bench.errors import ConfigError
 from bench.inputs import known_lists as module
 from bench.inputs.prompt_lists import list_packaged_sets, load_prompts, read_prompts
 from generators.mini.grammar import caption, parse
-from tests.conftest import handed
+from tests.conftest import shared_data
 
 
 def test_long50_has_fifty_distinct_tagged_prompts() -> None:
@@ -164,7 +164,7 @@ def test_published_lists_are_recognized_in_part_and_in_any_order(monkeypatch: py
 
 
 def test_stored_hashes_match_the_published_lists() -> None:
-    folder = handed("lists")
+    folder = shared_data("lists")
     names = {
         "vbench_all_dimension.txt": "VBench",
         "vbench_color.json": "VBench, color",

@@ -12,7 +12,7 @@ from bench.config.prompt import prompts_fingerprint
 from bench.errors import ConfigError
 from bench.inputs.prompt_lists import load_prompts, read_prompts
 from generators.api import TextChange
-from tests.conftest import handed
+from tests.conftest import shared_data
 
 CAT, DOG = "A cat sleeps, then wakes", "a dog; 2 cats, 1.50 €"
 
@@ -123,7 +123,7 @@ def test_second_list_provides_scoring_prompts(tmp_path: Path) -> None:
 
 def test_real_lists_have_the_documented_prompt_counts() -> None:
     """Every list in the shared folder has the number of prompts that its README states."""
-    folder = handed("lists")
+    folder = shared_data("lists")
     pattern = r"## (\S+)\n.*?- prompts: (\d+), distinct: (\d+)\n.*?_fingerprint`: (\w+)"
     described = re.findall(pattern, (folder / "README.md").read_text(encoding="utf-8"), re.DOTALL)
     assert len(described) >= 11

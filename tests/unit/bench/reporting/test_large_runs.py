@@ -19,7 +19,7 @@ from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.store.files import file_digest
 from bench.store.store import Store
-from tests.support.stores import film, info, run
+from tests.support.stores import info, run, write_flat_video
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 
@@ -30,7 +30,7 @@ def create_large_run(folder: Path, prompts: int) -> Store:
     """Return a run of two models whose videos are copies of one small file. Later videos score worse."""
     folder.mkdir(exist_ok=True)
     texts = [Prompt(f"p{number:03}", f"A fox, take {number}") for number in range(prompts)]
-    video = film(folder / "video.mkv", 90)
+    video = write_flat_video(folder / "video.mkv", 90)
     fields = {"source": str(video), "video_sha256": file_digest(video), "video_bytes": video.stat().st_size}
     return run(folder / "run", info("long", tuple(ROWS), prompts=texts), ROWS, **fields)
 

@@ -18,7 +18,7 @@ from bench.errors import StoreError
 from bench.store import files
 from bench.store.files import ABANDONED_AFTER_SECONDS, atomic_write, hold_lock, remove_leftovers
 
-pytestmark = pytest.mark.usefixtures("impatient")
+pytestmark = pytest.mark.usefixtures("no_retry_delays")
 
 PATIENCE = 120.0
 """Timeout in seconds for processes that wait for each other."""

@@ -26,7 +26,7 @@ from bench.store.records import Record, StoredScore, read_record, write_record
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.store import Store
 from metrics.api import MetricInfo, mean_or_none
-from tests.support.reports import report_of
+from tests.support.reports import make_report
 
 OLD = Path(__file__).with_name("record_of_d6e5b39.json")
 """A record exactly as an earlier version wrote it."""
@@ -267,7 +267,7 @@ def test_every_mean_matches_the_stored_records(
     store = Store(tmp_path_factory.mktemp("run"))
     run_tasks(store, commands, lambda *_: random.choice([None, random.random(), random.random(), random.random()]))
     found = from_json_alone(store.path)
-    data = report_of(store.info(), store.records(), classes={"m": Mean})
+    data = make_report(store.info(), store.records(), classes={"m": Mean})
     for row in csv.DictReader(io.StringIO(format_csv(tabulate_results(data)))):
         values = found[row["method"]]
         assert close(number(row["m_mean"]), mean(list(values.values())))
@@ -288,7 +288,7 @@ def test_every_mean_matches_the_stored_records(
 def test_a_moved_list_of_prompts_keeps_every_video_in_the_mean(tmp_path: Path) -> None:
     store = Store(tmp_path)
     run_tasks(store, [(list("ABCD"), [0]), (list("BCDE"), [0])], lambda _, text, __: float(ord(text)))
-    row = report_of(store.info(), store.records()).rows[0]
+    row = make_report(store.info(), store.records()).rows[0]
     assert (row.scores["m"].n, row.scores["m"].mean) == (4, fmean(map(ord, "BCDE")))
     assert [record.prompt.id for record in store.records()[:4]] == ["p001", "p002", "p003", "p004"]
 

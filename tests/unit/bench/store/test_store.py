@@ -35,7 +35,7 @@ from bench.store.store import Store, find_latest_run, open_store
 from generators.api import InitialChunk
 from metrics.api import MetricInfo
 
-pytestmark = pytest.mark.usefixtures("impatient")
+pytestmark = pytest.mark.usefixtures("no_retry_delays")
 
 PROMPT = Prompt("p001", "a red circle", ("colour",))
 CELL = Cell("k1", "still", PROMPT, 0, "s1")
@@ -439,7 +439,7 @@ def test_every_storage_backend_detects_changes(key: str) -> None:
     assert _object_state({"size": 3, key: "a"}) != _object_state({"size": 3, key: "b"})
 
 
-@pytest.mark.usefixtures("impatient")
+@pytest.mark.usefixtures("no_retry_delays")
 @pytest.mark.parametrize(("name", "tries"), [("NoCredentialsError", 1), ("EndpointConnectionError", 4)])
 def test_missing_credentials_are_not_retried(monkeypatch: pytest.MonkeyPatch, name: str, tries: int) -> None:
     find = Mock(side_effect=type(name, (Exception,), {})("no answer"))

@@ -19,7 +19,7 @@ from metrics.features.cache import FeatureCache, content_hash, default_folder
 from metrics.features.flow_statistics import FlowStatistics
 from metrics.files import score_file
 from metrics.motion.mawe import Mawe
-from tests.conftest import handed
+from tests.conftest import shared_data
 
 
 def picture_frames(num_frames=12, height=48, width=64, seed=0):
@@ -150,17 +150,19 @@ def test_truncated_files_are_rejected(tmp_path, codec, suffix):
 
 def test_truncated_file_with_a_leading_header_is_rejected(tmp_path):
     for name in ("opensoraplan_sky_255f.mp4", "sam2_bedroom_200f.mp4", "bigbuckbunny_132f.mp4"):
-        data = (handed("clips") / name).read_bytes()
+        data = (shared_data("clips") / name).read_bytes()
         corrupt = tmp_path / name
         corrupt.write_bytes(data[: int(0.6 * len(data))])
         assert read_error_reason(corrupt) in ("truncated", "not-a-video")
 
 
 def test_real_files_with_several_streams_or_no_frame_rate():
-    multi = handed("clips") / "nasa_13013_multistream.mp4"
+    multi = shared_data("clips") / "nasa_13013_multistream.mp4"
     assert probe(multi) == Probe(25.0, 180, 320)
     assert sum(len(chunk) for chunk in read_frames(multi)) == 325
-    assert probe(handed("clips") / "genlvideo_car_isolated_32f.gif") == Probe(DEFAULT_FPS, 256, 256, fps_known=False)
+    assert probe(shared_data("clips") / "genlvideo_car_isolated_32f.gif") == Probe(
+        DEFAULT_FPS, 256, 256, fps_known=False
+    )
 
 
 def test_single_image_is_rejected(tmp_path):

@@ -11,9 +11,9 @@ import pytest
 
 from metrics.decoding import Probe, VideoReader, probe, read_frames
 from metrics.errors import VideoError
-from tests.conftest import handed
+from tests.conftest import shared_data
 
-INPUTS = handed("inputs")
+INPUTS = shared_data("inputs")
 EXPECTED: dict[str, dict[str, Any]] = json.loads((INPUTS / "expected.json").read_text())
 BY_FFMPEG = {name: facts for name, facts in EXPECTED.items() if "frames_ffmpeg" in facts}
 VALID_FILES = sorted(name for name, facts in BY_FFMPEG.items() if facts["sound"])
