@@ -123,14 +123,14 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def ran(out: str, *overrides: str, seeds: int = 1) -> RunSummary:
     """Run the grid in this process, as the command does."""
-    return execute(PreparedWork(lay_starts(out, *overrides, seeds=seeds), find_plugins(plugins()), Store(out)))
+    return execute(PreparedWork(write_first_chunks(out, *overrides, seeds=seeds), find_plugins(plugins()), Store(out)))
 
 
 def plugins() -> list[str]:
     return [str(Path("plugin.py").resolve())]
 
 
-def lay_starts(out: str, *overrides: str, seeds: int) -> Grid:
+def write_first_chunks(out: str, *overrides: str, seeds: int) -> Grid:
     """Store first chunks, so that no text-to-video model is needed, and return the grid."""
     profile = load_profile("tiny.toml", [f"methods.walk.folder={Path().resolve()}", *overrides])
     spec = plan(find_plugins(plugins()), profile, methods="walk", seeds=range(seeds), plugins=plugins())
@@ -182,7 +182,7 @@ def at_work() -> list[Path]:
 
 def test_videos_are_identical_across_executors_and_node_changes(here: Path, cluster: Any) -> None:
     address = f"run.address={cluster.address}"
-    lay_starts("two", seeds=3)
+    write_first_chunks("two", seeds=3)
     assert ran("serial", "run.executor=serial", seeds=3).exit_code == 0
     assert ran("processes", "run.executor=processes", seeds=3).exit_code == 0
     assert ran("one", address, "run.workers=0", seeds=3).exit_code == 0
@@ -255,7 +255,7 @@ def test_an_autoscaling_cluster_is_asked_for_a_node(here, cluster, monkeypatch, 
 
 
 def test_terminating_a_worker_is_not_recorded_as_a_method_failure(here: Path, cluster: Any) -> None:
-    lay_starts("out", seeds=2)
+    write_first_chunks("out", seeds=2)
     with driver("out", cluster.address, "--workers", "1", "--seeds", "0,1") as run:
         until(at_work)
         (worker,) = actors()
@@ -270,7 +270,7 @@ def test_terminating_a_worker_is_not_recorded_as_a_method_failure(here: Path, cl
 def test_workers_end_with_the_driver_and_the_run_resumes(
     here: Path, cluster: Any, number: signal.Signals, code: int
 ) -> None:
-    lay_starts("out", seeds=2)
+    write_first_chunks("out", seeds=2)
     with driver("out", cluster.address, "--workers", "1", "--seeds", "0,1") as run:
         until(at_work)
         assert len(actors()) == 1
@@ -323,7 +323,7 @@ def test_a_cluster_that_does_not_start_gives_a_one_line_error(
 
 def test_a_node_that_does_not_see_the_folder_or_has_another_version_is_named(here: Path) -> None:
     version, node = installed_version("longvideo-bench"), socket.gethostname()
-    grid, store = lay_starts("out", seeds=1), Store("out")
+    grid, store = write_first_chunks("out", seeds=1), Store("out")
     with pytest.raises(
         StoreError, match=rf"node {node} does not see the run in .*/out\. Set --out to a folder that all"
     ):
