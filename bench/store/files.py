@@ -10,6 +10,7 @@ Example:
 
 from __future__ import annotations
 
+import dataclasses
 import errno
 import hashlib
 import json
@@ -324,13 +325,15 @@ def list_visible(folder: Path, pattern: str = "*") -> list[Path]:
 
 
 def nan_to_none(value: Any) -> Any:
-    """Return a copy of JSON content in which NaN and infinities are replaced by None."""
+    """Return a copy of JSON content in which NaN and infinities are replaced by None, and dataclasses by dicts."""
     if isinstance(value, float):
         return value if math.isfinite(value) else None
     if isinstance(value, Mapping):
         return {str(key): nan_to_none(item) for key, item in value.items()}
     if isinstance(value, list | tuple):
         return [nan_to_none(item) for item in value]
+    if dataclasses.is_dataclass(value):  # `dataclasses.asdict` would call `deepcopy` on every number of every series.
+        return {field.name: nan_to_none(getattr(value, field.name)) for field in dataclasses.fields(value)}
     return value
 
 

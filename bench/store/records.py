@@ -12,7 +12,6 @@ Example:
 
 from __future__ import annotations
 
-import dataclasses
 import hashlib
 import json
 import re
@@ -264,7 +263,7 @@ def _migrate_package_version(metric: str, score: StoredScore) -> StoredScore:
 
 def write_record(path: Path, record: Record) -> None:
     """Validate a record as `read_record` does, and write it atomically."""
-    content = nan_to_none(dataclasses.asdict(record))
+    content = nan_to_none(record)
     checked = parse_as(content, Record, path)
     if problem := _find_inconsistency(checked):
         raise schema_error(path, problem)

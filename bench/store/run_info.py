@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -196,7 +195,7 @@ def read_info(path: Path) -> RunInfo:
 
 def write_info(path: Path, info: RunInfo) -> None:
     """Validate run information as `read_info` does, and write it atomically without secrets."""
-    content = nan_to_none(dataclasses.asdict(info))
+    content = nan_to_none(info)
     content["settings"] = without_secrets(content["settings"])
     parse_as(content, RunInfo, path)
     content[METHOD_INFOS] = content.pop("method_infos")

@@ -34,8 +34,8 @@ MIN_PIXELS_PER_WORKER = 150_000_000
 MIN_SHARES_FOR_WORKERS = 3
 """The least total work for which workers are started, in multiples of `MIN_PIXELS_PER_WORKER`.
 
-The calling process keeps about 1.5 cores busy by itself. Below this amount, workers save no more time than they need
-to start.
+The calling process already decodes and scores in parallel threads. On a smaller job, starting workers costs a tenth
+more CPU time and saves only a second or two.
 """
 
 FRAME_OVERHEAD_PIXELS = 20_000

@@ -10,7 +10,6 @@ Example:
 
 from __future__ import annotations
 
-import dataclasses
 import hashlib
 import json
 import zipfile
@@ -86,6 +85,6 @@ def write_zip(files: Mapping[str, bytes], run: str, target: Path, compression: i
 
 def encode_json(part: RunInfo | Record) -> bytes:
     """Encode a run description or a record as JSON."""
-    return json.dumps(nan_to_none(dataclasses.asdict(part)), indent=1, ensure_ascii=False, allow_nan=False).encode(
+    return json.dumps(nan_to_none(part), indent=1, ensure_ascii=False, allow_nan=False).encode(
         "utf-8", "backslashreplace"
     )

@@ -61,7 +61,7 @@ def test_one_model_is_scored_in_workers_with_identical_scores(worthwhile):
 
 
 @pytest.mark.parametrize(("shares", "expected"), [(2, "this process"), (3, "up to 2 processes on this machine")])
-def test_workers_start_only_if_they_save_more_time_than_their_startup(monkeypatch, capsys, shares, expected):
+def test_workers_start_only_for_at_least_three_shares_of_work(monkeypatch, capsys, shares, expected):
     total_pixels = 4 * 12 * (32 * 32 + scaling.FRAME_OVERHEAD_PIXELS)
     monkeypatch.setattr(scaling, "MIN_PIXELS_PER_WORKER", total_pixels // shares)
     assert planned_workers(capsys) == expected
