@@ -18,6 +18,7 @@ from metrics.errors import WeightsError
 from metrics.features.base import Arrays
 from metrics.features.buffers import FrameRows
 from metrics.features.hub_models import find_model_folder
+from metrics.runtime.threads import at_most_one_thread_per_core
 from metrics.runtime.weights import fingerprint_files, load_pretrained
 from metrics.stability.sampling import SAMPLES_PER_SECOND, FrameSampler, Image
 from metrics.stability.variants import SIGLIP, SIGLIP_FILES, SIGLIP_REVISION, SIGLIP_SHA256
@@ -66,7 +67,7 @@ def load_encoder(model: str, device: str) -> Encoder:
 
     def encode(images: Frames) -> NDArray[np.float32]:
         pixels = torch.from_numpy(images).to(device).permute(0, 3, 1, 2).float() / 127.5 - 1
-        with torch.inference_mode():
+        with torch.inference_mode(), at_most_one_thread_per_core():
             return np.asarray(network(pixel_values=pixels).pooler_output.cpu().numpy(), np.float32)
 
     return encode
