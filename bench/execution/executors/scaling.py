@@ -31,8 +31,8 @@ SAMPLED_VIDEOS = 16
 MIN_PIXELS_PER_WORKER = 150_000_000
 """The least work that justifies starting a process: about two seconds of pixel metrics, or 375 frames at 832x480."""
 
-MIN_SHARES_FOR_WORKERS = 3
-"""The least total work for which workers are started, in multiples of `MIN_PIXELS_PER_WORKER`.
+MIN_TOTAL_PIXELS = 450_000_000
+"""The smallest job for which any workers are started by default.
 
 The calling process already decodes and scores in parallel threads. On a smaller job, starting workers costs a tenth
 more CPU time and saves only a second or two.
@@ -99,8 +99,8 @@ def plan_workers(grid: Grid, store: Store, tasks: Sequence[Task]) -> WorkerBudge
     total_pixels, frame_pixels = _estimate_pixels(videos)
     max_workers = len(videos)
     if run.executor == "serial":
-        shares = total_pixels // MIN_PIXELS_PER_WORKER
-        max_workers = min(max_workers, run.workers or (shares if shares >= MIN_SHARES_FOR_WORKERS else 1))
+        default_workers = total_pixels // MIN_PIXELS_PER_WORKER if total_pixels >= MIN_TOTAL_PIXELS else 1
+        max_workers = min(max_workers, run.workers or default_workers)
     budget = WorkerBudget(
         max_workers, bool(run.workers), count_usable_cores(), available_memory(), run.threads, frame_pixels
     )

@@ -37,6 +37,7 @@ def videos(tmp_path, monkeypatch):
 def worthwhile(monkeypatch):
     """Make the small videos count as enough work for several processes."""
     monkeypatch.setattr(scaling, "MIN_PIXELS_PER_WORKER", 1000)
+    monkeypatch.setattr(scaling, "MIN_TOTAL_PIXELS", 3000)
 
 
 def processes(results):
@@ -60,10 +61,10 @@ def test_one_model_is_scored_in_workers_with_identical_scores(worthwhile):
     assert [video["scores"] for video in parallel["videos"]] == [video["scores"] for video in serial["videos"]]
 
 
-@pytest.mark.parametrize(("shares", "expected"), [(2, "this process"), (3, "up to 2 processes on this machine")])
-def test_workers_start_only_for_at_least_three_shares_of_work(monkeypatch, capsys, shares, expected):
+@pytest.mark.parametrize(("shortfall", "expected"), [(1, "this process"), (0, "up to 2 processes on this machine")])
+def test_workers_start_only_from_the_minimum_job_size(worthwhile, monkeypatch, capsys, shortfall, expected):
     total_pixels = 4 * 12 * (32 * 32 + scaling.FRAME_OVERHEAD_PIXELS)
-    monkeypatch.setattr(scaling, "MIN_PIXELS_PER_WORKER", total_pixels // shares)
+    monkeypatch.setattr(scaling, "MIN_TOTAL_PIXELS", total_pixels + shortfall)
     assert planned_workers(capsys) == expected
 
 
