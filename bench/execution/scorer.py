@@ -136,8 +136,8 @@ class IsolatedVideoScorer(VideoScorer):
     def read(self, chunks: Iterator[Frames]) -> int:
         """Score all frames of a video and return their number.
 
-        Decoding and metrics already run in parallel. OpenCV's own threads would only add busy waiting to the short
-        operations of the pixel metrics, so they are turned off unless DIS optical flow, which needs them, is computed.
+        With more than one core, decoding and metrics run in parallel threads. OpenCV's own threads would only add busy
+        waiting to the short operations of the pixel metrics, so they are off unless DIS optical flow is computed.
         """
         import cv2
 

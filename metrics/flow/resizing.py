@@ -1,7 +1,7 @@
 """Resize frames for optical flow, with bit-identical results on every device, CPU and thread count.
 
 Ratios such as 2:3 put many pixels exactly halfway between two gray levels, where floating-point error decides the
-rounding. This module therefore fixes the summation order to that of the machine that produced the reference results.
+rounding. This module therefore always sums in the same order as the machine that produced the reference results.
 OpenCV interpolates first, and only the values near a rounding tie (about 1%) are recomputed in that order.
 
 Example:

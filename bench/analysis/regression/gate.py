@@ -131,7 +131,7 @@ class Change(NamedTuple):
         lacks: Why scores are missing or cannot be compared.
         interval: How `low` and `high` were computed. "sign-flip" is the interval that agrees with `p_holm`. Where that
             interval is unbounded or a single point, "bootstrap" is the uncorrected 95 % bootstrap interval, which is
-            too narrow below ten prompts and does not affect the verdict. Empty if there is no interval.
+            too narrow with fewer than ten prompts and does not affect the verdict. An empty string means no interval.
     """
 
     metric: str
