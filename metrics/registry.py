@@ -1,4 +1,4 @@
-"""Lookup of built-in and installed metrics by name. Built-in metrics are registered in `cards.toml`."""
+"""Lookup of built-in and installed metrics by name. Built-in metrics are registered in `metrics/cards`."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ is empty. A `WeightsError` takes the place of each metric whose weights are miss
 """
 
 BUILT_IN: Mapping[str, str] = MappingProxyType({name: card.class_path for name, card in sorted(load_cards().items())})
-"""The built-in metrics as "module:Class" by name, read from `cards.toml`. Class defaults are the published settings.
+"""The built-in metrics as "module:Class" by name, read from their cards. Class defaults are the published settings.
 
 They are not entry points, so they are also found when the package is on the path without being installed."""
 

@@ -1,6 +1,6 @@
 """Write the metric cards, their index and `numbers.json` from the results of a validation.
 
-This module builds the tables. The text is in `templates/` and `metrics/cards.toml`.
+This module builds the tables. The text is in `templates/` and `metrics/cards/`.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Render the metric cards again from their stored `numbers.json`, without measuring anything.
 
-Run this after editing `metrics/cards.toml` or a template. The figures and `breaks.md` are left unchanged.
+Run this after editing `metrics/cards/` or a template. The figures and `breaks.md` are left unchanged.
 
 Example:
     $ python -m bench.validation.rerender docs/metric-cards

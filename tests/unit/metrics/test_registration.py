@@ -1,4 +1,4 @@
-"""Tests for declaring a metric with `@metric` and registering a built-in one in `cards.toml`."""
+"""Tests for declaring a metric with `@metric` and registering a built-in one in `metrics/cards`."""
 
 import importlib
 import pkgutil
@@ -14,7 +14,6 @@ from metrics.cards import load_cards
 from tests.conftest import REPOSITORY
 
 NEW_CARD = """
-[sharpness]
 class = "metrics.sharpness:Sharpness"
 title = "Sharpness"
 text = "Text."
@@ -23,7 +22,7 @@ source = "Ours."
 range = "0 to 1."
 advice = "Advice."
 
-[[sharpness.validation]]
+[[validation]]
 title = "edge strength"
 settings = { size = "$flow_size" }
 """
@@ -64,7 +63,7 @@ def test_validation_names_are_unique_and_reuse_only_scores_of_the_same_metric():
 def test_one_new_card_registers_describes_and_validates_a_metric(tmp_path):
     package = shutil.copytree(REPOSITORY / "metrics", tmp_path / "metrics")
     (package / "sharpness.py").write_text(NEW_METRIC)
-    with (package / "cards.toml").open("a", encoding="utf-8") as cards:
+    with (package / "cards" / "sharpness.toml").open("w", encoding="utf-8") as cards:
         cards.write(NEW_CARD)
     code = (
         "from bench.validation.metrics_under_test import MEASUREMENTS, create_metrics\n"

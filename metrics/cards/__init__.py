@@ -1,7 +1,8 @@
 """Metric cards: the class, description and validation settings of every built-in metric.
 
-`cards.toml` is the only place where a built-in metric is registered. `metrics.BUILT_IN`, the pages in
-docs/metric-cards, the notes in reports and the measurements of `python -m bench validate` are all derived from it.
+A built-in metric is registered only by its file `NAME.toml` in this folder. `metrics.BUILT_IN`, the pages in
+docs/metric-cards, the notes in reports and the measurements of `python -m bench validate` are derived from these files.
+The keys are the attributes of `MetricCard`, with `class` for `class_path`.
 
 Example:
     >>> card = load_cards()["mawe"]
@@ -58,6 +59,7 @@ class MetricCard:
         real: Results on real videos, in Markdown. Empty if there are none.
         class_path: The metric's class as "module:Class".
         validation: The numbers to validate. Empty if the metric cannot run on toy videos.
+        position: The place in lists of metrics. Lower numbers come first.
     """
 
     title: str
@@ -69,14 +71,16 @@ class MetricCard:
     real: str = ""
     class_path: str = ""
     validation: tuple[ValidationSpec, ...] = ()
+    position: int = 1000
 
 
 def load_cards() -> dict[str, MetricCard]:
     """Return the card of every built-in metric by name, in display order."""
-    text = Path(__file__).with_suffix(".toml").read_text(encoding="utf-8")
-    return {name: _parse_card(name, fields) for name, fields in tomllib.loads(text).items()}
+    cards = {path.stem: _read_card(path) for path in sorted(Path(__file__).parent.glob("*.toml"))}
+    return dict(sorted(cards.items(), key=lambda item: item[1].position))
 
 
-def _parse_card(name: str, fields: dict[str, Any]) -> MetricCard:
-    specs = tuple(ValidationSpec(**{"name": name, **spec}) for spec in fields.pop("validation", ()))
+def _read_card(path: Path) -> MetricCard:
+    fields = tomllib.loads(path.read_text(encoding="utf-8"))
+    specs = tuple(ValidationSpec(**{"name": path.stem, **spec}) for spec in fields.pop("validation", ()))
     return MetricCard(class_path=fields.pop("class"), validation=specs, **fields)
