@@ -25,6 +25,14 @@ VISIBLE = 1.2
 COLLAPSE = 3.0
 """The top of the scale."""
 
+BORDERLINE_MARGIN = 0.25
+"""A value this close to `CLEAR` is borderline: another seed or encoding can change the verdict."""
+
+
+def is_borderline(value: float) -> bool:
+    """Return whether a value of `degradation` is too close to the threshold for a firm verdict."""
+    return abs(value - CLEAR) < BORDERLINE_MARGIN
+
 
 def worst_quarter(values: NDArray[np.float64]) -> NDArray[np.intp]:
     """Return the positions of the largest quarter of the values, and at least one."""

@@ -1,0 +1,49 @@
+"""The measured accuracy of each variant of `degradation`, on videos that played no part in its design.
+
+Example:
+    >>> accuracy = detector_accuracy("pixels", "1")
+    >>> accuracy.missed, accuracy.failures, round(accuracy.miss_rate, 2)
+    (21, 50, 0.42)
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from types import MappingProxyType
+
+from metrics.stability.variants import PIXELS, SIGLIP
+
+
+@dataclass(frozen=True)
+class DetectorAccuracy:
+    """Counts of model-labelled videos. The card of `degradation` describes them.
+
+    Attributes:
+        missed: Clearly degraded videos (severity 2 or more) without an onset.
+        failures: All clearly degraded videos.
+        false_alarms: Clean videos (severity 0) with an onset.
+        clean: All clean videos.
+    """
+
+    missed: int
+    failures: int
+    false_alarms: int
+    clean: int
+
+    @property
+    def miss_rate(self) -> float:
+        """The fraction of clearly degraded videos that are reported to hold up."""
+        return self.missed / self.failures
+
+
+ACCURACY = MappingProxyType(
+    {
+        (PIXELS, "1"): DetectorAccuracy(21, 50, 9, 118),
+        (SIGLIP, "1"): DetectorAccuracy(7, 50, 7, 118),
+    }
+)
+
+
+def detector_accuracy(variant: str, version: str) -> DetectorAccuracy | None:
+    """Return the accuracy for a score's `parts["variant"]` and metric version, or None if it was not measured."""
+    return ACCURACY.get((variant, version))

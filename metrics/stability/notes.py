@@ -1,0 +1,25 @@
+"""Remarks on the parts of a video that the stability metrics did not treat as ordinary content.
+
+Example:
+    >>> describe_notes("opening,bars")
+    ('the opening looks unusual, so later frames are the reference', 'bars at the border are left out')
+"""
+
+from __future__ import annotations
+
+from types import MappingProxyType
+
+NOTES = MappingProxyType(
+    {
+        "opening": "the opening looks unusual, so later frames are the reference",
+        "bars": "bars at the border are left out",
+        "fixed_region": "a part of the frame that never changes is left out",
+        "grid": "the frame looks like a grid of several videos, which should be scored separately",
+    }
+)
+"""Texts by identifier. The identifiers are stored, comma-separated, in `parts["notes"]` and never change."""
+
+
+def describe_notes(notes: object) -> tuple[str, ...]:
+    """Return the text of each identifier in a score's `parts["notes"]`. Earlier scores have no notes."""
+    return tuple(NOTES.get(note, note) for note in notes.split(",")) if isinstance(notes, str) and notes else ()
