@@ -9,6 +9,12 @@ from pathlib import Path
 HUB_PREFIX = "hub:"
 """Prefix of model names that refer to a Hugging Face repository in transformers format."""
 
+PINNED_REVISIONS = {
+    "facebook/dinov2-small": "ed25f3a31f01632728cabb09d1542f84ab7b0056",
+    "google/siglip-base-patch16-224": "7fd15f0689c79d79e38b1c2e2e2370a7bf2761ed",
+}
+"""The commits that `fetch` downloads. Thresholds and coefficients were fitted for these weights."""
+
 MODEL_TYPES = ("altclip", "chinese_clip", "clip", "metaclip_2", "siglip", "siglip2")
 """The supported values of `model_type` in `config.json`."""
 
@@ -32,15 +38,19 @@ def get_display_name(model: str) -> str:
 
 
 def find_model_folder(model: str) -> Path | None:
-    """Return a model's local folder, or None if "hub:OWNER/NAME[@REVISION]" has not been downloaded."""
+    """Return a model's local folder, or None if "hub:OWNER/NAME[@REVISION]" has not been downloaded.
+
+    Without a revision, a repository in `PINNED_REVISIONS` resolves to its pinned commit, and any other to `main`.
+    """
     if not model.startswith(HUB_PREFIX):
         return Path(model)
     from huggingface_hub import try_to_load_from_cache
     from huggingface_hub.errors import HFValidationError
 
     repository, _, revision = model.removeprefix(HUB_PREFIX).partition("@")
+    revision = revision or PINNED_REVISIONS.get(repository, "main")
     try:
-        cached_path = try_to_load_from_cache(repository, "config.json", revision=revision or None)
+        cached_path = try_to_load_from_cache(repository, "config.json", revision=revision)
     except HFValidationError:  # An invalid name, such as a URL, is reported when the weights are resolved.
         return None
     return Path(cached_path).parent if isinstance(cached_path, str) else None

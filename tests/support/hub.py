@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 import threading
 import time
 import urllib.parse
@@ -110,6 +111,8 @@ class HubRequestHandler(BaseHTTPRequestHandler):
     """Handler for the requests to a mock Hub."""
 
     hub: ClassVar[Hub]
+    commit: str
+    """The commit that the request names. Every branch points to `COMMIT`."""
 
     def log_message(self, format: str, *args: object) -> None:
         """Suppress the request log."""
@@ -144,6 +147,8 @@ class HubRequestHandler(BaseHTTPRequestHandler):
         segments = [urllib.parse.unquote(segment) for segment in raw_path.removeprefix("api/models/").split("/")]
         repository = "/".join(segments[:2])
         rest = segments[2:]
+        requested_commit = len(rest) > 1 and re.fullmatch("[0-9a-f]{40}", rest[1])
+        self.commit = rest[1] if requested_commit else COMMIT
         files = self.hub.repositories.get(repository)
         if files is None:
             self._send(404, b"", {"X-Error-Code": "RepoNotFound"})
@@ -164,7 +169,7 @@ class HubRequestHandler(BaseHTTPRequestHandler):
             "_id": "0",
             "id": repository,
             "modelId": repository,
-            "sha": COMMIT,
+            "sha": self.commit,
             "siblings": siblings,
             "tags": [],
         }
@@ -175,7 +180,8 @@ class HubRequestHandler(BaseHTTPRequestHandler):
             self._send(404, b"", {"X-Error-Code": "EntryNotFound"})
             return
         content = files[name]
-        file_headers = {"ETag": f'"{hashlib.sha256(name.encode() + content).hexdigest()}"', "X-Repo-Commit": COMMIT}
+        digest = hashlib.sha256(name.encode() + content).hexdigest()
+        file_headers = {"ETag": f'"{digest}"', "X-Repo-Commit": self.commit}
         if name in self.hub.blocks:
             route = f"{self.hub.address}/api/models/owner/name/xet-read-token/{COMMIT}"
             file_headers |= {"X-Xet-Hash": "a" * 64, "X-Xet-Refresh-Route": route, "X-Linked-Size": str(len(content))}

@@ -1,0 +1,18 @@
+"""Pinned repositories are downloaded and found at their commit, wherever their main branch points."""
+
+import pytest
+
+from generators.weights import find_entry, resolve_weights
+from generators.weights.download import fetch_weights
+from metrics.features.hub_models import PINNED_REVISIONS, find_model_folder
+from tests.support.hub import Hub, use_hub
+
+
+@pytest.mark.parametrize(("repository", "commit"), PINNED_REVISIONS.items())
+def test_harness_and_metrics_find_the_pinned_commit(tmp_path, repository, commit):
+    location = f"hub:{repository}"
+    entry = find_entry(location)
+    with use_hub(Hub({repository: dict.fromkeys(entry.files, b"{}")}), tmp_path):
+        folder = fetch_weights(entry)
+        assert folder.name == commit
+        assert resolve_weights(location) == find_model_folder(location) == folder
