@@ -83,6 +83,8 @@ DEFAULT_INPUTS = "prompt, fps"
 REFERENCE_INPUTS = "fps, reference"
 """The value of `MetricInfo.reads` for a full-reference metric. See `metrics.reference.fidelity`."""
 
+_OPTIONAL_INPUTS = ("prompt", "fps", "switches")
+
 
 class PromptSchedule(str):
     """A prompt that changes during the video.
@@ -90,26 +92,47 @@ class PromptSchedule(str):
     As a string it equals the first prompt, so metrics that do not support schedules can still use it.
 
     Attributes:
-        changes: The first frame and the text of each later prompt, in frame order.
+        changes: The first frame and the text of each later prompt, in frame order. These frames delimit the segments
+            that are scored against each prompt.
+        switch_frames: The frame at which each later prompt takes effect. Use it for anything measured at a switch. It
+            defaults to the frames of `changes`. LongLive's segments start at 160, 320, ..., but it switches at 165,
+            321, ..., because it generates frames in blocks.
+        cuts: The frames in `switch_frames` at which the prompt asks for a cut.
 
     Example:
         >>> prompt = PromptSchedule("rain", ((2, "sunshine"),))
-        >>> prompt.upper(), prompt.texts, prompt.active_text_index(4)
-        ('RAIN', ('rain', 'sunshine'), [0, 0, 1, 1])
+        >>> prompt.upper(), prompt.texts, prompt.active_text_index(4), prompt.switch_frames
+        ('RAIN', ('rain', 'sunshine'), [0, 0, 1, 1], (2,))
     """
 
     changes: tuple[tuple[int, str], ...]
+    cuts: tuple[int, ...]
+    switch_frames: tuple[int, ...]
 
-    def __new__(cls, first: str, changes: tuple[tuple[int, str], ...]) -> PromptSchedule:
+    def __new__(
+        cls,
+        first: str,
+        changes: tuple[tuple[int, str], ...],
+        cuts: Iterable[int] = (),
+        switch_frames: Iterable[int] | None = None,
+    ) -> PromptSchedule:
         instance = super().__new__(cls, first)
         instance.changes = changes
+        instance.cuts = tuple(cuts)
+        instance.switch_frames = tuple(at for at, _ in changes) if switch_frames is None else tuple(switch_frames)
+        check_switches(len(changes), instance.switch_frames, instance.cuts)
         return instance
 
-    def __getnewargs__(self) -> tuple[str, tuple[tuple[int, str], ...]]:  # type: ignore[override]
-        return str(self), self.changes
+    def __getnewargs__(self) -> tuple[object, ...]:  # type: ignore[override]
+        return str(self), self.changes, self.cuts, self.switch_frames
 
     def __repr__(self) -> str:
-        return f"PromptSchedule({str(self)!r}, {self.changes!r})"
+        arguments = [repr(str(self)), repr(self.changes)]
+        if self.cuts:
+            arguments.append(f"cuts={self.cuts}")
+        if self.switch_frames != tuple(at for at, _ in self.changes):
+            arguments.append(f"switch_frames={self.switch_frames}")
+        return f"PromptSchedule({', '.join(arguments)})"
 
     @property
     def texts(self) -> tuple[str, ...]:
@@ -121,6 +144,16 @@ class PromptSchedule(str):
         return [sum(at <= frame for at, _ in self.changes) for frame in range(num_frames)]
 
     in_force = active_text_index  # the name of earlier releases, which plugins may call
+
+
+def check_switches(num_changes: int, switch_frames: Sequence[int], cuts: Sequence[int]) -> None:
+    """Raise SettingError unless each prompt change has one switch frame, and each cut is at a switch."""
+    if len(switch_frames) != num_changes:
+        raise SettingError(
+            f"got {len(switch_frames)} switch frames for {num_changes} prompt changes; give one for each"
+        )
+    if not set(cuts) <= set(switch_frames):
+        raise SettingError(f"the cuts {list(cuts)} must be among the switch frames {list(switch_frames)}")
 
 
 class StyledPrompt(str):
@@ -171,8 +204,9 @@ class MetricInfo:
         definition: A one-line explanation for readers of the results table.
         package: An installed distribution that affects the values, if any. Its version is stored with each score, and
             scores from a different version are recomputed.
-        reads: The comma-separated inputs other than the frames that affect the value: "prompt", "fps", both or neither.
-            A score is recomputed when one of them changes. Use `inputs` to test for an input.
+        reads: The comma-separated inputs other than the frames that affect the value: any of "prompt", "fps" and
+            "switches" (the `switch_frames` and `cuts` of a `PromptSchedule`, without its texts). A score is recomputed
+            when one of them changes. Use `inputs` to test for an input.
         same_series: Earlier versions whose stored series have the same meaning, so that `window` can still use them.
     """
 
@@ -318,9 +352,9 @@ def metric(
     if better not in DIRECTIONS:
         raise SettingError(f"metric {name!r}: better must be one of {', '.join(DIRECTIONS)}, not {better!r}")
     inputs = _parse_inputs(reads) if isinstance(reads, Iterable) else None
-    if inputs is None or not (inputs <= _parse_inputs(DEFAULT_INPUTS) or inputs == _parse_inputs(REFERENCE_INPUTS)):
-        raise SettingError(f"metric {name!r}: reads must be {DEFAULT_INPUTS!r}, one of them, or empty, not {reads!r}")
-    stored_reads = ", ".join(key for key in ("prompt", "fps", "reference") if key in inputs)
+    if inputs is None or not (inputs <= set(_OPTIONAL_INPUTS) or inputs == _parse_inputs(REFERENCE_INPUTS)):
+        raise SettingError(f"metric {name!r}: reads must be any of {', '.join(_OPTIONAL_INPUTS)}, not {reads!r}")
+    stored_reads = ", ".join(key for key in (*_OPTIONAL_INPUTS, "reference") if key in inputs)
     info = MetricInfo(name, title, unit, better, version, definition, package, stored_reads, same_series)
 
     def decorate(cls: type[MetricT]) -> type[MetricT]:

@@ -31,6 +31,9 @@ class Prompt:
         changes: The later prompts, ordered by their first frame.
         score_prompt: The prompt to score against, if it differs from the one that generated the video.
         style: The phrase in the prompt that names its style, such as "oil painting"; empty for none.
+        cuts: The frames in `switch_frames` at which the prompt asks for a cut.
+        exact_switches: The frame at which each of `changes` takes effect, or () if that is its `at`. Read it through
+            `switch_frames`. Neither this field nor `cuts` is part of a key or affects pairing.
     """
 
     id: str
@@ -39,6 +42,13 @@ class Prompt:
     changes: tuple[TextChange, ...] = ()
     score_prompt: str = ""
     style: str = ""
+    cuts: tuple[int, ...] = ()
+    exact_switches: tuple[int, ...] = ()
+
+    @property
+    def switch_frames(self) -> tuple[int, ...]:
+        """The frame at which each later prompt takes effect; see `metrics.api.PromptSchedule`."""
+        return self.exact_switches or tuple(change.at for change in self.changes)
 
     @property
     def texts(self) -> tuple[str, ...]:
@@ -66,7 +76,7 @@ class Prompt:
         if self.score_prompt:
             return self.score_prompt
         changes = tuple((change.at, change.text) for change in self.changes)
-        return PromptSchedule(self.text, changes) if changes else self.text
+        return PromptSchedule(self.text, changes, self.cuts, self.switch_frames) if changes else self.text
 
 
 @lru_cache(maxsize=100_000)  # All models and seeds share the same prompts.
@@ -96,6 +106,18 @@ def serialize_prompt(text: str) -> str:
         return f"{text}\n[style] {text.style}"
     changes = text.changes if isinstance(text, PromptSchedule) else ()
     return "\n".join([str(text), *(f"[{at}] {later}" for at, later in changes)])
+
+
+def serialize_switches(text: str) -> str:
+    """Format the switch frames of a scoring prompt as records store them. `#` marks a requested cut.
+
+    Example:
+        >>> serialize_switches(PromptSchedule("rain", ((80, "sun"), (160, "snow")), cuts=[160]))
+        '80 160#'
+    """
+    if not isinstance(text, PromptSchedule):
+        return ""
+    return " ".join(f"{frame}#" if frame in text.cuts else str(frame) for frame in text.switch_frames)
 
 
 DIMENSION_PREFIX = "dimension:"

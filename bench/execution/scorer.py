@@ -17,7 +17,7 @@ from dataclasses import replace
 
 from bench.config.catalog import Catalog
 from bench.config.profile import Settings
-from bench.config.prompt import serialize_prompt
+from bench.config.prompt import serialize_prompt, serialize_switches
 from bench.config.settings import construct, score_settings, with_local_weights
 from bench.errors import MetricFailure, format_traceback, wrap_errors
 from bench.execution.contracts import validate_score
@@ -71,6 +71,7 @@ class Scorer:
                 text=serialize_prompt(prompt) if "prompt" in metric.info.inputs else "",
                 stated_fps=stated_fps if "fps" in metric.info.inputs else 0.0,
                 profile=self._profile,
+                switches=serialize_switches(prompt) if "switches" in metric.info.inputs else "",
             )
         video = IsolatedVideoScorer(unscored, prompt, fps, self.warnings, features)
         video.single_core = self.single_core

@@ -15,7 +15,7 @@ from typing import Any, Literal
 from bench._system.garbage_collection import gc_disabled
 from bench.config.catalog import Catalog
 from bench.config.profile import Settings
-from bench.config.prompt import serialize_prompt
+from bench.config.prompt import serialize_prompt, serialize_switches
 from bench.config.settings import matches_settings, score_settings
 from bench.errors import CorruptFileError
 from bench.planning.grid import FIRST_CHUNK, Grid, empty_record, external_key
@@ -117,6 +117,7 @@ class TaskPlanner:
     def stale(self, cell: Cell, record: Record) -> dict[str, str]:
         """Return the metrics that must be computed for a finished video, each with the reason."""
         text = serialize_prompt(cell.prompt.scored_text)
+        switches = serialize_switches(cell.prompt.scored_text)
         fps = cell.external.fps if cell.external is not None else 0.0
         reasons = {}
         for name, info in self._infos.items():
@@ -134,6 +135,8 @@ class TaskPlanner:
                 or ("prompt" in info.inputs and _scored_prompt(score, record) != text)
             ):
                 reasons[name] = f"the settings of {name} changed"
+            elif "switches" in info.inputs and score.switches != switches:
+                reasons[name] = f"the prompt switches that {name} uses changed"
             elif OMITTED in score.parts and name in self._completable:
                 reasons[name] = f"the {score.parts[OMITTED]} of {name} can now be computed"
         return reasons
@@ -244,7 +247,7 @@ def _with_current_metadata(record: Record, cell: Cell, grid: Grid, planner: Task
             **{name: replace(other_scores[name], profile=profile) for name in equivalent},
         }
     if cell.external is None:
-        updates["prompt"] = replace(record.prompt, score_prompt=cell.prompt.score_prompt, style=cell.prompt.style)
+        updates["prompt"] = replace(cell.prompt, id=record.prompt.id, tags=record.prompt.tags)
     else:
         updates |= {"title": grid.titles[cell.method], "prompt": cell.prompt, "source": cell.external.path}
         updates["extra"] = dict(cell.external.extra)

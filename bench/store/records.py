@@ -29,8 +29,9 @@ from bench.config.prompt import Prompt
 from bench.store.cell import Positional
 from bench.store.files import check_format, nan_to_none, parse_as, parse_json, read_bytes, schema_error, write_text
 from generators.seeds import LARGEST_SEED
-from metrics.api import Score
+from metrics.api import Score, check_switches
 from metrics.decoding import FrameFormat
+from metrics.errors import SettingError
 
 Status = Literal["ok", "failed", "skipped"]
 
@@ -99,6 +100,7 @@ class StoredScore:
         stated_fps: The frame rate that the user specified, or 0 if there is none or the metric does not use it.
         profile: The name of the profile that supplied the settings, or "" in records of earlier releases.
         reference: The key and SHA-256 of the reference video that this one was compared with, or "".
+        switches: The switch frames and cuts that the metric used (`bench.config.prompt.serialize_switches`), or "".
     """
 
     value: float | None
@@ -113,6 +115,7 @@ class StoredScore:
     stated_fps: float = 0.0
     profile: str = ""
     reference: str = ""
+    switches: str = ""
 
     def with_score(self, score: Score) -> Self:
         """Return a copy with the value, parts, series and reason of a computed score."""
@@ -291,6 +294,10 @@ def _find_inconsistency(record: Record) -> str:
         return f"`seed` is above {LARGEST_SEED}"
     if any(later.seconds < chunk.seconds for chunk, later in pairwise(record.chunks)):
         return "`chunks` are not in ascending order"
+    try:
+        check_switches(len(record.prompt.changes), record.prompt.switch_frames, record.prompt.cuts)
+    except SettingError as error:
+        return f"`prompt`: {error}"
     # The first release stored no file details.
     if record.status != "ok" or (record.source and not record.video_sha256):
         return ""
