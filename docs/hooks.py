@@ -1,4 +1,4 @@
-"""MkDocs hooks: generate the CLI reference, rank search results, and adapt links that are written for a git host."""
+"""MkDocs hooks: generate the reference pages, rank search results, and adapt links that are written for a git host."""
 
 from __future__ import annotations
 
@@ -13,9 +13,16 @@ from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files
 from mkdocs.structure.pages import Page
 
+from bench._compat.page import render_tables
 from bench.cli import COMMANDS_BY_PURPOSE, cli
+from bench.validation.pages import render_stored_pages
+from metrics._compat.table import NameTable
+from metrics.cards import load_cards
 
 REPOSITORY = Path(__file__).parents[1]
+
+CARDS = {name: card for name, card in load_cards().items() if card.validation or card.real}
+"""The cards that have results, and therefore a page. The other metrics are defined on the metrics page."""
 
 EXTERNAL_PAGES = {
     "CONTRIBUTING.md": "contributing.md",
@@ -23,6 +30,17 @@ EXTERNAL_PAGES = {
     "tests/golden/README.md": "golden-data.md",
 }
 """The pages outside docs/ that the site includes: the path in the repository, and the path in the site."""
+
+GENERATED_PAGES = {
+    "metrics/aggregation/drift.py": "metric-cards/drift.md",
+    "bench/validation/flow_error.py": "metric-cards/flow.md",
+    **{f"metrics/cards/{name}.toml": f"reference/metrics.md#{name}" for name in load_cards()},
+    **{f"metrics/cards/{name}.toml": f"metric-cards/{name}.md" for name in CARDS},
+}
+"""The place in the site that is generated from each source file.
+
+A git host does not have these pages. The manual therefore links to the source file, and the site redirects the link.
+"""
 
 SEARCH_BOOSTS = {
     "background/validation-status.md": 3,
@@ -32,7 +50,8 @@ SEARCH_BOOSTS = {
 }
 """Factors for the rank of pages in search results. Front matter would do the same, but a git host displays it."""
 
-CLI_MARK = "<!-- generated: commands -->"
+MARK = re.compile(r"<!-- generated: (?P<section>[\w ]+) -->")
+"""Matches the place in a page where a generated section is inserted."""
 
 CODE_OR_LINK = re.compile(r"^```.*?^```|\[(?P<text>[^\]]*)\]\((?P<path>[^)#:\s]+)(?P<anchor>#[^)\s]*)?\)", re.M | re.S)
 """Matches a relative link, or a whole code block so that the links inside it are skipped."""
@@ -50,21 +69,39 @@ class DoctestExamples(griffe.Extension):
             obj.docstring.value = re.sub(r"^Example:$", "Examples:", obj.docstring.value, flags=re.M)
 
 
+def on_config(config: MkDocsConfig) -> MkDocsConfig:
+    """List the metric cards in the navigation."""
+    reference = next(section["Reference"] for section in config.nav if "Reference" in section)
+    cards = next(entry["Metric cards"] for entry in reference if isinstance(entry, dict) and "Metric cards" in entry)
+    cards += [{name: f"metric-cards/{name}.md"} for name in sorted(CARDS)]
+    return config
+
+
 def on_files(files: Files, config: MkDocsConfig) -> Files:
-    """Add the pages outside docs/ to the site."""
+    """Add the pages outside docs/ and the metric cards to the site. A rendered card replaces its committed copy."""
     for source, destination in EXTERNAL_PAGES.items():
         files.append(File.generated(config, destination, abs_src_path=str(REPOSITORY / source)))
+    without_page = {f"{name}.md" for name in load_cards() if name not in CARDS}
+    for name, text in render_stored_pages(REPOSITORY / "docs/metric-cards").items():
+        destination = f"metric-cards/{name}"
+        if stored := files.get_file_from_path(destination):
+            files.remove(stored)
+        if name not in without_page:
+            files.append(File.generated(config, destination, content=text))
     return files
 
 
 def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Files) -> str:
-    """Adapt a page's links, set its search rank, and insert the CLI reference at its mark."""
+    """Adapt a page's links, set its search rank, and insert the generated sections at their marks."""
     if page.file.src_uri in SEARCH_BOOSTS:
         page.meta["search"] = {"boost": SEARCH_BOOSTS[page.file.src_uri]}
     markdown = CODE_OR_LINK.sub(lambda match: rewrite_link(match, page.file.src_uri), markdown)
-    if CLI_MARK in markdown:
-        markdown = markdown.replace(CLI_MARK, format_commands())
-    return markdown
+    sections = {
+        "commands": format_commands,
+        "definitions": format_definitions,
+        "deprecated names": lambda: render_tables(NameTable.load()),
+    }
+    return MARK.sub(lambda match: sections[match["section"]](), markdown)
 
 
 def rewrite_link(match: re.Match[str], page: str) -> str:
@@ -80,11 +117,21 @@ def rewrite_link(match: re.Match[str], page: str) -> str:
     target = posixpath.normpath(posixpath.join(posixpath.dirname(source), match["path"]))
     if not (REPOSITORY / target).exists():
         return match[0]
-    if target not in EXTERNAL_PAGES and not target.startswith("docs/"):
+    destinations = EXTERNAL_PAGES | GENERATED_PAGES
+    if target not in destinations and not target.startswith("docs/"):
         return match["text"]
-    destination = EXTERNAL_PAGES.get(target, target.removeprefix("docs/"))
+    destination = destinations.get(target, target.removeprefix("docs/"))
     relative = posixpath.relpath(destination, posixpath.dirname(page) or ".")
     return f"[{match['text']}]({relative}{match['anchor'] or ''})"
+
+
+def format_definitions() -> str:
+    """Return a section for each metric that has no page of its own."""
+    parts = ["## Metrics without a card"]
+    for name, card in load_cards().items():
+        if name not in CARDS:
+            parts += [f"### {name}", card.text, card.formula, f"{card.range} {card.advice}", f"Source: {card.source}"]
+    return "\n\n".join(parts)
 
 
 def quote_flags(text: str) -> str:

@@ -1,39 +1,14 @@
-"""Generate docs/compatibility.md from the table of deprecated names: `python -m bench._compat.page`."""
+"""Render the table of deprecated names for docs/compatibility.md. `docs/hooks.py` inserts it into the built site."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from metrics._compat.table import PACKAGE_ROOT, NameTable
-
-PAGE = PACKAGE_ROOT / "docs" / "compatibility.md"
-
-INTRODUCTION = """\
-# Deprecated names
-
-<!-- Generated from metrics/_compat/names.toml by `python -m bench._compat.page`. Do not edit. -->
-
-Programs written against an earlier release keep working. Every deprecated name on this page emits a
-`DeprecationWarning` that names its replacement, and none is scheduled for removal. [The interface page](interface.md)
-states what each release guarantees.
-
-To find the deprecated names that a program uses, turn the warnings into errors:
-
-```
-python -W error::DeprecationWarning my_script.py
-```
-
-An old module path works in imports, with `python -m`, in entry points, in pickles and as the target of `mock.patch`.
-There are two limits. A star import from a module that still exists binds its deprecated names without a warning.
-Patching a renamed method on its class has no effect on the benchmark's own calls, so patch the new name.
-
-Some constructors had different orders of positional arguments in different releases. The most recent order that fits
-the values applies. Pass settings by keyword to avoid any ambiguity.
-"""
+from metrics._compat.table import NameTable
 
 
-def render_page(table: NameTable) -> str:
-    """Return the page as Markdown."""
+def render_tables(table: NameTable) -> str:
+    """Return one Markdown section for each kind of deprecated name."""
     renamed = ("Deprecated", "Replacement")
     sections = [
         _section("Modules", renamed, _module_rows(table)),
@@ -42,7 +17,7 @@ def render_page(table: NameTable) -> str:
         _section("Arguments and settings", renamed, _argument_rows(table)),
         _section("Names that could not be kept", ("Reason", "Names"), _removed_rows(table)),
     ]
-    return "\n".join([INTRODUCTION, *filter(None, sections)])
+    return "\n".join(filter(None, sections))
 
 
 def _module_rows(table: NameTable) -> Iterator[tuple[str, str]]:
@@ -88,7 +63,3 @@ def _section(title: str, header: tuple[str, str], rows: Iterable[tuple[str, str]
 
 def _code(reference: str) -> str:
     return f"`{reference.replace(':', '.')}`"
-
-
-if __name__ == "__main__":
-    PAGE.write_text(render_page(NameTable.load()), "utf-8")

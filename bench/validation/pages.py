@@ -18,6 +18,7 @@ from bench.validation.figures import select_plotted_measurements
 from bench.validation.flow_error import PAIRS_PER_CLIP, WARP_COLUMNS
 from bench.validation.markdown import render_page
 from bench.validation.metrics_under_test import FLOW_SIZE, MEASUREMENTS_BY_NAME
+from bench.validation.results import FULL
 from bench.validation.severity_sweep import STRENGTHS, SWEEP_FRAMES
 from generators.mini.faults import STRENGTH_UNITS
 from metrics.aggregation.drift import DRIFTS
@@ -36,7 +37,7 @@ VERDICT_SYMBOLS = {
     "rewards": "▼",
     "undefined": "–",
 }
-"""The symbol of each verdict in the index."""
+"""The symbol of each verdict in the table of responses."""
 
 VERDICT_PHRASES = {
     "sees": "Tracks the severity of",
@@ -85,30 +86,42 @@ def write_pages(tables: Tables, out: Path, *, quick: bool = False) -> None:
 
 
 def write_markdown(tables: Tables, versions: dict[str, str], out: Path, *, quick: bool) -> None:
-    """Write the index, the metric cards, and the pages on drift and optical flow into an existing folder."""
+    """Write the pages of `render_pages` into an existing folder."""
+    for name, text in render_pages(tables, versions, quick=quick).items():
+        (out / name).write_text(text, encoding="utf-8")
+
+
+def render_stored_pages(folder: Path) -> dict[str, str]:
+    """Return the pages for the results in a folder's `numbers.json`, by file name."""
+    numbers = json.loads((folder / "numbers.json").read_text(encoding="utf-8"))
+    tables = Tables(*(pd.DataFrame(numbers[name]) for name in Tables._fields))
+    return render_pages(tables, numbers["versions"], quick=tables.answers.scenes.max() < FULL.scenes)
+
+
+def render_pages(tables: Tables, versions: dict[str, str], *, quick: bool) -> dict[str, str]:
+    """Return the index, the metric cards, and the pages on responses, drift and optical flow, by file name."""
+    # Stored results can contain measurements that a card no longer asks for.
+    tables = tables._replace(
+        answers=tables.answers[tables.answers.reading.isin(MEASUREMENTS_BY_NAME)],
+        changes=tables.changes[tables.changes.reading.isin(MEASUREMENTS_BY_NAME)],
+    )
     descriptions = {name: _describe_responses(rows) for name, rows in tables.answers.groupby("reading", sort=False)}
-    texts = {
-        "README.md": _render_index(tables, versions, quick),
+    pages = {
+        "README.md": _render_index(tables.answers, quick),
+        "responses.md": _render_responses_page(tables, versions),
         "drift.md": render_page("drift", drifts=DRIFTS, descriptions=descriptions),
         "flow.md": _render_flow_page(tables.flow),
     }
     for metric, card in load_cards().items():
         plotted = select_plotted_measurements(tables.answers, metric)
-        texts[f"{metric}.md"] = render_page(
+        pages[f"{metric}.md"] = render_page(
             "card",
             metric=metric,
             card=card,
-            descriptions={
-                MEASUREMENTS_BY_NAME[name].title: text
-                for name, text in descriptions.items()
-                if MEASUREMENTS_BY_NAME[name].card == metric
-            },
-            plotted=[MEASUREMENTS_BY_NAME[name].title for name in plotted],
-            scenes=tables.answers.scenes[tables.answers.reading.isin(plotted)].unique(),
-            extra_section=_render_cuts_section(tables.cuts) if metric == "scuts" else "",
+            measurement=MEASUREMENTS_BY_NAME[plotted[0]] if plotted else None,
+            descriptions=descriptions,
         )
-    for name, text in texts.items():
-        (out / name).write_text(text, encoding="utf-8")
+    return pages
 
 
 def _to_records(table: pd.DataFrame) -> list[dict[str, Any]]:
@@ -126,7 +139,17 @@ def _describe_responses(responses: pd.DataFrame) -> str:
     return "\n".join(f"- {VERDICT_PHRASES[verdict]}: {', '.join(names)}" for verdict, names in faults.items() if names)
 
 
-def _render_index(tables: Tables, versions: dict[str, str], quick: bool) -> str:
+def _render_index(responses: pd.DataFrame, quick: bool) -> str:
+    return render_page(
+        "index",
+        quick=quick,
+        scenes=responses.scenes.max(),
+        frames=SWEEP_FRAMES,
+        strengths=STRENGTHS,
+    )
+
+
+def _render_responses_page(tables: Tables, versions: dict[str, str]) -> str:
     responses = tables.answers
     changes = tables.changes
     symbols = {}
@@ -135,19 +158,15 @@ def _render_index(tables: Tables, versions: dict[str, str], quick: bool) -> str:
         sample_note = f" ({scenes} scenes)" if scenes < responses.scenes.max() else ""
         label = f"[{measurement.title}]({measurement.card}.md){sample_note}"
         symbols[label] = rows.set_index("fault").verdict.map(VERDICT_SYMBOLS)
-    measured = {MEASUREMENTS_BY_NAME[name].card for name in responses.reading}
     violations = changes[~changes.holds].pivot_table("median", "reading", "change", sort=False, dropna=False)
     return render_page(
-        "index",
-        quick=quick,
-        scenes=responses.scenes.max(),
-        frames=SWEEP_FRAMES,
+        "responses",
+        symbols=pd.DataFrame(symbols, index=[*STRENGTHS]).T,
         strengths=STRENGTHS,
         units=STRENGTH_UNITS,
-        symbols=pd.DataFrame(symbols, index=[*STRENGTHS]).T,
-        unmeasured={name: card for name, card in load_cards().items() if name not in measured},
         rule=verdicts,
         measurements=MEASUREMENTS_BY_NAME.values(),
+        cuts=_render_cuts_section(tables.cuts),
         changes=changes,
         violations=violations.rename(lambda name: MEASUREMENTS_BY_NAME[name].title).rename_axis(None),
         versions=versions,

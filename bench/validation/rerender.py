@@ -1,38 +1,41 @@
-"""Render the metric cards again from their stored `numbers.json`, without measuring anything.
+"""Render metric cards again from the stored `numbers.json`, without measuring anything.
 
-Run this after editing `metrics/cards/` or a template. The figures and `breaks.md` are left unchanged.
+The manual's site renders all cards when it is built. A few are also committed, so that they can be read on a git host.
+Run this after editing one of those in `metrics/cards/`.
 
 Example:
-    $ python -m bench.validation.rerender docs/metric-cards
+    $ python -m bench.validation.rerender docs/metric-cards mawe
 """
 
 from __future__ import annotations
 
 import argparse
-import json
+from collections.abc import Collection
 from pathlib import Path
 
-import pandas as pd
-
-from bench.validation.pages import Tables, write_markdown
-from bench.validation.results import FULL
+from bench.validation.pages import render_stored_pages
+from metrics.cards import load_cards
 
 
-def rerender_cards(folder: Path) -> None:
-    """Overwrite the Markdown pages in `folder`, using the results and package versions in its `numbers.json`."""
-    numbers = json.loads((folder / "numbers.json").read_text(encoding="utf-8"))
-    tables = Tables(*(pd.DataFrame(numbers[name]) for name in Tables._fields))
-    write_markdown(tables, numbers["versions"], folder, quick=tables.answers.scenes.max() < FULL.scenes)
+def rerender_cards(folder: Path, metrics: Collection[str] = ()) -> None:
+    """Overwrite the cards of `metrics` in `folder`, or all generated pages if no metric is given."""
+    pages = render_stored_pages(folder)
+    for name in [f"{metric}.md" for metric in metrics] or pages:
+        (folder / name).write_text(pages[name], encoding="utf-8")
 
 
 def main() -> None:
     """Render the cards in the folder given on the command line."""
     parser = argparse.ArgumentParser(prog="python -m bench.validation.rerender", description=__doc__)
     parser.add_argument("folder", type=Path, help="output folder of `python -m bench validate`")
-    folder = parser.parse_args().folder
+    parser.add_argument("metrics", nargs="*", help="the metrics whose cards to render; by default, all pages")
+    arguments = parser.parse_args()
+    folder = arguments.folder
     if not (folder / "numbers.json").is_file():
         parser.error(f"{folder} has no numbers.json. Create it with `python -m bench validate --out {folder}`.")
-    rerender_cards(folder)
+    if unknown := set(arguments.metrics) - set(load_cards()):
+        parser.error(f"unknown metric {min(unknown)!r}. Available: {', '.join(load_cards())}")
+    rerender_cards(folder, arguments.metrics)
 
 
 if __name__ == "__main__":

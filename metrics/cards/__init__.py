@@ -1,13 +1,15 @@
 """Metric cards: the class, description and validation settings of every built-in metric.
 
-A built-in metric is registered only by its file `NAME.toml` in this folder. `metrics.BUILT_IN`, the pages in
-docs/metric-cards, the notes in reports and the measurements of `python -m bench validate` are derived from these files.
-The keys are the attributes of `MetricCard`, with `class` for `class_path`.
+A built-in metric is registered only by its file `NAME.toml` in this folder. `metrics.BUILT_IN`, the metric's page in
+the manual, its title, ranking and notes in reports, and the measurements of `python -m bench validate` are derived from
+this file. The keys are the attributes of `MetricCard`, with `class` for `class_path`.
 
 Example:
     >>> card = load_cards()["mawe"]
     >>> card.title, card.class_path
     ('MAWE: motion-aware warp error', 'metrics.motion.mawe:Mawe')
+    >>> "flickering" in metrics_with_trait("won_by_frozen")
+    True
 """
 
 from __future__ import annotations
@@ -16,7 +18,22 @@ import tomllib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Literal
+from pkgutil import resolve_name
+from typing import Any, Literal, get_args
+
+Trait = Literal[
+    "stability", "guard", "won_by_frozen", "shows_motion", "adjacent_frames", "single_shot", "published_with_raft"
+]
+"""A fact about a metric that decides how reports rank it.
+
+- stability: It measures how long a video lasts. These metrics lead the tables.
+- guard: It only exposes a failure. A video that dissolves into noise scores perfectly, so no winner is named.
+- won_by_frozen: A frozen video gets the best score.
+- shows_motion: It exposes a frozen video.
+- adjacent_frames: It compares adjacent frames without optical flow, and therefore improves with the frame rate.
+- single_shot: A cut worsens the score, so prompts that request a cut are left out of the tests.
+- published_with_raft: Papers compute it with RAFT's optical flow.
+"""
 
 
 @dataclass(frozen=True)
@@ -33,6 +50,8 @@ class ValidationSpec:
             `bench.validation.metrics_under_test` replaces.
         score_from: Name of another spec whose score is reused, so that the metric runs only once.
         slow: Whether the metric runs a slow model, and is therefore measured on fewer videos.
+        tolerance: The change that upscaling or compression may cause, for a number that can be near zero. If None, the
+            tolerance is relative.
     """
 
     name: str
@@ -43,6 +62,7 @@ class ValidationSpec:
     settings: Mapping[str, Any] = field(default_factory=dict)
     score_from: str = ""
     slow: bool = False
+    tolerance: float | None = None
 
 
 @dataclass(frozen=True)
@@ -60,6 +80,11 @@ class MetricCard:
         class_path: The metric's class as "module:Class".
         validation: The numbers to validate. Empty if the metric cannot run on toy videos.
         position: The place in lists of metrics. Lower numbers come first.
+        column_title: The column title in the report and the terminal, if the class's title is too terse. Data files
+            keep the class's title, because programs read it.
+        traits: The facts that decide how reports rank the metric.
+        resolution: The smallest difference between two means that the metric can resolve, in its unit. A regression
+            gate ignores smaller losses.
     """
 
     title: str
@@ -72,6 +97,14 @@ class MetricCard:
     class_path: str = ""
     validation: tuple[ValidationSpec, ...] = ()
     position: int = 1000
+    column_title: str = ""
+    traits: frozenset[Trait] = frozenset()
+    resolution: float = 0.0
+
+    @property
+    def stored_title(self) -> str:
+        """The title that the metric's class declares, and that results folders store."""
+        return str(resolve_name(self.class_path).info.title)
 
 
 def load_cards() -> dict[str, MetricCard]:
@@ -80,7 +113,15 @@ def load_cards() -> dict[str, MetricCard]:
     return dict(sorted(cards.items(), key=lambda item: item[1].position))
 
 
+def metrics_with_trait(trait: Trait) -> tuple[str, ...]:
+    """Return the names of the built-in metrics that have a trait, in display order."""
+    return tuple(name for name, card in load_cards().items() if trait in card.traits)
+
+
 def _read_card(path: Path) -> MetricCard:
     fields = tomllib.loads(path.read_text(encoding="utf-8"))
     specs = tuple(ValidationSpec(**{"name": path.stem, **spec}) for spec in fields.pop("validation", ()))
-    return MetricCard(class_path=fields.pop("class"), validation=specs, **fields)
+    traits = frozenset(fields.pop("traits", ()))
+    if unknown := traits - set(get_args(Trait)):
+        raise ValueError(f"{path}: unknown trait {min(unknown)!r}. Available: {', '.join(get_args(Trait))}")
+    return MetricCard(class_path=fields.pop("class"), validation=specs, traits=traits, **fields)

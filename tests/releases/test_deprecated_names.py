@@ -8,7 +8,7 @@ from pkgutil import resolve_name
 
 import pytest
 
-from bench._compat.page import PAGE, render_page
+from bench._compat.page import render_tables
 from metrics._compat.table import NameTable
 
 TABLE = NameTable.load()
@@ -67,8 +67,10 @@ def test_old_members_and_arguments_lead_to_existing_ones():
         assert {name.partition(".")[0] for name in names} <= parameters.keys(), reference
 
 
-def test_page_is_current():
-    assert PAGE.read_text("utf-8") == render_page(TABLE), "run `python -m bench._compat.page`"
+def test_page_lists_every_deprecated_and_removed_name():
+    page = render_tables(TABLE)
+    names = [*TABLE.modules, *TABLE.attributes, *(name for names in TABLE.removed.values() for name in names)]
+    assert [name for name in names if f"`{name.replace(':', '.')}`" not in page] == []
 
 
 def run_python(*arguments, cwd=None):

@@ -19,7 +19,7 @@ from bench.validation.flow_error import WARP_COLUMNS, summarize_flow_errors
 from bench.validation.invariances import measure_invariance, reencode, summarize_invariance, upscale
 from bench.validation.measuring import collect_rows
 from bench.validation.metrics_under_test import MEASUREMENTS
-from bench.validation.pages import Tables, write_pages
+from bench.validation.pages import Tables, render_stored_pages, write_pages
 from bench.validation.rerender import rerender_cards
 from bench.validation.severity_sweep import STRENGTHS, create_fault, sweep_severities
 from bench.validation.verdicts import classify_responses
@@ -155,17 +155,17 @@ def cards(tmp_path_factory):
 
 def test_pages_report_undefined_unmeasured_and_out_of_tolerance_results(cards):
     written = {path.name for path in cards.iterdir()}
-    assert {f"{name}.md" for name in {*BUILT_IN, "README", "drift", "flow"}} == {
+    assert {f"{name}.md" for name in {*BUILT_IN, "README", "responses", "drift", "flow"}} == {
         name for name in written if name.endswith(".md")
     }
-    index = (cards / "README.md").read_text()
+    index = (cards / "responses.md").read_text()
     assert "`raft_large` was not measured" in (cards / "flow.md").read_text()
-    assert "come from a quick run" in index
+    assert "come from a quick run" in (cards / "README.md").read_text()
     assert "0 of 1 measurements stay within their tolerance. The table gives the median change" in index
     assert "| MAWE (official, DIS flow) | 40% |" in index
-    assert "| to another background | 1 | 1 | 1 | 1 | 1.000 | 1.000 | 1.000 |" in (cards / "scuts.md").read_text()
+    assert "| to another background | 1 | 1 | 1 | 1 | 1.000 | 1.000 | 1.000 |" in index
     assert "- Undefined for: freeze\n" in (cards / "mawe.md").read_text()
-    assert "Not measured" in (cards / "clip.md").read_text()
+    assert "Synthetic corruptions" not in (cards / "clip.md").read_text()
     for page in cards.glob("*.md"):
         assert find_dead_links(page) == [], page.name
     numbers = json.loads((cards / "numbers.json").read_text())
@@ -173,13 +173,12 @@ def test_pages_report_undefined_unmeasured_and_out_of_tolerance_results(cards):
     assert verdicts["mawe", "freeze"] == "undefined"
 
 
-def test_committed_legend_matches_the_verdict_rules(cards):
-    legend = (cards / "README.md").read_text().partition("## Verdicts")[2].partition("\n## ")[0]
+def test_legend_matches_the_verdict_rules(cards):
+    legend = (cards / "responses.md").read_text().partition("## Verdicts")[2].partition("\n## ")[0]
     assert "is between -0.5 and 0.5, or the change is small and not `faint`." in legend
     unordered = [[0.0, 0.02, 0.01, 0.04, 0.03, 0.05]] * 9 + [[0.0, 0.03, 0.02, 0.01, 0.01, -0.01]] * 2
     response = classify_curves(unordered, "exposure")
     assert (response.rho, response.verdict) == (pytest.approx(0.886, abs=1e-3), "blind")  # small, and worse in 9 of 11
-    assert legend in (CARDS / "README.md").read_text()
 
 
 def test_every_metric_and_drift_definition_is_documented(cards):
@@ -190,13 +189,9 @@ def test_every_metric_and_drift_definition_is_documented(cards):
         assert definition.blind in section
         assert definition.source in section
         assert "- Tracks the severity of: " in section or "- Does not detect: " in section
-    index = (cards / "README.md").read_text()
+    index = (cards / "responses.md").read_text()
     for measurement in MEASUREMENTS:
-        assert measurement.name not in MEASURED or f"[{measurement.title}]({measurement.card}.md)" in index
-        card = (cards / f"{measurement.card}.md").read_text()
-        assert measurement.name not in MEASURED or measurement.drift or f"**{measurement.title}**\n\n- " in card, (
-            measurement.name
-        )
+        assert (f"[{measurement.title}]({measurement.card}.md)" in index) == (measurement.name in MEASURED)
 
 
 def test_output_is_deterministic(tmp_path):
@@ -218,6 +213,18 @@ def test_rerendering_from_stored_numbers_reproduces_the_pages(cards, tmp_path):
     rerender_cards(tmp_path)
     for page in cards.glob("*.md"):
         assert (tmp_path / page.name).read_text() == page.read_text(), page.name
+
+
+def test_rerendering_one_card_writes_no_other_page(cards, tmp_path):
+    shutil.copy(cards / "numbers.json", tmp_path)
+    rerender_cards(tmp_path, ["mawe"])
+    assert [page.name for page in tmp_path.glob("*.md")] == ["mawe.md"]
+
+
+def test_committed_cards_are_up_to_date():
+    pages = render_stored_pages(CARDS)
+    stale = [page.stem for page in CARDS.glob("*.md") if page.name in pages and page.read_text() != pages[page.name]]
+    assert stale == [], "run `python -m bench.validation.rerender docs/metric-cards NAME`"
 
 
 def test_breaks_card_renders_with_the_current_thresholds():
