@@ -31,6 +31,9 @@ TIED = "≈"
 NOT_COMPARED = "≠"
 """Marks a score that cannot be compared with the scores of the other models."""
 
+LOWER_BOUND = "≥"
+"""Marks a mean stable time that includes videos which end before they degrade."""
+
 MEDIAN_NOTE = "the median is shown where a few videos dominate the mean"
 """Explains the median beside some means. See `bench.analysis.stats.intervals.Summary.is_skewed`."""
 
@@ -42,6 +45,7 @@ class NoteKind(Enum):
     INTERVALS = auto()
     NO_INTERVALS = auto()
     MEDIAN = auto()
+    LOWER_BOUND = auto()
     NOT_COMPARED = auto()
     TESTS = auto()
     STATIC_VIDEOS = auto()
@@ -107,6 +111,8 @@ def _explain_marks(rows: Sequence[TableRow], records: Sequence[Record]) -> Itera
         yield Note(
             NoteKind.MEDIAN, f"{MEDIAN_NOTE.capitalize()}.", "The two then differ by more than half of the mean."
         )
+    if any(row.lower_bounds for row in rows):
+        yield Note(NoteKind.LOWER_BOUND, f"{LOWER_BOUND}: a lower bound, because some videos end before they degrade.")
     if excluded := [
         row.title
         for row in rows

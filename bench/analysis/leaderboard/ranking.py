@@ -134,6 +134,7 @@ def mark_best(rows: Sequence[TableRow], columns: Sequence[MetricInfo], compariso
     """
     marks: dict[str, dict[str, str]] = {row.method: {} for row in rows}
     tied: dict[str, set[str]] = {row.method: set() for row in rows}
+    beaten: dict[str, set[str]] = {row.method: set() for row in rows}
     for column in columns:
         ranking = rank_models(rows, column, comparisons)
         if not ranking.stands_out:
@@ -146,7 +147,12 @@ def mark_best(rows: Sequence[TableRow], columns: Sequence[MetricInfo], compariso
                 marks[method][column.name] = "second"
             if not all(method in ranking.beats.get(winner, ()) for winner in ranking.best):
                 tied[method].add(column.name)
-    return [replace(row, marks=marks[row.method], tied=frozenset(tied[row.method])) for row in rows]
+            elif column.name not in GUARD_METRICS:
+                beaten[method].add(column.name)
+    return [
+        replace(row, marks=marks[row.method], tied=frozenset(tied[row.method]), beaten=frozenset(beaten[row.method]))
+        for row in rows
+    ]
 
 
 def is_same_mean(first: float, second: float) -> bool:

@@ -32,7 +32,7 @@ from bench.analysis.sources import Sources
 from bench.analysis.temporal import breaks_summary
 from bench.analysis.temporal.breaks_table import describe_detector_agreement
 from bench.analysis.temporal.derived_scores import describe_context
-from bench.analysis.temporal.stability import ModelStability, describe_detector, summarize_stability
+from bench.analysis.temporal.stability import ModelStability, describe_detector, summarize_stability, with_survival_mean
 from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
 from bench.config.catalog import Catalog, find_plugins, is_trusted_plugin
 from bench.config.training_steps import parse_step_name
@@ -57,6 +57,9 @@ class ReportOptions:
     xlsx: bool = False
     all_videos: bool = False
     plugins: Sequence[str] = ()
+    title: str = ""
+    highlight: str = ""
+    filmstrip: str = ""
 
 
 @dataclass(frozen=True, eq=False)
@@ -78,6 +81,8 @@ class Report:
         leads_with_stability: Whether the headline is about how long models last, rather than about a paper's table.
         has_row_order: Whether the user chose the order of the rows, or the rows are steps of a training run.
         has_column_order: Whether the user chose the order of the columns.
+        title: The heading of the page. Empty for the name of the run.
+        highlight: The method that the PDF figures emphasize, or empty.
     """
 
     results: Results
@@ -94,6 +99,12 @@ class Report:
     leads_with_stability: bool = False
     has_row_order: bool = False
     has_column_order: bool = False
+    title: str = ""
+    highlight: str = ""
+
+    def has_winner(self, column: str) -> bool:
+        """Return whether the best model is significantly better than another one. Only then do tables mark a column."""
+        return any(column in row.beaten for row in self.rows)
 
     @property
     def notes(self) -> tuple[str, ...]:
@@ -178,7 +189,7 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
         ConfigError: `sort` is not a column of the table, or the run has no values for `reading`.
     """
     columns = table_columns(results, reading)
-    rows = table_rows(results, columns)
+    rows = [with_survival_mean(row, columns, results) for row in table_rows(results, columns)]
     if sort:
         named = {column_metric(column.name): column for column in columns}
         if column_metric(sort) not in named:

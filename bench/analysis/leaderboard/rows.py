@@ -55,6 +55,8 @@ class TableRow:
         is_toy: True if its videos come from our toy weights instead of the pretrained ones.
         marks: "best" or "second" by column.
         tied: Columns on which it does not differ significantly from the best model.
+        beaten: Columns on which the best model is significantly better. Guard metrics have no winner.
+        lower_bounds: Columns whose mean is only a lower bound, because some videos end before they degrade.
     """
 
     method: str
@@ -77,6 +79,8 @@ class TableRow:
     is_toy: bool
     marks: Mapping[str, str] = field(default_factory=dict)
     tied: frozenset[str] = frozenset()
+    beaten: frozenset[str] = frozenset()
+    lower_bounds: frozenset[str] = frozenset()
 
     @property
     def ranked(self) -> bool:

@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 from functools import cached_property
 from statistics import fmean, median
 
-from bench.analysis.leaderboard.columns import DEGRADATION, STABLE_TIME, STAGNATION
+from bench.analysis.leaderboard.columns import DEGRADATION, STABLE_TIME, STAGNATION, is_stable_time
 from bench.analysis.leaderboard.flags import FlagKind
 from bench.analysis.leaderboard.rows import BLOCKS, TableRow
 from bench.analysis.results import Results
 from bench.analysis.stats.survival import SurvivalStep, estimate_survival, median_survival
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
-from metrics.api import Score
+from metrics.api import MetricInfo, Score
 from metrics.stability.kinds import parse_kinds
 from metrics.stability.variants import PIXELS, SIGLIP
 
@@ -203,6 +203,14 @@ def summarize_stability(results: Results, rows: Sequence[TableRow]) -> tuple[Mod
         degraded = [video.onset is not None for video in videos.values()]
         models.append(ModelStability(row, videos, estimate_survival(seconds, degraded, prompts)))
     return tuple(sorted(models, key=_rank_key))
+
+
+def with_survival_mean(row: TableRow, columns: Sequence[MetricInfo], results: Results) -> TableRow:
+    """Return a row whose stable time is marked as a lower bound if a video ends before it degrades."""
+    videos = filter(None, map(read_record_stability, results.finished(row.method)))
+    if any(map(is_stable_time, columns)) and any(video.onset is None for video in videos):
+        return replace(row, lower_bounds=frozenset({STABLE_TIME}))
+    return row
 
 
 def describe_detector(records: Sequence[Record]) -> str:

@@ -10,11 +10,11 @@ Example:
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import groupby
 
 from bench.analysis.dataframes.costs import COSTS
-from bench.analysis.leaderboard.footnotes import NOT_COMPARED, OWN_START, TIED
+from bench.analysis.leaderboard.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, TIED
 from bench.analysis.leaderboard.rows import Block, TableRow
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.stats.intervals import DECIBELS, Summary
@@ -85,6 +85,7 @@ class FormattedScore:
         interval: The confidence interval as "[low, high]", or empty.
         median: The median if a few outliers dominate the mean, otherwise empty.
         count: The number of videos in the mean, such as "3 of 4". Empty if the mean includes all videos.
+        bound: `LOWER_BOUND` if the number is only a lower bound, otherwise empty. It precedes the number.
     """
 
     number: str
@@ -93,6 +94,7 @@ class FormattedScore:
     interval: str = ""
     median: str = ""
     count: str = ""
+    bound: str = ""
 
     @property
     def annotation(self) -> str:
@@ -123,7 +125,8 @@ def format_score(row: TableRow, column: MetricInfo) -> FormattedScore:
     sign = TIED if column.name in row.tied else ""
     if summary.mean is not None and not row.is_compared_on(column.name):
         sign = NOT_COMPARED
-    return format_mean(summary, row.ok, column.unit, row.marks.get(column.name, ""), sign)
+    score = format_mean(summary, row.ok, column.unit, row.marks.get(column.name, ""), sign)
+    return replace(score, bound=LOWER_BOUND) if column.name in row.lower_bounds and summary.n else score
 
 
 def format_video_count(row: TableRow) -> str:

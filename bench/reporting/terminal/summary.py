@@ -9,7 +9,7 @@ from bench.analysis.leaderboard.report import Report, build_short_report
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.results import Results
 from bench.analysis.sources import gather
-from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.tables.display import arrange_for_display, select_scored_columns
 from bench.reporting.tables.formatting import REFERENCE_TITLES, format_header, format_score
 from bench.reporting.terminal.text_table import format_text_table
 from bench.store.store import Store
@@ -31,7 +31,7 @@ def format_run_summary(store: Store) -> str:
 def format_summary(report: Report) -> str:
     """Return the caveats, the table and the findings, or "" if there is no metric or no video."""
     report = arrange_for_display(report)
-    metrics = _choose_columns(report.columns)
+    metrics = _choose_columns(select_scored_columns(report))
     if not metrics or not any(row.ok for row in report.rows):
         return ""
     visible_metrics = metrics[:MAX_TERMINAL_COLUMNS]
@@ -62,7 +62,7 @@ def _choose_columns(columns: Sequence[MetricInfo]) -> list[MetricInfo]:
 
 def _format_score(row: TableRow, column: MetricInfo) -> str:
     cell = format_score(row, column)
-    return f"{cell.number} ({cell.count})" if cell.count else cell.number
+    return " ".join(filter(None, (cell.bound, cell.number, f"({cell.count})" if cell.count else "")))
 
 
 def _count_videos(rows: Sequence[TableRow]) -> list[tuple[str, ...]]:
