@@ -167,6 +167,7 @@ class Record:
         reader_revision: The revision of the reader that decoded an external video; see `metrics.decoding.revisions`.
         source_size: The width and height of an external video before `--size` resized it, or None.
         by_position: See `bench.store.cell.ExternalVideo`. None for generated videos and in earlier releases.
+        broken: How the video is broken from its start (see `metrics.content`), "" if it is not, or None if unchecked.
     """
 
     key: Key
@@ -205,6 +206,7 @@ class Record:
     reader_revision: Count = 0
     source_size: tuple[Count, Count] | None = None
     by_position: tuple[Positional, ...] | None = None
+    broken: Literal["", "blank", "noise", "unrelated"] | None = None
 
     @property
     def lacks_weights(self) -> bool:
