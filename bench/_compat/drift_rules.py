@@ -1,4 +1,4 @@
-"""The drift rules of release 0.2.0, for records that have no `degradation` score.
+"""The drift rules of release 0.2.0, for records that an earlier release stored without a `degradation` score.
 
 Their thresholds were tuned on synthetic clips and agree poorly with what viewers see in real videos. They are frozen,
 so that stored results keep their lists of breaks.
@@ -6,6 +6,7 @@ so that stored results keep their lists of breaks.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 
 import numpy as np
@@ -21,6 +22,10 @@ from bench.analysis.temporal.trends import (
     is_reset_by_jumps,
     remove_steps,
 )
+from bench.store.records import Record
+
+LAST_LEGACY_RELEASE = (0, 4)
+"""The last release that applied these rules to its own records. Since then, only `degradation` finds such drifts."""
 
 RANGE_UNIT = "% of the range"
 
@@ -47,6 +52,13 @@ WHOLE_IMAGE_KINDS: frozenset[Kind] = frozenset({"colour", "exposure", "sharpness
 
 MIN_ONE_WAY = 0.4
 """The fraction of the change in the subject's features that must be in one direction to count as a drift."""
+
+
+def is_legacy_record(record: Record) -> bool:
+    """Return whether a record comes from a release whose drifts these rules found."""
+    if version := re.match(r"(\d{1,9})\.(\d{1,9})", record.release):
+        return (int(version[1]), int(version[2])) <= LAST_LEGACY_RELEASE
+    return not record.release
 
 
 def find_drifts(series: SeriesByMetric, fps: float, jumps: Sequence[int]) -> Iterator[Finding]:

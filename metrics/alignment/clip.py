@@ -7,8 +7,9 @@ Example: the score of a window is the mean over its frames.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 from typing import Any, TypeVar
 
 import numpy as np
@@ -26,6 +27,9 @@ FloatT = TypeVar("FloatT", bound=np.floating[Any])
 ZERO_NORM_REASON = "cosine similarity is undefined because some feature vectors have zero length"
 """The reason reported when a cosine similarity is undefined."""
 
+SWITCH_RESPONSE = "switch_response"
+"""The entry of `parts` that holds the mean of `compute_switch_gains`."""
+
 
 @metric(
     name="clip",
@@ -42,6 +46,9 @@ class ClipScore(ClipSettings, SeriesMean, FeatureReader):
 
     For a model trained with a sigmoid loss, such as SigLIP, `parts["probability"]` is the model's probability that the
     prompt matches a frame, averaged over frames.
+
+    If the prompt changes, each frame is compared with the prompt that applies to it, and `parts["switch_response"]` is
+    the mean gain of the switches. See `compute_switch_gains`.
 
     Series: `cosine`, one value per frame, from -1 to 1.
 
@@ -91,13 +98,35 @@ class ClipScore(ClipSettings, SeriesMean, FeatureReader):
         image, text = l2_normalize(features["image"]), l2_normalize(features["text"])
         if isinstance(video.prompt, PromptSchedule):  # compare each frame with the prompt that applies to it
             parts["texts"] = len(text)
-            cosine = (image * text[video.prompt.active_text_index(len(image))]).sum(axis=-1)
+            active = video.prompt.active_text_index(len(image))
+            cosine = (image * text[active]).sum(axis=-1)
+            parts[SWITCH_RESPONSE] = mean_or_none(to_json_list(compute_switch_gains(image @ text.T, active)))
         else:
             cosine = image @ text
         if "bias" in features:
             logits = features["scale"] * cosine + features["bias"]
             parts["probability"] = mean_or_none(to_json_list(1 / (1 + np.exp(-logits))))
         return self.scored(cosine, parts)
+
+
+def compute_switch_gains(cosines: NDArray[FloatT], active: Sequence[int]) -> NDArray[np.float64]:
+    """Return how much the preference for the new prompt over the old one rises at each switch, in CLIP points.
+
+    With S(i, j) as the mean similarity of segment i to prompt j, the gain of the switch from a to b is
+    [S(b, b) - S(b, a)] - [S(a, b) - S(a, a)]. A frozen video gains 0, and each prompt's general level cancels out.
+
+    Args:
+        cosines: [frames, prompts] The similarity of each frame to each prompt.
+        active: [frames] The index of the prompt that applies to each frame. Prompts without frames are skipped.
+
+    Example:
+        >>> compute_switch_gains(np.array([[0.5, 0.25], [0.25, 0.5]]), [0, 1]).tolist()
+        [50.0]
+    """
+    indices = np.asarray(active)
+    means = {prompt: cosines[indices == prompt].mean(axis=0, dtype=np.float64) for prompt in np.unique(indices)}
+    gains = [means[new][new] - means[new][old] - (means[old][new] - means[old][old]) for old, new in pairwise(means)]
+    return 100 * np.array(gains, dtype=np.float64)
 
 
 def l2_normalize(features: NDArray[FloatT]) -> NDArray[FloatT]:

@@ -2,7 +2,8 @@
 
 Jumps (cuts, flashes, seams, loops) stand out from the differences between neighboring frames. Drifts of the image
 (color, exposure, sharpness, noise, structure) start at the onset that the `degradation` metric reports. Drift away from
-the prompt and a change of the subject are detected from the series of `clip` and `subject_consistency`.
+the prompt and a change of the subject are detected from the series of `clip` and `subject_consistency`. A change that
+a later prompt requests is not a break.
 
 Example: a video that freezes after its twentieth frame.
     >>> series = {"difference": [5.0] * 20 + [0.0] * 20, "frozen": [0.0] * 20 + [1.0] * 20}
@@ -14,6 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 from types import MappingProxyType
 
 import numpy as np
@@ -21,7 +23,15 @@ from numpy.typing import NDArray
 
 from bench._compat.drift_rules import GAUGES, find_drifts
 from bench.analysis.stats.intervals import Array
-from bench.analysis.temporal.findings import ASSUMED_FPS, NEIGHBORHOOD, Finding, Kind, SeriesByMetric, read_series
+from bench.analysis.temporal.findings import (
+    ASSUMED_FPS,
+    NEIGHBORHOOD,
+    Finding,
+    Kind,
+    SeriesByMetric,
+    read_series,
+    slice_series,
+)
 from bench.analysis.temporal.onset_breaks import (
     DEGRADATION,
     STAGNATION,
@@ -30,6 +40,7 @@ from bench.analysis.temporal.onset_breaks import (
     has_degradation,
 )
 from bench.analysis.temporal.subject_change import find_subject_change
+from bench.analysis.temporal.switches import NO_SWITCHES, Switches
 from bench.analysis.temporal.trends import PROMPT_DRIFT_RULE, find_trend
 from metrics.stability.variants import ScoreLike
 
@@ -70,6 +81,7 @@ class Break:
         metric: The metric whose series shows the break.
         size: The size of the effect, in `unit`.
         unit: The unit of `size`.
+        label: The name to display: the kinds of degradation as that metric names them, and otherwise `kind`.
     """
 
     frame: int
@@ -79,6 +91,7 @@ class Break:
     metric: str
     size: float
     unit: str
+    label: str = ""
 
 
 DRIFTS: frozenset[Kind] = frozenset({"colour", "exposure", "sharpness", "noise", "structure", "text", "identity"})
@@ -133,22 +146,32 @@ MIN_DEPARTURE = 5.0
 """The RMS difference, in gray levels, below which a video has not moved away from its first frame."""
 
 
-def find_breaks(scores: Mapping[str, ScoreLike], fps: float, seams: Sequence[int] = ()) -> list[Break]:
+def find_breaks(
+    scores: Mapping[str, ScoreLike],
+    fps: float,
+    seams: Sequence[int] = (),
+    switches: Switches = NO_SWITCHES,
+    *,
+    legacy: bool = True,
+) -> list[Break]:
     """Return the breaks of a video, the most certain first.
 
     Args:
-        scores: The scores of the video by metric. Without `degradation`, drifts are found as in `breaks_of`.
+        scores: The scores of the video by metric.
         fps: The frame rate, or 0 if it is unknown.
         seams: The declared first frames of chunks.
+        switches: The prompt switches. Requested cuts are not breaks, and neither is a new subject after a switch.
+        legacy: Whether to find drifts as in `breaks_of` if there is no `degradation` score. Pass False for new videos.
     """
     series = {name: score.series for name, score in scores.items()}
-    if not has_degradation(scores):
-        return breaks_of(series, fps, seams)
+    if legacy and not has_degradation(scores):
+        return breaks_of(series, fps, seams, switches)
     jumps = list(_find_jumps(series, seams))
-    findings = [*jumps, *_find_freezes(series, fps), *find_degradation(scores[DEGRADATION])]
-    if text := find_trend(PROMPT_DRIFT_RULE, series, fps, sorted(jump.frame for jump in jumps)):
-        findings.append(text)
-    findings += find_subject_change(series)
+    findings = [*_drop_requested(jumps, switches, fps), *_find_freezes(series, fps)]
+    if has_degradation(scores):
+        findings += find_degradation(scores[DEGRADATION])
+    findings += _find_prompt_drift(series, fps, [jump.frame for jump in jumps], switches)
+    findings += find_subject_change(_slice_first_prompt(series, switches))
     last_frozen = max((finding.frame + finding.size for finding in findings if finding.kind == "freeze"), default=0)
     is_frozen_at_end = last_frozen > len(series.get("stillness", {}).get("frozen", ()))
     if not is_frozen_at_end:  # a final freeze is the same event as the stagnation
@@ -156,27 +179,60 @@ def find_breaks(scores: Mapping[str, ScoreLike], fps: float, seams: Sequence[int
     return _to_breaks(findings, fps)
 
 
-def breaks_of(series: SeriesByMetric, fps: float, seams: Sequence[int] = ()) -> list[Break]:
-    """Return the breaks of a video that has no `degradation` score, the most certain first.
+def breaks_of(
+    series: SeriesByMetric, fps: float, seams: Sequence[int] = (), switches: Switches = NO_SWITCHES
+) -> list[Break]:
+    """Return the breaks of a record that an earlier release stored without `degradation`, the most certain first.
 
-    Drifts are found by the rules of release 0.2.0. Prefer `find_breaks`, which falls back to this function.
+    Drifts are found by the rules of release 0.2.0, up to the first prompt switch. Prefer `find_breaks`.
 
     Args:
         series: The stored series by metric and name.
         fps: The frame rate, or 0 if it is unknown.
         seams: The declared first frames of chunks.
+        switches: The prompt switches.
     """
     jumps = list(_find_jumps(series, seams))
-    drifts = find_drifts(series, fps, sorted(jump.frame for jump in jumps))
-    return _to_breaks([*jumps, *_find_freezes(series, fps), *drifts], fps)
+    early_jumps = sorted(jump.frame for jump in jumps if not switches.frames or jump.frame < switches.frames[0])
+    drifts = find_drifts(_slice_first_prompt(series, switches), fps, early_jumps)
+    return _to_breaks([*_drop_requested(jumps, switches, fps), *_find_freezes(series, fps), *drifts], fps)
+
+
+def find_jump_frames(scores: Mapping[str, ScoreLike], seams: Sequence[int] = ()) -> list[int]:
+    """Return the first frame after every cut, visible seam, loop and flash, whether or not a prompt requests it."""
+    return [jump.frame for jump in _find_jumps({name: score.series for name, score in scores.items()}, seams)]
 
 
 def _to_breaks(findings: Sequence[Finding], fps: float) -> list[Break]:
     breaks = [
-        Break(frame, frame / fps if fps else None, kind, 1 - 0.5 / max(1.0, evidence), metric, size, unit)
-        for frame, kind, evidence, metric, size, unit in findings
+        Break(
+            frame, frame / fps if fps else None, kind, 1 - 0.5 / max(1.0, evidence), metric, size, unit, label or kind
+        )
+        for frame, kind, evidence, metric, size, unit, label in findings
     ]
     return sorted(breaks, key=lambda item: (-item.certainty, item.frame))
+
+
+def _drop_requested(jumps: Sequence[Finding], switches: Switches, fps: float) -> list[Finding]:
+    requested = switches.select_requested([jump.frame for jump in jumps], fps)
+    return [jump for jump in jumps if jump.frame not in requested]
+
+
+def _slice_first_prompt(series: SeriesByMetric, switches: Switches) -> SeriesByMetric:
+    """Return the series up to the first switch. Later frames need not resemble the beginning."""
+    return slice_series(series, 0, switches.frames[0] if switches.frames else None)
+
+
+def _find_prompt_drift(
+    series: SeriesByMetric, fps: float, jumps: Sequence[int], switches: Switches
+) -> Iterator[Finding]:
+    """Yield the first drift away from a prompt. Each prompt has its own similarity level, so it is tested alone."""
+    num_frames = len(series.get("clip", {}).get("cosine", ()))
+    for start, stop in pairwise([0, *switches.frames, num_frames]):
+        inside = sorted(jump - start for jump in jumps if start < jump < stop)
+        if drift := find_trend(PROMPT_DRIFT_RULE, slice_series(series, start, stop), fps, inside):
+            yield drift._replace(frame=start + drift.frame)
+            return
 
 
 def _find_jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[Finding]:

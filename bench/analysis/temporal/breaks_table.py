@@ -12,13 +12,15 @@ from dataclasses import astuple, fields, replace
 
 import pandas as pd
 
+from bench._compat.drift_rules import is_legacy_record
 from bench.analysis.leaderboard.flags import STILLNESS
 from bench.analysis.temporal.breaks import CUT_DETECTORS, DRIFTS, Break, find_breaks
+from bench.analysis.temporal.switches import Switches
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 
-FIELDS = [field.name for field in fields(Break)]
-"""The columns that describe a break."""
+FIELDS = [field.name for field in fields(Break) if field.name != "label"]
+"""The columns that describe a break in `breaks.csv`. The newer column `label` comes last in that file."""
 
 CUT_TOLERANCE_FRAMES = 2
 """Two detected cuts this close together are the same cut. A dissolve has no exact frame."""
@@ -32,7 +34,7 @@ def build_breaks_table(records: Sequence[Record], shared: Callable[[Record], int
         if record.status == "ok"
         for event in _breaks_after_first_chunk(record, shared(record))
     ]
-    return pd.DataFrame(rows, columns=["video", "method", *FIELDS]).astype({"video": int, "seconds": float})
+    return pd.DataFrame(rows, columns=["video", "method", *FIELDS, "label"]).astype({"video": int, "seconds": float})
 
 
 def _breaks_after_first_chunk(record: Record, shared: int) -> list[Break]:
@@ -41,9 +43,10 @@ def _breaks_after_first_chunk(record: Record, shared: int) -> list[Break]:
     Jumps within the shared first chunk are dropped. Drifts that start there are moved to its end.
     """
     fps = stated_rate(record)
+    found = find_breaks(record.scores, fps, record.seams, Switches.of(record), legacy=is_legacy_record(record))
     breaks = [
         event if event.frame >= shared else replace(event, frame=shared, seconds=shared / fps if fps else None)
-        for event in find_breaks(record.scores, fps, record.seams)
+        for event in found
         if event.frame >= shared or event.kind in DRIFTS or event.kind == "stagnation"
     ]
     return [*breaks, *_find_repetition(record, breaks)]
@@ -58,7 +61,7 @@ def _find_repetition(record: Record, breaks: Sequence[Break]) -> Iterator[Break]
     fps = stated_rate(record)
     certainty = max(0.5, min(1.0, fraction))
     seconds = period / fps if fps else None
-    yield Break(int(period), seconds, "loop", certainty, STILLNESS, 100 * fraction, "% of its frames repeat")
+    yield Break(int(period), seconds, "loop", certainty, STILLNESS, 100 * fraction, "% of its frames repeat", "loop")
 
 
 def first_breaks(breaks: pd.DataFrame) -> pd.DataFrame:

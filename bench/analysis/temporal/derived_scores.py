@@ -8,12 +8,15 @@ Example:
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from statistics import fmean
 
+from bench._compat.drift_rules import is_legacy_record
 from bench.analysis.temporal.breaks import find_breaks
 from bench.analysis.temporal.onset_breaks import DEGRADATION, STAGNATION, has_degradation
+from bench.analysis.temporal.switches import Switches
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
@@ -125,10 +128,23 @@ def shared_break_metrics(records: Sequence[Record]) -> tuple[str, ...]:
     return (*BREAK_METRICS, DEGRADATION, STAGNATION)
 
 
-def with_breaks(record: Record, metrics: Sequence[str] = BREAK_METRICS, *, flashes: bool = True) -> Record:
+def create_break_counter(records: Sequence[Record]) -> Callable[[Record], Record]:
+    """Return `with_breaks` with the arguments that count the breaks of all these records by the same rules."""
+    return partial(
+        with_breaks,
+        metrics=shared_break_metrics(records),
+        flashes=can_detect_flashes(records),
+        legacy=any(map(is_legacy_record, records)),
+    )
+
+
+def with_breaks(
+    record: Record, metrics: Sequence[str] = BREAK_METRICS, *, flashes: bool = True, legacy: bool = True
+) -> Record:
     """Add the number of breaks that `metrics` show as a score. Return the record unchanged if one has no series.
 
-    With `flashes=False`, jumps are found as in records that lack the series for flashes.
+    With `flashes=False`, jumps are found as in records that lack the series for flashes. For `legacy`, see
+    `find_breaks`.
     """
     scores = {name: record.scores[name] for name in metrics if name in record.scores}
     if record.status != "ok" or len(scores) < len(metrics) or not all(score.series for score in scores.values()):
@@ -136,7 +152,7 @@ def with_breaks(record: Record, metrics: Sequence[str] = BREAK_METRICS, *, flash
     if not flashes:
         series = {name: values for name, values in scores["stillness"].series.items() if name != "correlation"}
         scores["stillness"] = replace(scores["stillness"], series=series)
-    breaks = find_breaks(scores, stated_rate(record), record.seams)
+    breaks = find_breaks(scores, stated_rate(record), record.seams, Switches.of(record), legacy=legacy)
     count = StoredScore(
         float(len(breaks)),
         dict(Counter[str](event.kind for event in breaks)),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from types import MappingProxyType
 from typing import Literal, NamedTuple
 
 import numpy as np
@@ -45,6 +46,7 @@ class Finding(NamedTuple):
         metric: The metric whose score shows the break.
         size: The size of the effect, in `unit`.
         unit: The unit of `size`.
+        label: The kind in the detector's own words, if they are more specific than `kind`.
     """
 
     frame: int
@@ -53,6 +55,20 @@ class Finding(NamedTuple):
     metric: str
     size: float
     unit: str
+    label: str = ""
+
+
+FIRST_FRAME_OF_SERIES = MappingProxyType({"clip": 0, "exposure": 0, "subject_consistency": 1})
+"""The metrics in whose series drifts are found, with the frame that the first value belongs to."""
+
+
+def slice_series(series: SeriesByMetric, start: int, stop: int | None) -> SeriesByMetric:
+    """Return the series in which drifts are found, for the frames start <= i < stop."""
+    return {
+        metric: {name: values[start : stop and stop - first] for name, values in series[metric].items()}
+        for metric, first in FIRST_FRAME_OF_SERIES.items()
+        if metric in series
+    }
 
 
 def read_series(series: SeriesByMetric, metric: str, name: str) -> Array | None:

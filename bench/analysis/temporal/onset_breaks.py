@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from types import MappingProxyType
 
 from bench.analysis.temporal.findings import Finding, Kind
-from metrics.stability.kinds import parse_kinds
+from metrics.stability.kinds import KINDS, parse_kinds
 from metrics.stability.severity import CLEAR
 from metrics.stability.variants import ScoreLike
 
@@ -24,7 +24,7 @@ BREAK_KINDS: Mapping[str, Kind] = MappingProxyType(
         "loss_of_structure": "structure",
     }
 )
-"""The kind of break for each kind of degradation."""
+"""The value of `Break.kind`, which programs read, for each kind of degradation. Readers see `Break.label`."""
 
 MIN_STAGNANT_PERCENT = 100 / 3
 """The minimum percentage of a video that its final stagnant segment covers."""
@@ -41,9 +41,12 @@ def find_degradation(score: ScoreLike) -> Iterator[Finding]:
     onset = score.parts["onset_frame"]
     if onset is None or score.value is None:
         return
-    named = parse_kinds(str(score.parts["kinds"]))
-    for kind in dict.fromkeys(BREAK_KINDS.get(name, "structure") for name in named):
-        yield Finding(int(onset), kind, score.value / CLEAR, DEGRADATION, score.value, "on a scale of 0 to 3")
+    labels: dict[Kind, list[str]] = {}
+    for name in parse_kinds(str(score.parts["kinds"])):
+        labels.setdefault(BREAK_KINDS.get(name, "structure"), []).append(KINDS.get(name, name))
+    for kind, names in labels.items():
+        label = ", ".join(names)
+        yield Finding(int(onset), kind, score.value / CLEAR, DEGRADATION, score.value, "on a scale of 0 to 3", label)
 
 
 def find_stagnation(score: ScoreLike | None) -> Iterator[Finding]:

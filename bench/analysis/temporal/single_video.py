@@ -70,7 +70,7 @@ def score_and_find_breaks(
         metrics[SUBJECT] = _load_subject_metric(profile)
     scored = score_file(video, metrics, prompt, seams, num_frames)
     rate = 0.0 if isinstance(scored.probe.fps, AssumedFps) else scored.probe.fps
-    return scored, find_breaks(scored.scores, rate, seams)
+    return scored, find_breaks(scored.scores, rate, seams, legacy=False)
 
 
 def _load_subject_metric(profile: str) -> Metric | WeightsError:

@@ -1,0 +1,213 @@
+"""Scores for videos whose prompt changes, derived from stored scores. A requested change must not count as a fault.
+
+Stored scores keep their values. Those that would punish a requested change are not ranked (`find_excused_metrics`), and
+`with_switch_scores` adds columns that leave the requested cuts out and that measure the switches themselves.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from statistics import fmean
+
+import numpy as np
+
+from bench._system.console import join_words
+from bench.analysis.temporal.breaks import CUT_DETECTORS, find_jump_frames
+from bench.analysis.temporal.findings import read_series
+from bench.analysis.temporal.switches import TRANSITION_FRAMES, Switches
+from bench.analysis.temporal.windows import restore_metric
+from bench.store.external_videos import stated_rate
+from bench.store.records import Record, StoredScore
+from bench.store.run_info import RunInfo
+from metrics.alignment.clip import SWITCH_RESPONSE
+from metrics.api import Metric, MetricInfo
+from metrics.continuity.seams import LUMA_WEIGHTS, Seams, seam_contrasts
+from metrics.motion.mawe import Mawe
+
+COMPARED_WITH_START = frozenset(
+    {
+        *("exposure", "color_drift", "motion_drift"),
+        *("subject_consistency", "subject_consistency_long", "background_consistency", "background_consistency_long"),
+    }
+)
+"""Metrics that compare a video with its beginning. A model that ignores every later prompt scores best on them."""
+
+RAISED_BY_CUTS = frozenset({*CUT_DETECTORS, "mawe", "seams", "chunk_discontinuity", "flickering", "motion_smoothness"})
+"""Metrics that compare adjacent frames, and that therefore count a requested cut as a fault."""
+
+
+@dataclass(frozen=True)
+class SwitchColumn:
+    """A column that is derived from the stored score of one metric.
+
+    Attributes:
+        info: The description of the column.
+        source: The name of the metric.
+        compute: Returns the value for a video, given its score of `source` and its switches. None if it is undefined.
+        needs_cuts: Whether the column exists only in runs whose prompts request cuts.
+    """
+
+    info: MetricInfo
+    source: str
+    compute: Callable[[Record, StoredScore, Switches], float | None]
+    needs_cuts: bool = True
+
+
+def _read_cuts(score: StoredScore) -> list[int]:
+    return [int(cut) for cut in score.series.get("cuts", ()) if cut is not None]
+
+
+def _count_unrequested_cuts(record: Record, score: StoredScore, switches: Switches) -> float | None:
+    if score.value is None:
+        return None
+    return score.value - len(switches.select_requested(_read_cuts(score), stated_rate(record)))
+
+
+def _find_made_cuts(record: Record, switches: Switches) -> dict[int, int]:
+    """Return the frame of the cut in the video, for each requested cut that the model made."""
+    return switches.match_cuts(find_jump_frames(record.scores, record.seams), stated_rate(record))
+
+
+def _percent_cuts_made(record: Record, score: StoredScore, switches: Switches) -> float | None:
+    return 100 * len(_find_made_cuts(record, switches)) / len(switches.cuts) if switches.cuts else None
+
+
+def _average_within_shots(cls: type[Metric], record: Record, score: StoredScore, switches: Switches) -> float | None:
+    """Return a metric's mean over the shots between requested cuts, weighted by their lengths."""
+    if score.value is None or not switches.cuts:
+        return score.value
+    metric = restore_metric(score, cls)
+    made = _find_made_cuts(record, switches)
+    cuts = sorted(made.get(cut, cut) for cut in switches.cuts)
+    starts = [0, *(cut + TRANSITION_FRAMES for cut in cuts)]
+    stops = [*(cut - TRANSITION_FRAMES for cut in cuts), record.num_frames]
+    shots = [(start, stop) for start, stop in zip(starts, stops, strict=True) if start < stop]
+    values = {shot: value for shot in shots if (value := metric.window(score.series, *shot)) is not None}
+    return fmean(values.values(), [stop - start for start, stop in values]) if values else None
+
+
+def _measure_jump(record: Record, score: StoredScore, switches: Switches) -> float | None:
+    """Return the mean seam contrast of the switches that are not cuts, from the pixel difference, luma and color."""
+    series = {name: stored.series for name, stored in record.scores.items()}
+    difference = read_series(series, "stillness", "difference")
+    luma, warmth, tint = (read_series(series, "exposure", name) for name in ("luma", "mean_warmth", "mean_tint"))
+    if difference is None or luma is None or warmth is None or tint is None:
+        return None
+    color = np.stack([warmth / 2, tint, -warmth / 2], axis=1)  # the mean RGB color, up to a shade of gray
+    chroma = color - (color @ LUMA_WEIGHTS)[:, None]
+    signals = {
+        "difference": difference,
+        "luminance": 255 * np.abs(np.diff(luma)),
+        "colour": 255 * np.linalg.norm(np.diff(chroma, axis=0), axis=1),
+    }
+    contrasts = seam_contrasts(signals, switches.frames, record.num_frames)["contrast"]
+    by_frame = zip(switches.frames, contrasts, strict=True)
+    smooth = [contrast for frame, contrast in by_frame if frame not in switches.cuts and contrast is not None]
+    return fmean(smooth) if smooth else None
+
+
+def _read_response(record: Record, score: StoredScore, switches: Switches) -> float | None:
+    response = score.parts.get(SWITCH_RESPONSE)
+    return None if response is None else float(response)
+
+
+def _define_unrequested_cuts(detector: str, title: str) -> SwitchColumn:
+    definition = f"The cuts that {title} finds, without those that the prompts request."
+    info = MetricInfo(f"unrequested_{detector}", f"Unrequested {title}", "cuts", "lower", "1", definition)
+    return SwitchColumn(info, detector, _count_unrequested_cuts)
+
+
+def _define_within_shots(cls: type[Metric]) -> SwitchColumn:
+    name, title = cls.info.name, cls.info.title
+    definition = f"{title} without the frames at the cuts that the prompts request."
+    info = MetricInfo(f"{name}_within_shots", f"{title} within shots", cls.info.unit, "lower", "1", definition)
+    return SwitchColumn(info, name, partial(_average_within_shots, cls))
+
+
+RESPONSE = MetricInfo(
+    "switch_response",
+    "Response to switches",
+    "CLIP points",
+    "higher",
+    "1",
+    "How much the frames' preference for the new prompt over the old one rises at a switch. A frozen video scores 0.",
+)
+CUTS_MADE = MetricInfo(
+    "cuts_made", "Requested cuts made", "%", "higher", "1", "The percentage of the requested cuts that the video has."
+)
+JUMP = MetricInfo(
+    "switch_jump",
+    "Jump at switches",
+    "× usual change",
+    "lower",
+    "1",
+    "Change at the prompt switches that are not requested cuts, divided by the typical change; 1 means no jump.",
+)
+
+COLUMNS = (
+    SwitchColumn(RESPONSE, "clip", _read_response, needs_cuts=False),
+    SwitchColumn(CUTS_MADE, "scuts", _percent_cuts_made),
+    SwitchColumn(JUMP, "stillness", _measure_jump, needs_cuts=False),
+    _define_unrequested_cuts("scuts", "SCuts"),
+    _define_unrequested_cuts("tcuts", "TCuts"),
+    _define_within_shots(Mawe),
+    _define_within_shots(Seams),
+)
+"""The derived columns, in table order."""
+
+
+def with_switch_scores(info: RunInfo, records: Sequence[Record]) -> tuple[RunInfo, tuple[Record, ...]]:
+    """Add each of `COLUMNS` for which some video has a value. A run without prompt switches is returned unchanged."""
+    switches = [Switches.of(record) for record in records]
+    if not any(video.frames for video in switches):
+        return info, tuple(records)
+    has_cuts = any(video.cuts for video in switches)
+    built_in = _select_built_in(info.metrics)
+    for column in COLUMNS:
+        is_taken = any(metric.name == column.info.name for metric in info.metrics)  # by a plugin
+        if is_taken or column.source not in built_in or (column.needs_cuts and not has_cuts):
+            continue
+        extended = [_add_score(column, record, video) for record, video in zip(records, switches, strict=True)]
+        if any(r.scores[column.info.name].value is not None for r in extended if column.info.name in r.scores):
+            info = replace(info, metrics=(*info.metrics, column.info))
+            records = extended
+    return info, tuple(records)
+
+
+def _add_score(column: SwitchColumn, record: Record, switches: Switches) -> Record:
+    source = record.scores.get(column.source)
+    if record.status != "ok" or source is None:
+        return record
+    value = column.compute(record, source, switches) if source.series else None
+    reason = "" if value is not None else source.reason or "the video has no such prompt switch"
+    score = replace(source, value=value, parts={}, series={}, version=column.info.version, reason=reason)
+    return replace(record, scores={**record.scores, column.info.name: score})
+
+
+def _select_built_in(metrics: Sequence[MetricInfo]) -> set[str]:
+    """Return the names of the metrics that do not come from a plugin file, whose versions contain a "+"."""
+    return {metric.name for metric in metrics if "+" not in metric.version}
+
+
+def find_excused_metrics(metrics: Sequence[MetricInfo], records: Sequence[Record]) -> frozenset[str]:
+    """Return the names of the metrics that must not rank these videos, because the prompts request what they punish."""
+    switches = [Switches.of(record) for record in records]
+    excused = COMPARED_WITH_START if any(video.frames for video in switches) else frozenset()
+    if any(video.cuts for video in switches):
+        excused |= RAISED_BY_CUTS
+    return excused & _select_built_in(metrics)
+
+
+def describe_excused_metrics(metrics: Sequence[MetricInfo], records: Sequence[Record]) -> tuple[str, ...]:
+    """Return a note that names the metrics of `find_excused_metrics`, if there are any."""
+    excused = find_excused_metrics(metrics, records)
+    names = [f"`{metric.name}`" for metric in metrics if metric.name in excused]
+    if not names:
+        return ()
+    verb, pronoun = ("is", "it") if len(names) == 1 else ("are", "them")
+    return (
+        f"{join_words(names)} would count the changes that the prompts request as faults, and {verb} not ranked. "
+        f"`compare` tests {pronoun} only if `--metrics` or `--margin` names {pronoun}.",
+    )

@@ -1,0 +1,60 @@
+"""The moments at which a video's prompt changes, and the cuts that its prompts request.
+
+Example: the prompt requests a cut at frame 160. The cut at frame 163 is that cut, and the one at frame 90 is not.
+    >>> Switches(frames=(80, 160), cuts=(160,)).match_cuts([90, 163], fps=16.0)
+    {160: 163}
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass
+
+from bench.analysis.temporal.findings import ASSUMED_FPS
+from bench.store.records import Record
+
+CUT_TOLERANCE_SECONDS = 1.5
+"""The largest distance between a requested cut and the cut in the video.
+
+Generators switch prompts between blocks of frames, which can be this far from the time in the prompt list.
+"""
+
+TRANSITION_FRAMES = 4
+"""Jumps this close to a requested cut belong to it. Video autoencoders decode four frames from one latent frame."""
+
+
+@dataclass(frozen=True)
+class Switches:
+    """The prompt switches of one video.
+
+    Attributes:
+        frames: The first frame of every prompt after the first, in ascending order.
+        cuts: The subset of `frames` at which the prompt requests a cut.
+    """
+
+    frames: tuple[int, ...] = ()
+    cuts: tuple[int, ...] = ()
+
+    @classmethod
+    def of(cls, record: Record) -> Switches:
+        """Return the switches within the frames of a video that were scored."""
+        frames = tuple(frame for frame in record.prompt.switch_frames if 0 < frame < record.num_frames)
+        return cls(frames, tuple(frame for frame in frames if frame in record.prompt.cuts))
+
+    def match_cuts(self, jumps: Collection[int], fps: float) -> dict[int, int]:
+        """Return the nearest jump for each requested cut that has one. A jump answers at most one request."""
+        tolerance = CUT_TOLERANCE_SECONDS * (fps or ASSUMED_FPS)
+        matches: dict[int, int] = {}
+        for distance, cut, jump in sorted((abs(jump - cut), cut, jump) for cut in self.cuts for jump in jumps):
+            if distance <= tolerance and cut not in matches and jump not in matches.values():
+                matches[cut] = jump
+        return matches
+
+    def select_requested(self, jumps: Collection[int], fps: float) -> set[int]:
+        """Return the jumps that are part of a requested cut."""
+        matched = self.match_cuts(jumps, fps).values()
+        return {jump for jump in jumps if any(abs(jump - cut) <= TRANSITION_FRAMES for cut in matched)}
+
+
+NO_SWITCHES = Switches()
+"""The switches of a video with a single prompt."""
