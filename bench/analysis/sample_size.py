@@ -1,0 +1,90 @@
+"""Estimate how many prompts a paired test needs. Every command takes its answer from here.
+
+Example:
+    >>> describe_prompts_needed(difference=0.5, std=1.0, prompts=12, tests=1)
+    'about 37 prompts (a rough estimate: 16 to 710)'
+    >>> describe_prompts_needed(difference=0.3, std=1.0, prompts=4, tests=3)
+    'about 120 prompts (a rough estimate: 20 or more, and there may be no difference)'
+"""
+
+from __future__ import annotations
+
+import math
+from statistics import NormalDist
+from typing import NamedTuple
+
+from bench.analysis.stats.significance import POWER, SIGNIFICANCE_LEVEL, fewest_prompts
+
+RANGE_CONFIDENCE = 0.8
+"""The confidence level of the range around an estimate."""
+
+MIN_PILOT_PROMPTS = 3
+"""With fewer prompts, the variance of the differences is too uncertain for any estimate."""
+
+
+class PromptEstimate(NamedTuple):
+    """The number of prompts for 80 % power, and its range. `high` is None if the true difference may be 0."""
+
+    prompts: int
+    low: int
+    high: int | None
+
+
+def count_prompts_needed(difference: float, std: float, tests: int) -> int | None:
+    """Return the number of prompts with which the sign-flip test detects a known difference with probability `POWER`.
+
+    With the effect size d = difference / std, this is ((z_{1 - a/2} sqrt(1 + d²) + z_{power}) / d)². The root accounts
+    for the sign-flip distribution, whose variance includes the squared mean. The level a is Bonferroni-corrected, as
+    Holm's procedure requires for the smallest p-value. The result is None if the difference is 0.
+
+    Args:
+        difference: The mean difference to detect.
+        std: The standard deviation of the per-prompt differences.
+        tests: The size of the Holm family, at least 1.
+    """
+    if not difference:
+        return None
+    critical_z = NormalDist().inv_cdf(1 - SIGNIFICANCE_LEVEL / tests / 2)
+    root = (critical_z * math.hypot(std, difference) + NormalDist().inv_cdf(POWER) * std) / difference
+    return max(fewest_prompts(tests), math.ceil(root**2))
+
+
+def estimate_prompts_needed(difference: float, std: float, prompts: int, tests: int) -> PromptEstimate | None:
+    """Estimate the number of prompts from a difference that was measured on `prompts` prompts and is not significant.
+
+    The range follows from the confidence interval of the effect size d, whose variance is 1 / n + d² / (2 (n - 1)).
+    The result is None if the difference is 0, or if there are fewer than `MIN_PILOT_PROMPTS` prompts.
+    """
+    needed = count_prompts_needed(difference, std, tests) if prompts >= MIN_PILOT_PROMPTS else None
+    if needed is None:
+        return None
+    size = abs(difference)
+    standard_error = math.sqrt(std**2 / prompts + size**2 / (2 * (prompts - 1)))
+    radius = NormalDist().inv_cdf((1 + RANGE_CONFIDENCE) / 2) * standard_error
+    low = count_prompts_needed(size + radius, std, tests) or needed
+    high = count_prompts_needed(max(0.0, size - radius), std, tests)
+    more = prompts + 1  # The present prompts were not enough.
+    return PromptEstimate(max(needed, more), max(low, more), high and max(high, more))
+
+
+def describe_prompts_needed(difference: float | None, std: float | None, prompts: int, tests: int) -> str:
+    """Return `estimate_prompts_needed` in words, to follow "80% power takes". Empty if there is no estimate."""
+    if difference is None or std is None or not math.isfinite(difference + std):
+        return ""
+    estimate = estimate_prompts_needed(difference, std, prompts, tests)
+    if estimate is None:
+        return ""
+    needed, low = _format_count(estimate.prompts), _format_count(estimate.low)
+    if estimate.high is None:
+        spread = f"{low} or more, and there may be no difference"
+    elif (high := _format_count(estimate.high)) != low:
+        spread = f"{low} to {high}"
+    else:
+        spread = f"it rests on {prompts} prompts"
+    return f"about {needed} prompts (a rough estimate: {spread})"
+
+
+def _format_count(count: int) -> str:
+    """Round a count up to two significant digits."""
+    step = 10 ** max(0, len(str(count)) - 2)
+    return f"{-(-count // step) * step:,}"
