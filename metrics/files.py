@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from metrics.api import Metric, Score
+from metrics.content import BrokenKind, ContentCheck
 from metrics.decoding import Condition, Probe, VideoReader
 from metrics.errors import VideoError, WeightsError
 from metrics.features.cache import CachedFeatures, FeatureCache, content_hash
@@ -25,6 +26,7 @@ class ScoredFile:
         probe: The frame rate and resolution.
         condition: Corruption and completeness of the file. Report its `flags()` together with the scores.
         lacking: The names of the metrics whose weights are missing. Their scores have a reason but no value.
+        broken: How the video is broken from its start, if it is. See `metrics.content.ContentCheck.compute`.
     """
 
     scores: Mapping[str, Score]
@@ -32,6 +34,7 @@ class ScoredFile:
     probe: Probe
     condition: Condition
     lacking: tuple[str, ...]
+    broken: BrokenKind | None = None
 
 
 def score_file(
@@ -53,10 +56,12 @@ def score_file(
     cached = {} if features is None else features.find(metrics, probe.fps)
     scorer.tables |= cached
     skipped = scorer.add_all(metrics)
-    count = scorer.read(reader.frames(num_frames=num_frames))
+    check = ContentCheck(probe.fps)
+    count = scorer.read(check.watch(reader.frames(num_frames=num_frames)))
     if count < 2:
         raise VideoError("one-frame", f"{path} is a single image, but a video needs at least two frames")
     scores = scorer.compute(seams) | skipped
     if features is not None:
         features.keep(scorer.tables, cached)
-    return ScoredFile({name: scores[name] for name in metrics}, count, probe, reader.condition, tuple(skipped))
+    ordered = {name: scores[name] for name in metrics}
+    return ScoredFile(ordered, count, probe, reader.condition, tuple(skipped), check.compute())

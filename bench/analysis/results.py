@@ -17,6 +17,7 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
+from bench.analysis.broken import fail_if_broken
 from bench.analysis.dataframes.seeds import use_name_as_prompt, with_paired_seeds
 from bench.analysis.dataframes.summary import summarize_scores
 from bench.analysis.dataframes.videos import build_videos_table
@@ -37,8 +38,8 @@ class Results:
         method_infos: Descriptions of methods that run.json does not describe.
 
     Attributes:
-        records: The records, with seeds renumbered for pairing (see `bench.analysis.dataframes.seeds`). The `videos`
-            DataFrame has the stored seeds.
+        records: The records, with seeds renumbered for pairing (see `bench.analysis.dataframes.seeds`), and with
+            broken videos failed at 0 s (see `bench.analysis.broken`). The `videos` DataFrame has the stored seeds.
     """
 
     def __init__(
@@ -53,7 +54,7 @@ class Results:
         self.method_infos = {**method_infos, **self.info.method_infos}
         # With a reference model, videos that have no prompt are paired by name.
         named = [*map(use_name_as_prompt, sources.records)] if self.info.reference else sources.records
-        self.records, self._seed_notes = with_paired_seeds(named)
+        self.records, self._seed_notes = with_paired_seeds([*map(fail_if_broken, named)])
 
     @cached_property
     def videos(self) -> pd.DataFrame:

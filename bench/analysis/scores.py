@@ -8,7 +8,7 @@
 - method, metric: their names.
 - reading: the kind of window, or "video" for the whole video. See `bench.analysis.temporal.windows.read_windows`.
 - window, start, stop: the index of the window within the reading, and its frame range.
-- value: the score, or NaN if it is undefined.
+- value: the score, or NaN if it is undefined. Broken videos are penalized; see `bench.analysis.broken`.
 
 Example:
     >>> from bench import load
@@ -30,6 +30,7 @@ import pandas as pd
 from numpy.typing import NDArray
 
 from bench._system.garbage_collection import gc_disabled
+from bench.analysis.broken import fail_if_broken, penalize_broken
 from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.videos import EXTRA_PREFIX, build_videos_table, seed_type
 from bench.analysis.leaderboard.inline_code import without_backticks
@@ -89,6 +90,7 @@ def build_scores_table(
         classes: Metric classes by name, needed to compute scores over time. Empty for whole-video scores only.
         shared: A function that returns the length of a video's shared first chunk.
     """
+    records = [*map(fail_if_broken, records)]
     names = [metric.name for metric in metrics]
     notes = []
     blocks = [_whole_video_block(records, name, VIDEO, _stored_value) for name in names]
@@ -101,7 +103,7 @@ def build_scores_table(
                 blocks += list(_window_blocks(records, name, classes[name], shared))
         except PluginError as error:
             notes.append(f"No scores over time for {without_backticks(classes[name].info.title)}: {error}.")
-    return _blocks_to_dataframe(blocks, records, [*names, SEAMS]), tuple(notes)
+    return penalize_broken(_blocks_to_dataframe(blocks, records, [*names, SEAMS]), records, metrics), tuple(notes)
 
 
 def _whole_video_block(
@@ -240,7 +242,7 @@ NOT_SCORED, IS_REFERENCE = "not scored yet", "others are compared with it"
 
 COLUMNS = (
     *("method", "title", "prompt_id", "prompt", "seed", "metric", "value", "status", "reason", "frames", "fps", *COSTS),
-    *("settings_hash", "video", "record", "score_prompt", "hardware"),
+    *("settings_hash", "video", "record", "score_prompt", "hardware", "broken"),
 )
 """The columns of `Scores`, in order. Any `extra.NAME` columns follow."""
 
@@ -265,6 +267,8 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         video, record: The paths of the video and of its JSON record.
         score_prompt: The prompt used for scoring, if it differs from `prompt`.
         hardware: The hardware on which the costs were measured.
+        broken: "blank", "noise" or "unrelated" if the video is broken from its start, otherwise "". Such a video has
+            the worst `degradation` and `stable_time`. Its other values are as measured, so they may look good.
         extra.NAME: Additional columns of a manifest.
         step: The training step. Present only if the models are checkpoints of a training run.
     """
@@ -328,7 +332,7 @@ def build_tidy_scores(sources: Sources) -> Scores:
     rows = [
         (index, *score)
         for index, r in enumerate(sources.records)
-        for score in _score_rows(r, reads, r.method == reference)
+        for score in _score_rows(fail_if_broken(r), reads, r.method == reference)
     ]
     parts = ["metric", "value", "status", "reason", "settings_hash"]
     scores = pd.DataFrame(rows, columns=["at", *parts]).astype({**dict.fromkeys(parts, "str"), "value": "float64"})

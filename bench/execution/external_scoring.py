@@ -15,6 +15,7 @@ from bench.store.cell import Cell, ExternalVideo
 from bench.store.external_videos import ASSUMED_RATE_FLAG, hash_video, size_on_disk, stat_fingerprint, truncation_flag
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
+from metrics.content import ContentCheck
 from metrics.decoding import VideoReader
 from metrics.decoding.revisions import READER_REVISION
 from metrics.errors import VideoError
@@ -90,7 +91,8 @@ def _read_and_score(
     # The weights are still missing, so there is no need to read the video again.
     if record.status == "ok" and not video_scorer.active:
         return replace(record, scores={**record.scores, **video_scorer.scores(())})
-    count = video_scorer.read(reader.frames(num_frames=external.num_frames, wanted=target))
+    check = ContentCheck(rate)
+    count = video_scorer.read(check.watch(reader.frames(num_frames=external.num_frames, wanted=target)))
     if record.status == "ok" and count != record.num_frames:  # Decoders mistake a read error for the end of the file.
         raise TransientStorageError(
             f"{path}: only {count} of {record.num_frames} frames could be read. Run the command again."
@@ -133,4 +135,5 @@ def _read_and_score(
         reader_revision=record.reader_revision if record.status == "ok" else READER_REVISION,
         source_size=(properties.width, properties.height) if target is not None and target.width else None,
         by_position=external.by_position,
+        broken=check.compute(),
     )

@@ -51,6 +51,7 @@ from bench.store.records import Record
 from bench.store.store import Store
 from generators.api import Frames, InitialChunk, Request, UnsupportedRequestError
 from generators.weights import MissingWeightsError
+from metrics.content import ContentCheck
 from metrics.features.cache import FeatureCache
 
 SKIP_ERRORS = (MissingWeightsError, UnsupportedRequestError)
@@ -176,8 +177,9 @@ class Worker:
         video_scorer = self._scorer.begin(self.grid.metrics, cell.prompt.scored_text, video.fps)
         meter = self._activate(cell.method).meter(counts=cell.counts_flops)
         shared = start.frames[: video.num_frames if info.continues_start else 0]
+        check = ContentCheck(video.fps)
         with VideoWriter(self.store.prepare_video_path(cell), video.fps) as writer:
-            for frames in self._chunks(cell, start, shared, meter):
+            for frames in check.watch(self._chunks(cell, start, shared, meter)):
                 writer.write(frames)
                 video_scorer.update(frames)
         ends = accumulate([len(shared), *(chunk.frames for chunk in meter.chunks)])
@@ -198,6 +200,7 @@ class Worker:
             chunks=meter.chunks,
             lossy=meter.lossy,
             follows_prompts=info.follows_prompts,
+            broken=check.compute(),
         )
 
     def _chunks(self, cell: Cell, start: InitialChunk, shared: Frames, meter: CostMeter) -> Iterator[Frames]:
@@ -238,7 +241,9 @@ class Worker:
             except CorruptFileError as error:
                 self._corruption_notes.append(str(error))
                 return self._produce_video(cell)
-            video.read(read_verified_video(path, record.num_frames))
+            check = ContentCheck(record.fps)
+            video.read(check.watch(read_verified_video(path, record.num_frames)))
+            record = replace(record, broken=check.compute())
         scores = {**record.scores, **video.scores(record.seams)}
         seconds = (record.cost.get("metric_seconds") or 0.0) + sum(video.seconds.values())
         return replace(record, scores=scores, cost={**record.cost, "metric_seconds": seconds})

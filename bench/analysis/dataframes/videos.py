@@ -10,6 +10,7 @@ Columns:
 - video, record: the paths of the video and of its JSON record.
 - file: the video's path within the results folder, or the full path of an external video.
 - score_prompt: the prompt used for scoring, if it differs from `prompt`.
+- broken: how the video is broken from its start (a key of `metrics.content.KINDS`), or "" if it is not or is unchecked.
 - extra.NAME: additional columns of a manifest.
 """
 
@@ -38,7 +39,7 @@ TYPES = {
     "fps": "float64",
     **dict.fromkeys(COSTS, "float64"),
     **dict.fromkeys(("cold", "with_loading"), "bool"),
-    **dict.fromkeys(("hardware", "release", "video", "file", "record", "score_prompt"), "str"),
+    **dict.fromkeys(("hardware", "release", "video", "file", "record", "score_prompt", "broken"), "str"),
 }
 """The dtype of every column, in order. See also `seed_type`."""
 
@@ -88,5 +89,6 @@ def _video_row(record: Record, store: Store, stored: Record) -> dict[str, Any]:
         "file": file,
         "record": str(store.record_path(stored).absolute()),
         "score_prompt": record.prompt.score_prompt,
+        "broken": record.broken or "",
         **{EXTRA_PREFIX + name: text for name, text in record.extra.items()},
     }
