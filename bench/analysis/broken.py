@@ -9,9 +9,10 @@ that wherever scores are aggregated. Stored records keep the measured values.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import PurePath
+from typing import TypeVar
 
 import numpy as np
 import pandas as pd
@@ -20,8 +21,10 @@ from bench._system.console import join_words, to_one_line
 from bench.analysis.leaderboard.inline_code import without_backticks
 from bench.store.records import Record, StoredScore
 from metrics.aggregation.drift import DRIFTS
-from metrics.api import MetricInfo
+from metrics.api import MetricInfo, Score
 from metrics.content import KINDS
+
+ScoreT = TypeVar("ScoreT", Score, StoredScore)
 
 COLLAPSE = 3.0
 """The highest severity of degradation."""
@@ -43,17 +46,20 @@ HOW_BROKEN_VIDEOS_COUNT = (
 
 def fail_if_broken(record: Record) -> Record:
     """Return the record with the stability scores of a collapse at 0 s if its video is broken."""
-    if not record.broken:
-        return record
+    return replace(record, scores=fail_at_start(record.scores)) if record.broken else record
+
+
+def fail_at_start(scores: Mapping[str, ScoreT]) -> dict[str, ScoreT]:
+    """Return a video's scores with the stability scores replaced by those of a collapse at 0 s."""
     failed = {
         name: _collapse_score(score, FAILED_VALUES[name])
-        for name, score in record.scores.items()
+        for name, score in scores.items()
         if name in FAILED_VALUES and "onset_frame" in score.parts  # A plugin of the same name has no onset.
     }
-    return replace(record, scores={**record.scores, **failed})
+    return {**scores, **failed}
 
 
-def _collapse_score(score: StoredScore, value: float) -> StoredScore:
+def _collapse_score(score: ScoreT, value: float) -> ScoreT:
     parts = {name: FAILED_PARTS.get(name, part) for name, part in score.parts.items()}
     series = {
         name: [FAILED_SAMPLES[name]] * len(samples) if name in FAILED_SAMPLES else samples

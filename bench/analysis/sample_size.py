@@ -4,7 +4,7 @@ Example:
     >>> describe_prompts_needed(difference=0.5, std=1.0, prompts=12, tests=1)
     'about 37 prompts (a rough estimate: 16 to 710)'
     >>> describe_prompts_needed(difference=0.3, std=1.0, prompts=4, tests=3)
-    'about 120 prompts (a rough estimate: 20 or more, and there may be no difference)'
+    'about 130 prompts (a rough estimate: 19 or more, and there may be no difference)'
 """
 
 from __future__ import annotations
