@@ -14,10 +14,20 @@ Example:
 import os
 import sys
 
+
+def _is_our_command() -> bool:
+    """Return whether Python was started as `python -m bench`, and not for a user's package that imports `bench`."""
+    if sys.argv[:1] != ["-m"]:  # Python puts the module's path here only after importing its packages.
+        return False
+    word = sys.orig_argv[-len(sys.argv) :][0]
+    module = word.partition("m")[2] if word.startswith("-") else word  # `-mbench` is valid, too.
+    return module.partition(".")[0] == __name__
+
+
 # These two steps must precede all other imports.
 if os.environ.get("PYTHONSAFEPATH") == "bench":  # Set for our own child processes; see `bench.config.environment`.
     del os.environ["PYTHONSAFEPATH"]
-if sys.argv[:1] == ["-m"] and not sys.flags.safe_path and __file__ != f"{sys.path[0]}/bench/__init__.py":
+if _is_our_command() and not sys.flags.safe_path and __file__ != f"{sys.path[0]}/bench/__init__.py":
     del sys.path[0]  # `python -m bench` would otherwise import a file such as click.py from the working directory.
 
 from bench._compat.import_hook import load_hook as _load_hook

@@ -33,6 +33,22 @@ def test_files_in_the_working_directory_are_not_imported(mine: str, tmp_path: Pa
     assert (output.returncode, output.stderr) == (0, "")
 
 
+@pytest.mark.slow
+def test_importing_bench_leaves_a_users_program_alone(tmp_path: Path) -> None:
+    (tmp_path / "benchmark").mkdir()
+    (tmp_path / "benchmark" / "__init__.py").write_text(
+        "import logging, os, random, sys, warnings\n"
+        "state = lambda: repr((sys.path, os.environ, warnings.filters, logging.root.handlers, random.getstate()))\n"
+        "before = state()\n"
+        "from bench import Monitor\n"
+        "assert state() == before\n"
+    )
+    (tmp_path / "benchmark" / "train.py").write_text("import helpers")
+    (tmp_path / "helpers.py").write_text("print('found')")
+    output = run(tmp_path, "-m", "benchmark.train", "-m", "bench")
+    assert output.stdout == "found\n", output.stderr
+
+
 def test_modules_on_pythonpath_do_not_hide_our_packages(tmp_path: Path) -> None:
     for name in OUR_PACKAGES:
         (tmp_path / f"{name}.py").write_text("raise SystemExit('imported')")
