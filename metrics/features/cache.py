@@ -10,6 +10,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import hashlib
+import math
 import os
 import struct
 import tempfile
@@ -41,6 +42,11 @@ __all__ = [
 DEFAULT_LIMIT = 2 * 1024**3
 """Maximum cache size in bytes. A 240-frame video takes about 0.5 MB, mostly for CLIP features."""
 
+FILL_AFTER_EVICTION = 0.9
+"""Eviction shrinks the cache to this fraction of its limit, so that many writes pass before the next scan."""
+
+TALLY_FILE, TALLY_UNIT = ".size", 1024
+"""The file whose length, times `TALLY_UNIT`, estimates the cache's size. Processes append to it without a lock."""
 
 _CORRUPT_ENTRY_ERRORS = (
     OSError,
@@ -119,8 +125,9 @@ class FeatureCache:
             with tempfile.NamedTemporaryFile(dir=self._folder, suffix=".part", delete=False) as file:
                 temporary = Path(file.name)
                 np.savez_compressed(file, allow_pickle=False, **arrays)
+                size = file.tell()
             temporary.replace(self._path(self._folder, content, identity))
-            self._evict(self._folder)
+            self._enforce_limit(self._folder, size)
         except OSError as error:
             self._disable(f"cannot be written ({error.strerror or error})")
             if temporary is not None:
@@ -135,8 +142,18 @@ class FeatureCache:
     def _path(folder: Path, content: str, identity: str) -> Path:
         return folder / (hashlib.sha256(f"{content}\n{identity}".encode(errors="surrogateescape")).hexdigest() + ".npz")
 
-    def _evict(self, folder: Path) -> None:
-        """Delete the least recently used entries until the cache is within its size limit."""
+    def _enforce_limit(self, folder: Path, added_bytes: int) -> None:
+        """Count a new entry, and evict entries if the cache may be too large. The amortized cost is constant."""
+        tally = folder / TALLY_FILE
+        is_counted = tally.exists()
+        with tally.open("ab") as file:
+            file.write(bytes(math.ceil(added_bytes / TALLY_UNIT)))
+            file.flush()
+            if not is_counted or file.tell() * TALLY_UNIT > self._max_bytes:
+                file.truncate(math.ceil(self._evict(folder) / TALLY_UNIT))
+
+    def _evict(self, folder: Path) -> int:
+        """Delete the least recently used entries down to `FILL_AFTER_EVICTION`, and return the remaining size."""
         entries = []
         for path in folder.glob("*.npz"):
             with contextlib.suppress(FileNotFoundError):  # another process may have evicted the entry
@@ -144,10 +161,11 @@ class FeatureCache:
                 entries.append((status.st_mtime_ns, status.st_size, path))
         total = sum(size for _, size, _ in entries)
         for _, size, path in sorted(entries):
-            if total <= self._max_bytes:
-                return
+            if total <= FILL_AFTER_EVICTION * self._max_bytes:
+                break
             path.unlink(missing_ok=True)
             total -= size
+        return total
 
 
 @dataclass(frozen=True)

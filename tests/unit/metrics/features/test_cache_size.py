@@ -1,0 +1,32 @@
+"""The feature cache keeps its size limit without scanning its folder for every write."""
+
+from pathlib import Path
+
+import numpy as np
+
+from metrics.features.cache import TALLY_FILE, FeatureCache
+
+ENTRY = {"noise": np.random.default_rng(0).integers(0, 256, 3800, dtype=np.uint8)}
+
+
+def measure_size(folder):
+    return sum(path.stat().st_size for path in folder.iterdir() if path.suffix == ".npz")
+
+
+def test_writers_share_the_limit_and_rarely_scan(tmp_path, monkeypatch):
+    scans, glob = [], Path.glob
+    monkeypatch.setattr(Path, "glob", lambda *arguments: scans.append(1) or glob(*arguments))
+    for number in range(300):
+        FeatureCache(tmp_path, max_bytes=400_000).put("video", str(number), ENTRY)
+        assert measure_size(tmp_path) <= 400_000
+        assert number > 90 or len(scans) == 1
+    assert measure_size(tmp_path) > 350_000
+    assert len(scans) < 30
+
+
+def test_cache_of_an_earlier_release_is_counted(tmp_path):
+    for number in range(20):
+        FeatureCache(tmp_path).put("video", str(number), ENTRY)
+    (tmp_path / TALLY_FILE).unlink()
+    FeatureCache(tmp_path, max_bytes=40_000).put("video", "new", ENTRY)
+    assert 0 < measure_size(tmp_path) <= 40_000
