@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+import os
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
@@ -188,7 +189,7 @@ def score(
     width, height = parse_resolution(size if isinstance(size, str) else "x".join(map(str, size)), "size")
     profile_name = None if profile is None else str(profile)
     options = ScoreOptions(
-        paths=_to_strings([paths] if isinstance(paths, str | Path) else paths),
+        paths=_check_paths(paths),
         prompts=_path_to_str(prompts),
         manifest=str(manifest),
         method=method,
@@ -397,6 +398,22 @@ def _log_and_load(store: Store, summary: RunSummary) -> Scores:
     for line in summary.remarks():
         log_message(line)
     return load_scores([str(store)])
+
+
+def _check_paths(paths: str | Path | Iterable[str | Path]) -> list[str]:
+    """Return the `paths` argument as a list of strings, and reject frames in memory."""
+    from bench.errors import ConfigError
+
+    items = paths if isinstance(paths, Iterable) and not isinstance(paths, str | Path) else [paths]
+    checked = []
+    for item in items.values() if isinstance(items, dict) and "frames" in items else items:
+        if not isinstance(item, str | int | os.PathLike):
+            raise ConfigError(
+                f"score takes the paths of videos, but got a {type(item).__name__}. For frames in memory, use "
+                "metrics.score_frames(frames, fps), or bench.Monitor to also store the scores."
+            )
+        checked.append(str(item))
+    return checked
 
 
 def _check_redo(redo: str) -> str:

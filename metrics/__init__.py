@@ -14,7 +14,7 @@ Example: score a folder of images. DIS optical flow needs no pretrained weights.
     >>> sorted(scores), scores["scuts"].value, round(scores["mawe"].parts["mean_motion"], 1)
     (['mawe', 'scuts'], 0.0, 2.0)
 
-`score_frames` scores an array or an iterator of frames:
+`score_frames` scores an array, a tensor, a list of images or an iterator of frames:
     >>> frames = (texture[:128, 2 * i : 2 * i + 128] for i in range(4))
     >>> score_frames(frames, fps=10, metrics=["scuts"])["scuts"].value
     0.0
@@ -29,9 +29,11 @@ scores by as much as half:
 
 from __future__ import annotations
 
+import os
 import warnings
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 
@@ -45,6 +47,7 @@ from metrics.errors import MetricError, SettingError, VideoError, WeightsError
 from metrics.features.base import FeatureReader, TrackReader
 from metrics.per_frame import PerFrame
 from metrics.registry import BUILT_IN, GROUPS, resolve_metrics
+from metrics.video_scores import VideoScores
 
 
 def score(
@@ -56,7 +59,7 @@ def score(
     num_frames: int | None = None,
     cache: bool = False,
     profile: str = "",
-) -> dict[str, Score]:
+) -> VideoScores:
     """Score a video file and return the scores by metric name.
 
     Args:
@@ -82,6 +85,8 @@ def score(
     from metrics.features.cache import FeatureCache, default_folder
     from metrics.files import score_file
 
+    if not isinstance(video, str | os.PathLike):
+        raise SettingError(f"video must be a path, not a {type(video).__name__}: use score_frames(frames, fps)")
     if num_frames is not None and num_frames < 2:
         raise SettingError(f"num_frames must be 2 or more, not {num_frames!r}: a video has at least two frames")
     metrics_by_name = resolve_metrics(metrics, profile)
@@ -91,25 +96,32 @@ def score(
         warnings.warn(f"{video}: {', '.join(flags)}", stacklevel=2)
     for name in result.lacking:
         warnings.warn(f"{name} is not scored: {result.scores[name].reason}", stacklevel=2)
-    return dict(result.scores)
+    return VideoScores(result.scores, metrics_by_name, result.num_frames, result.probe.fps)
 
 
 def score_frames(
-    frames: Frames | Iterable[Frames],
+    frames: Any,
     fps: float,
     prompt: str = "",
     metrics: Sequence[str | Metric] | None = None,
     *,
     seams: Sequence[int] = (),
     profile: str = "",
-) -> dict[str, Score]:
+    layout: str = "",
+    value_range: tuple[float, float] | None = None,
+) -> VideoScores:
     """Score frames in memory and return the scores by metric name.
 
     Args:
-        frames: A uint8 RGB array [T, H, W, 3] with T >= 2, or an iterable of such arrays or of single frames [H, W, 3].
-            An iterable is consumed once and is never held in memory as a whole.
+        frames: One RGB video of at least two frames: a NumPy array or a torch tensor on any device, a list of PIL
+            images, or the output of a diffusers pipeline. A batch of one video counts as that video. A list or an
+            iterator may also yield single frames or chunks. An iterator is never held in memory as a whole.
         fps: The frame rate, from 0.01 to 1000. If it is unknown, pass a `metrics.api.AssumedFps`, so that metrics that
             depend on time return an undefined score.
+        layout: The order of the axes: "THWC", "TCHW" or "CTHW". Required only if the shape fits several of them.
+        value_range: The values of black and white, such as (-1, 1). By default, uint8 runs from 0 to 255, and floats
+            from 0 to 1, or from -1 to 1 if they are clearly negative somewhere. Only the first chunk of an iterator
+            is checked for that. Values beyond the range are clipped.
 
     See `score` for the other arguments, warnings and errors.
     """
@@ -125,10 +137,12 @@ def score_frames(
     skipped = scorer.add_all(metrics_by_name)
     for name, score in skipped.items():
         warnings.warn(f"{name} is not scored: {score.reason}", stacklevel=2)
-    for chunk in frame_chunks(frames):
+    num_frames = 0
+    for chunk in frame_chunks(frames, layout=layout, value_range=value_range):
         scorer.update(chunk)
+        num_frames += len(chunk)
     scores = scorer.compute(seams) | skipped
-    return {name: scores[name] for name in metrics_by_name}
+    return VideoScores({name: scores[name] for name in metrics_by_name}, metrics_by_name, num_frames, float(fps))
 
 
 def read_frames(video: str | Path, chunk: int = 16, num_frames: int | None = None) -> Iterator[Frames]:
@@ -162,6 +176,7 @@ __all__ = [
     "SettingError",
     "TrackReader",
     "VideoError",
+    "VideoScores",
     "WeightsError",
     "metric",
     "read_frames",

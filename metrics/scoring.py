@@ -108,6 +108,8 @@ class VideoScorer:
 
     def update(self, frames: Frames, prepared: PreparedInputs | None = None) -> None:
         """Process the next frames, using their preprocessing results if `prepared` is given."""
+        if not len(frames):
+            return
         self._num_frames += len(frames)
         frames = np.ascontiguousarray(frames)
         for feature, pass_ in self._active_passes():

@@ -10,23 +10,24 @@ import json
 import subprocess
 import sys
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import asdict
+from functools import cache
+from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import IO, Any
+from types import ModuleType
+from typing import IO, TYPE_CHECKING
 
 import msgspec
-import numpy as np
-from numpy.typing import NDArray
 
 from bench import errors
 from bench._system.console import log_message
 from bench.config.environment import OUR_PACKAGES, PACKAGE_ROOT, find_shadowing_file
 from bench.monitoring.request import Reply, Request, end_video, write_array
 
-FRAMES_PER_ARRAY = 16
-"""Number of frames that are sent at a time, so that neither process copies a whole video."""
+if TYPE_CHECKING:
+    from generators.api import Frames
 
 _BOOTSTRAP = f"""
 import sys
@@ -45,7 +46,7 @@ profile can be imported.
 """
 
 
-def score_in_child(request: Request, videos: Sequence[Iterable[object]]) -> dict[str, float]:
+def score_in_child(request: Request, videos: Sequence[Iterable[Frames]]) -> dict[str, float]:
     """Store and score videos in a child process, and return the mean scores of their step.
 
     Raises:
@@ -63,6 +64,9 @@ def score_in_child(request: Request, videos: Sequence[Iterable[object]]) -> dict
             with suppress(BrokenPipeError):  # The child stopped reading; its reply contains the reason.
                 _send(child.stdin, request, videos)
             child.wait()
+        except Exception:
+            child.communicate()  # Closing its input lets the child delete the unfinished video.
+            raise
         finally:
             child.kill()
             child.communicate()
@@ -79,25 +83,46 @@ def score_in_child(request: Request, videos: Sequence[Iterable[object]]) -> dict
     return reply.means
 
 
-def _send(stream: IO[bytes], request: Request, videos: Sequence[Iterable[object]]) -> None:
+def _send(stream: IO[bytes], request: Request, videos: Sequence[Iterable[Frames]]) -> None:
     stream.write(json.dumps(asdict(request)).encode() + b"\n")
     for video in videos:
-        for array in _arrays(video):
-            write_array(stream, array)
+        for chunk in video:
+            write_array(stream, chunk)
         end_video(stream)
     stream.flush()
 
 
-def _arrays(video: Iterable[object]) -> Iterator[NDArray[Any]]:
-    """Yield a video as small arrays. The scoring process checks their dtype and shape."""
-    for part in [video] if isinstance(video, np.ndarray) else video:
-        if not isinstance(part, np.ndarray) or part.dtype.hasobject:
-            message = f"frames must be uint8 NumPy arrays, got {type(part).__name__}: convert them with np.asarray"
-            raise _rebuild_error(Reply(error="VideoError", arguments=("not-frames", message)))
-        if part.ndim == 4 and part.shape[-1] == 3:
-            yield from (part[start : start + FRAMES_PER_ARRAY] for start in range(0, len(part), FRAMES_PER_ARRAY))
-        else:
-            yield part
+def convert_videos(frames: object, layout: str, value_range: tuple[float, float] | None) -> list[Iterator[Frames]]:
+    """Return each video in `frames` as an iterator of small uint8 chunks, so that no process copies a whole video."""
+    conversion = _load_conversion()
+
+    def convert(video: object) -> Iterator[Frames]:
+        with _raising_video_errors():
+            yield from conversion.convert_video(video, layout, shared_range)
+
+    with _raising_video_errors():
+        videos = conversion.split_batch(frames)
+        shared_range = conversion.detect_batch_range(frames) if value_range is None else value_range
+    return [convert(video) for video in videos]
+
+
+@cache
+def _load_conversion() -> ModuleType:
+    """Load `metrics.conversion` by path, because the name `metrics` may belong to the training repository."""
+    spec = spec_from_file_location("longvideo_bench_conversion", PACKAGE_ROOT / "metrics" / "conversion.py")
+    assert spec is not None
+    assert spec.loader is not None
+    module = module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
+
+
+@contextmanager
+def _raising_video_errors() -> Iterator[None]:
+    try:
+        yield
+    except _load_conversion().FramesError as error:
+        raise _rebuild_error(Reply(error="VideoError", arguments=(error.reason, str(error)))) from None
 
 
 def _rebuild_error(reply: Reply) -> Exception:

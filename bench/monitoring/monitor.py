@@ -10,16 +10,10 @@ Example:
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from generators.api import Frames
-
-VIDEO_NDIM = 4
-"""The number of dimensions of one video: [T, H, W, 3]."""
+from typing import Any
 
 
 @dataclass(frozen=True)
@@ -53,9 +47,12 @@ class Monitor:
     def log(
         self,
         step: int,
-        frames: Frames | Iterable[Frames],
+        frames: Any,
         prompt: str | Sequence[str] = "",
         seed: int | None = None,
+        *,
+        layout: str = "",
+        value_range: tuple[float, float] | None = None,
     ) -> dict[str, float]:
         """Add videos to a step, and return the step's mean score per metric, for TensorBoard or Weights & Biases.
 
@@ -67,12 +64,14 @@ class Monitor:
 
         Args:
             step: the training step, which becomes the model's name in the results.
-            frames: one video, uint8 RGB [T, H, W, 3], or several as a list or as one array [N, T, H, W, 3]. A rank
-                without videos may pass an empty list. An iterator yields the frames or chunks of one video, unless
-                `prompt` lists several prompts.
+            frames: one video in any form that `metrics.score_frames` accepts, or several as a list or as a batch. A
+                rank without videos may pass an empty list. An iterator yields the frames or chunks of one video,
+                unless `prompt` lists several prompts.
             prompt: the prompt of all videos, or a list with one prompt per video.
             seed: the seed of each prompt's first video; further videos count up from it. A video replaces the one
                 with the same prompt and seed. If None, the videos get the next free seeds.
+            layout: the order of a video's axes, "THWC", "TCHW" or "CTHW", if its shape fits several of them.
+            value_range: the values of black and white, such as (-1, 1). By default, the range is detected.
 
         Raises:
             MetricError: `frames` is not a video.
@@ -81,13 +80,13 @@ class Monitor:
         from bench._system.console import split_commas
         from bench.config.profile import merge_overrides
         from bench.errors import ConfigError
-        from bench.monitoring.client import score_in_child
+        from bench.monitoring.client import convert_videos, score_in_child
         from bench.monitoring.request import Request
         from bench.monitoring.writer import register_writer
 
         if isinstance(frames, Iterator) and not isinstance(prompt, str) and len(prompt) != 1:
             frames = list(frames)  # Only the prompts show that the iterator yields videos, not the chunks of one.
-        videos = split_videos(frames)
+        videos = convert_videos(frames, layout, value_range)
         prompts = [prompt] * len(videos) if isinstance(prompt, str) else list(prompt)
         if others := [text for text in prompts if not isinstance(text, str)]:
             raise ConfigError(f'step {step}: a prompt must be a string, got {others[0]!r:.60}. Pass "" for no prompt.')
@@ -118,27 +117,3 @@ def _resolve_device(device: str) -> str:
     if device == "cuda" and torch is not None and torch.cuda.is_initialized():
         return f"cuda:{torch.cuda.current_device()}"
     return device
-
-
-def split_videos(frames: Frames | Iterable[Frames]) -> list[Iterable[Frames]]:
-    """Split the `frames` argument of `Monitor.log` into videos. A list or iterator of single frames is one video.
-
-    Example:
-        >>> import numpy as np
-        >>> video = np.zeros((8, 32, 32, 3), np.uint8)
-        >>> [len(split_videos(frames)) for frames in (video, [video, video], np.stack([video] * 3), list(video))]
-        [1, 2, 3, 1]
-        >>> split_videos([])
-        []
-    """
-    import numpy as np  # Imported late to keep `import bench` fast.
-
-    if isinstance(frames, np.ndarray):
-        return list(frames) if frames.ndim > VIDEO_NDIM or frames.shape == (0,) else [frames]
-    if isinstance(frames, Sequence) and not frames:
-        return []
-    if isinstance(frames, Sequence) and any(
-        isinstance(part, Sequence) or getattr(part, "ndim", 0) == VIDEO_NDIM for part in frames
-    ):
-        return list(frames)
-    return [frames]

@@ -13,6 +13,7 @@ import zlib
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
+from itertools import chain, islice
 from pathlib import Path
 from tokenize import TokenError
 from typing import IO, Any
@@ -21,6 +22,7 @@ import numpy as np
 from numpy.lib import format as npy
 from numpy.typing import NDArray
 
+from metrics.conversion import FRAMES_PER_CHUNK, FramesError, PixelConverter, find_layouts
 from metrics.decoding.sources import Condition, RgbFrame, check_frame_size, stored_file
 from metrics.errors import VideoError
 
@@ -79,9 +81,15 @@ def read_array_frames(path: Path, condition: Condition) -> Iterator[RgbFrame]:
     frame_size = [size for axis, size in enumerate(video.shape) if axis != video.channel_axis][1:]
     check_frame_size(path, *reversed(frame_size))
     condition.lossy = False
-    for block in _read_blocks(path, video, whole=video.channel_axis == 0):
-        for frame in np.moveaxis(block, video.channel_axis, -1):
-            yield np.broadcast_to(_to_uint8(frame, path), (*frame_size, 3))
+    blocks = _read_blocks(path, video, whole=video.channel_axis == 0)
+    pixels = PixelConverter(advice="Save the frames as uint8.")
+    try:
+        opening = list(islice(blocks, FRAMES_PER_CHUNK if video.dtype.kind == "f" else 0))
+        pixels.detect_range(opening)
+        for block in chain(opening, blocks):
+            yield from map(pixels.convert, np.moveaxis(block, video.channel_axis, -1))
+    except FramesError as error:
+        raise VideoError(error.reason, f"{path}: {error}") from None
     condition.end_known = True
 
 
@@ -105,9 +113,7 @@ def _list_videos(file: Path) -> dict[str, StoredArray]:
     usable = {member: header for member, header in headers.items() if _channel_axis(*header[:2]) is not None}
     if not usable:
         contents = ", ".join(f"{dtype} {list(shape)}" for shape, dtype, _ in list(headers.values())[:3]) or "no array"
-        raise VideoError(
-            "not-frames", f"{file} holds {contents}. Save frames as uint8 or floats in [0, 1], as {LAYOUTS}."
-        )
+        raise VideoError("not-frames", f"{file} holds {contents}. Save frames as uint8 or floats, as {LAYOUTS}.")
     if max(len(members), sum(math.prod(shape[:-4]) for shape, _, _ in usable.values())) > MAX_VIDEOS:
         raise VideoError("too-large", f"{file} holds more than {MAX_VIDEOS} videos: split it into several files")
     videos = {}
@@ -143,11 +149,8 @@ def _channel_axis(shape: tuple[int, ...], dtype: np.dtype[Any]) -> int | None:
     """Return the color axis of the videos in an array, or None if it holds none or its layout is ambiguous."""
     if len(shape) not in (4, 5) or min(shape) < 1 or not (dtype == np.uint8 or dtype.kind == "f"):
         return None
-    video = shape[-4:]
-    if video[3] in (1, 3):
-        return 3
-    axes = [axis for axis in (0, 1) if video[axis] == 3]
-    return axes[0] if len(axes) == 1 else None
+    layouts = find_layouts(shape[-4:])
+    return layouts[0].index("C") if len(layouts) == 1 else None
 
 
 def _read_blocks(path: Path, video: StoredArray, whole: bool) -> Iterator[NDArray[Any]]:
@@ -161,15 +164,6 @@ def _read_blocks(path: Path, video: StoredArray, whole: bool) -> Iterator[NDArra
             if len(values) < size:
                 raise VideoError("truncated", f"{path} is truncated: it has fewer values than its header specifies")
             yield np.frombuffer(values, video.dtype).reshape(shape)
-
-
-def _to_uint8(frame: NDArray[Any], path: Path) -> RgbFrame:
-    if frame.dtype == np.uint8:
-        return frame
-    low, high = frame.min(), frame.max()
-    if not 0 <= low <= high <= 1:
-        raise VideoError("depth", f"{path} holds values from {low:g} to {high:g}: save uint8, or floats in [0, 1]")
-    return np.asarray(np.rint(frame.astype(np.float32) * 255), np.uint8)
 
 
 @contextmanager

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from PIL import Image
 
 from bench import Monitor, load, report
 from bench.config.environment import OUR_PACKAGES, PACKAGE_ROOT
@@ -115,10 +116,20 @@ print(Monitor(sys.argv[2], profile="mini", metrics=["exposure"]).log(3, np.full(
 
 def test_non_video_input_is_rejected(tmp_path: Path) -> None:
     monitor = Monitor(tmp_path, profile="mini", metrics=["flickering"])
-    with pytest.raises(MetricError, match="uint8"):
-        monitor.log(0, np.zeros((4, 32, 32, 3)), prompt="rain")
+    with pytest.raises(MetricError, match="frame 16 is a str"):
+        monitor.log(0, iter([drifting(0), "a frame"]), prompt="rain")
+    assert list((tmp_path / "logged").glob("step_*/*")) == []
     with pytest.raises(ConfigError, match="1 videos and 2 prompts"):
         monitor.log(0, [np.zeros((4, 32, 32, 3), np.uint8)], PROMPTS[:2])
+
+
+def test_outputs_of_pipelines_count_as_the_same_video(tmp_path: Path) -> None:
+    torch = pytest.importorskip("torch")
+    video = drifting(120)
+    signed = torch.from_numpy(video).permute(3, 0, 1, 2)[None] / 127.5 - 1
+    images = [[Image.fromarray(frame) for frame in video]]
+    Monitor(tmp_path, profile="mini", metrics="exposure").log(1, [video, signed, {"frames": images}], "rain")
+    assert len(load(tmp_path)) == 1  # identical videos count once
 
 
 def test_an_iterator_with_several_prompts_yields_videos(tmp_path: Path) -> None:

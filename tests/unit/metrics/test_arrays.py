@@ -135,7 +135,7 @@ def test_arrays_iterators_and_files_give_the_same_score(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("frames", "message"),
     [
-        (np.zeros((4, 8, 8, 3), np.float32), "frame 0 has dtype float32: expected uint8"),
+        (np.zeros((4, 8, 8, 3), np.int64), "dtype int64.*`value_range`"),
         (np.zeros((4, 8, 8), np.uint8), r"shape \[4, 8, 8\]: expected RGB"),
         (np.zeros((4, 8, 8, 4), np.uint8), "expected RGB"),
         ([np.zeros((8, 8, 3), np.uint8), "a picture"], "frame 1 is a str"),

@@ -24,11 +24,12 @@ def read(path):
         VIDEO,
         VIDEO[None],
         VIDEO / 255,
+        VIDEO / 127.5 - 1,
         (VIDEO / 255).astype(np.float16),
         VIDEO.transpose(0, 3, 1, 2),
         VIDEO.transpose(3, 0, 1, 2),
     ],
-    ids=["THWC", "batch of one", "float64", "float16", "TCHW", "CTHW"],
+    ids=["THWC", "batch of one", "float64", "signed", "float16", "TCHW", "CTHW"],
 )
 def test_arrays_are_read_in_common_layouts(tmp_path, stored):
     np.save(tmp_path / "a.npy", stored)
@@ -57,8 +58,8 @@ def test_each_video_of_a_file_has_its_own_path_and_hash(tmp_path):
         (VIDEO.astype(object), r"holds object \[6, 8, 10, 3\]"),
         (VIDEO[0], r"holds uint8 \[8, 10, 3\]"),
         (np.zeros((3, 3, 8, 8), np.uint8), r"holds uint8 \[3, 3, 8, 8\]"),
-        (VIDEO / 127.5 - 1, "holds values from -"),
-        (VIDEO * np.nan, "holds values from nan"),
+        (VIDEO.astype(np.float32), "the values run from 0 to 255"),
+        (VIDEO * np.nan, "contain NaN"),
         (np.asfortranarray(VIDEO), "Fortran order"),
     ],
 )

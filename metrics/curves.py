@@ -1,0 +1,72 @@
+"""The values of a metric over time, computed from a video's series, and their plot."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import pairwise
+from typing import TYPE_CHECKING
+
+import numpy as np
+import pandas as pd
+
+from metrics.api import Metric, MetricInfo, Series
+from metrics.errors import SettingError
+from metrics.per_frame import SeriesMean
+from metrics.stability.stable_time import StableTime
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+WINDOW_FRAMES = 16
+"""Frames per point for a metric that has no value per frame or per sample."""
+
+ARROWS = {"lower": " ↓", "higher": " ↑", "neither": ""}
+
+
+def compute_curve(metric: Metric, series: Series, num_frames: int, fps: float) -> pd.DataFrame:
+    """Return the columns frame, seconds and value, with one row per sample. See `VideoScores.over_time`.
+
+    Raises:
+        SettingError: The metric is a time itself.
+    """
+    if isinstance(metric, StableTime):
+        raise SettingError(
+            f"{metric.info.name} describes a whole video. Its values over time are those of degradation."
+        )
+    points = next((points for points in _list_candidates(metric, series, num_frames) if _has_value(points)), {})
+    frames = np.array(list(points), np.int64)
+    return pd.DataFrame({"frame": frames, "seconds": frames / fps, "value": np.array(list(points.values()), float)})
+
+
+def _list_candidates(metric: Metric, series: Series, num_frames: int) -> Iterator[Mapping[int, float | None]]:
+    """Yield the values by first frame at each resolution that the metric may support, the finest first."""
+    if not series:
+        return
+    if isinstance(metric, SeriesMean):
+        columns = {name: np.array([values], float) for name, values in series.items()}
+        starts = range(num_frames - metric.compares + 1)
+        yield {start: float(metric.windows(columns, start, start + metric.compares)[0]) for start in starts}
+    sampled = [int(frame) for frame in series.get("frame", ()) if frame is not None]
+    for edges in ([*sampled, num_frames], range(0, num_frames + 1, WINDOW_FRAMES)):
+        yield {start: metric.window(series, start, stop) for start, stop in pairwise(edges)}
+
+
+def _has_value(points: Mapping[int, float | None]) -> bool:
+    return bool(np.isfinite(np.array(list(points.values()), float)).any())
+
+
+def plot_curves(curves: Mapping[str, Sequence[pd.DataFrame]], info: MetricInfo, ax: Axes | None) -> Axes:
+    """Plot one line per label: the mean of its videos' curves, which may be sampled at different times."""
+    if ax is None:
+        from matplotlib import pyplot as plt
+
+        _, ax = plt.subplots(layout="constrained")
+    for label, videos in curves.items():
+        table = pd.concat([video.set_index("seconds")["value"] for video in videos], axis=1).sort_index()
+        mean = table.interpolate(method="index", limit_area="inside").mean(axis=1)
+        ax.plot(mean.index, mean.to_numpy(), label=label.replace("$", r"\$"))
+    ax.set_xlabel("time (s)")
+    ax.set_ylabel(f"{info.title}{ARROWS[info.better]} ({info.unit})")
+    if any(curves):
+        ax.legend()
+    return ax

@@ -1,0 +1,97 @@
+"""The result of `metrics.score` and `metrics.score_frames`. pandas and Matplotlib are imported on first use."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Iterable, Mapping
+from functools import cached_property
+from types import MappingProxyType
+from typing import TYPE_CHECKING, Any
+
+from metrics.api import Metric, Score
+from metrics.errors import SettingError, WeightsError
+
+if TYPE_CHECKING:
+    import pandas as pd
+    from matplotlib.axes import Axes
+
+__all__ = ["VideoScores"]
+
+
+class VideoScores(dict[str, Score]):
+    """The scores of one video: a dictionary by metric name that prints as a table and can plot a metric over time.
+
+    Example:
+        >>> import numpy as np, metrics
+        >>> video = np.repeat(np.uint8([0, 0, 51, 51]), 8 * 8 * 3).reshape(4, 8, 8, 3)
+        >>> scores = metrics.score_frames(video, fps=2, metrics=["flickering"])
+        >>> scores.over_time("flickering")
+           frame  seconds  value
+        0      0      0.0    1.0
+        1      1      0.5    0.8
+        2      2      1.0    1.0
+    """
+
+    def __init__(
+        self,
+        scores: Mapping[str, Score] | Iterable[tuple[str, Score]] = (),
+        metrics: Mapping[str, Metric | WeightsError] = MappingProxyType({}),
+        num_frames: int = 0,
+        fps: float = 1.0,
+    ) -> None:
+        super().__init__(scores)
+        self._metrics = {
+            name: _copy_without_networks(metric)
+            for name, metric in metrics.items()
+            if not isinstance(metric, WeightsError)
+        }
+        self._num_frames = num_frames
+        self._fps = fps
+
+    def to_dataframe(self) -> pd.DataFrame:
+        """Return one row per metric, with the columns metric, value (NaN if undefined), unit, better and reason."""
+        import pandas as pd
+
+        units = {name: (metric.info.unit, metric.info.better) for name, metric in self._metrics.items()}
+        rows = [(name, score.value, *units.get(name, ("", "")), score.reason) for name, score in self.items()]
+        return pd.DataFrame(rows, columns=["metric", "value", "unit", "better", "reason"]).astype({"value": float})
+
+    def over_time(self, metric: str) -> pd.DataFrame:
+        """Return a metric's values over time, in its own unit, with the columns frame, seconds and value.
+
+        There is one row per frame, frame pair or sampled frame, depending on what the metric measures. Other metrics,
+        such as cut counts, get one row per 16 frames. `frame` and `seconds` give the start of each row's interval.
+
+        Raises:
+            SettingError: The metric was not scored, or it has no values over time.
+        """
+        from metrics.curves import compute_curve
+
+        if metric not in self._metrics:
+            raise SettingError(f"the metric {metric!r} was not scored. Available: {', '.join(self._metrics)}")
+        return compute_curve(self._metrics[metric], self[metric].series, self._num_frames, self._fps)
+
+    def plot_over_time(self, metric: str, ax: Axes | None = None, *, label: str = "") -> Axes:
+        """Plot `over_time(metric)` on a Matplotlib axis, by default in a new figure. `label` adds a legend entry."""
+        from metrics.curves import plot_curves
+
+        return plot_curves({label: [self.over_time(metric)]}, self._metrics[metric].info, ax)
+
+    def __repr__(self) -> str:
+        return self.to_dataframe().to_string(index=False, na_rep="-", float_format="{:.4g}".format)
+
+    def _repr_html_(self) -> str:
+        return str(self.to_dataframe().to_html(index=False, na_rep="-", float_format="{:.4g}".format))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Pickle as a plain dictionary, because the class of a user's metric may not be importable."""
+        return dict, (dict(self),)
+
+
+def _copy_without_networks(metric: Metric) -> Metric:
+    """Return a copy of a metric without its cached properties, so that a result does not hold on to GPU memory."""
+    duplicate = copy.copy(metric)
+    for name in list(getattr(duplicate, "__dict__", ())):
+        if isinstance(getattr(type(metric), name, None), cached_property):
+            del vars(duplicate)[name]
+    return duplicate
