@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import dis
+import sys
 from importlib import import_module
-from types import ModuleType
+from types import FrameType, ModuleType
 from typing import Any, ClassVar
 
 from metrics._compat.table import NameTable
@@ -12,6 +14,11 @@ from metrics._compat.warning import warn_deprecated
 
 class _StarImported(str):
     """A deprecated name in `__all__`. A star import binds it without a warning, since the caller may never use it."""
+
+
+def _is_star_import(frame: FrameType) -> bool:
+    """Return whether a frame is executing `from module import *`, which is an intrinsic call since Python 3.12."""
+    return dis.opname[frame.f_code.co_code[frame.f_lasti]] in ("IMPORT_STAR", "CALL_INTRINSIC_1")
 
 
 class ForwardingModule(ModuleType):
@@ -73,9 +80,15 @@ class ForwardingModule(ModuleType):
 
     @property
     def __all__(self) -> list[str]:
-        """The names that a star import binds: the current public names and the deprecated ones."""
+        """The names that a star import binds: the current public names and the deprecated ones.
+
+        `__all__` marks a module as public, so an internal module shows it only to the star import itself.
+        """
         table = self._name_table
-        modules = [self.__name__] if table.source_file(self.__name__) else table.successors(self.__name__)
+        exists = table.source_file(self.__name__) is not None
+        if exists and "__all__" not in vars(self) and not _is_star_import(sys._getframe(1)):
+            raise AttributeError("__all__")
+        modules = [self.__name__] if exists else table.successors(self.__name__)
         names: list[str] = []
         for module in filter(None, map(table.current_module, modules)):
             namespace = vars(import_module(module))

@@ -130,6 +130,16 @@ def test_current_names_do_not_warn(shapes):
     assert (variables["kept"], variables["SCALE"]) == (1, 1)
 
 
+def test_only_public_modules_have_all(shapes):
+    assert not hasattr(shapes, "__all__")
+    assert "kept" in importlib.import_module("sample.tools").__all__
+
+
+def test_star_import_of_an_internal_module_binds_its_deprecated_names(shapes):
+    variables, _ = execute("from sample.geometry.shapes import *")
+    assert variables["surface"] is variables["area"] is shapes.area
+
+
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 class TestOldNames:
     @pytest.mark.parametrize(
