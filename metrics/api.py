@@ -249,8 +249,17 @@ class Score:
 
     value: float | None
     parts: Mapping[str, Part] = field(default_factory=dict)
-    series: Series = field(default_factory=dict, repr=False)  # thousands of numbers would hide the score
+    series: Series = field(default_factory=dict)
     reason: str = ""
+
+    def __repr__(self) -> str:
+        """Show numbers with four significant digits, and leave out the series, which would hide the score."""
+
+        def shorten(value: Part) -> Part:
+            return float(f"{value:.4g}") if isinstance(value, float) else value
+
+        parts = {name: shorten(part) for name, part in self.parts.items()}
+        return f"Score(value={shorten(self.value)!r}, parts={parts!r}, reason={self.reason!r})"
 
 
 class Accumulator(Protocol):
