@@ -34,6 +34,8 @@ class Prompt:
         cuts: The frames in `switch_frames` at which the prompt asks for a cut.
         exact_switches: The frame at which each of `changes` takes effect, or () if that is its `at`. Read it through
             `switch_frames`. Neither this field nor `cuts` is part of a key or affects pairing.
+        nominal_starts: The frames at which the list schedules `changes`, or () if that is their `at`. Generators round
+            these times in different ways, so their videos are paired by the nominal ones.
     """
 
     id: str
@@ -44,6 +46,7 @@ class Prompt:
     style: str = ""
     cuts: tuple[int, ...] = ()
     exact_switches: tuple[int, ...] = ()
+    nominal_starts: tuple[int, ...] = ()
 
     @property
     def switch_frames(self) -> tuple[int, ...]:
@@ -61,7 +64,10 @@ class Prompt:
 
         Models often extend a benchmark's prompts in their own ways. Their videos are paired by the shared original.
         """
-        return _hash_prompt(self.score_prompt) if self.score_prompt else _hash_prompt(self.text, self.changes)
+        if self.score_prompt:
+            return _hash_prompt(self.score_prompt)
+        nominal = tuple(map(TextChange, self.nominal_starts, self.texts[1:])) if self.nominal_starts else self.changes
+        return _hash_prompt(self.text, nominal)
 
     @property
     def identity(self) -> str | list[object]:

@@ -19,7 +19,6 @@ from bench.inputs.pairing.ambiguity import quote_prompt
 from bench.inputs.unknown_columns import find_differing_columns
 from bench.store.cell import Positional
 from bench.store.run_info import RunInfo
-from generators.api import TextChange
 from generators.seeds import LARGEST_SEED, parse_seed
 from metrics.decoding.sources import absolute_path
 
@@ -77,7 +76,7 @@ def assign_to_run(videos: Sequence[tuple[VideoEntry, str]], run: RunInfo) -> tup
             reason = f"prompt {escape_text(text)[:60]!r}" if text else "no prompt"
             skipped.append(f"{escape_text(video.path)} ({reason})")
             continue
-        if video.score_prompt:
+        if video.score_prompt or (video.switches.changes and _build_prompt(video).text_hash == prompt.text_hash):
             prompt = replace(_build_prompt(video), id=prompt.id)
         sample_counts[method, prompt.text_hash] += 1
         sample = sample_counts[method, prompt.text_hash]
@@ -154,12 +153,12 @@ def _apply_seed_hints(
 
 
 def _build_prompt(video: VideoEntry) -> Prompt:
-    """Return a video's prompt, without an id. `bench.planning.external` has converted its switch times to frames."""
+    """Return a video's prompt, without an id."""
     text = video.prompt.strip()
     score_prompt = video.score_prompt.strip()
-    changes = tuple(TextChange(int(segment.at), segment.text) for segment in video.texts[1:])
     distinct_score_prompt = score_prompt if score_prompt != text else ""
-    return Prompt("", text or score_prompt, video.tags, changes, distinct_score_prompt, video.style.strip())
+    prompt = Prompt("", text or score_prompt, video.tags, score_prompt=distinct_score_prompt, style=video.style.strip())
+    return video.switches.apply(prompt)
 
 
 def _choose_unique_names(paths: Sequence[str]) -> dict[str, str]:

@@ -6,6 +6,7 @@ files next to the videos, from the videos' metadata, or from a prompt list that 
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -28,6 +29,7 @@ from bench.inputs.folders import (
     find_model_folders,
     list_visible_entries,
 )
+from bench.inputs.generator_files import SVI_FILE, SVI_VIDEO_NAME, read_generator_file
 from bench.inputs.manifest import VideoEntry, read_manifest
 from bench.inputs.method_names import group_by_model
 from bench.inputs.pairing import (
@@ -40,12 +42,21 @@ from bench.inputs.pairing import (
     numbers_cover_list,
     pair_videos,
 )
-from bench.inputs.prompt_lists import ListedPrompt, attach_score_prompts, find_caption_file, read_caption, read_prompts
-from bench.inputs.prompt_schedules import normalize_integer
+from bench.inputs.prompt_lists import (
+    ListedPrompt,
+    attach_score_prompts,
+    find_caption_file,
+    read_caption_schedule,
+    read_prompts,
+)
+from bench.inputs.prompt_schedules import Generator, normalize_integer
+from bench.inputs.switch_frames import SVI_MAX_CLIPS, find_svi_frames
 from bench.inputs.tables.columns import CATEGORY_COLUMNS, normalize_column_name
 from bench.inputs.tables.reader import TABLE_EXTENSIONS
 from bench.inputs.unknown_columns import describe_merged_models
+from metrics.decoding.headers import read_header
 from metrics.decoding.sources import absolute_path, stored_file
+from metrics.errors import VideoError
 
 GROUPING_COLUMNS = CATEGORY_COLUMNS | {"group", "kind", "method", "model", "type"}
 """Columns that may select a folder's prompts. Other columns, such as `winner`, may contain its name by chance."""
@@ -85,7 +96,7 @@ def collect(
     if tables:
         log_message(f"note: skipped files that are not videos: {_format_file_names(tables)}")
     if prompts:
-        entries = read_prompts(prompts, score_prompt)
+        entries = read_prompts(prompts, score_prompt, _is_svi_schedule(prompts, sources))
         videos = [video for source in sources for video in _build_entries(source, entries)]
         return _pair_with_list(videos, entries, _get_list_label(prompts), names)
     if score_prompt and not any(source.metadata or source.prompts for source in sources):
@@ -109,6 +120,29 @@ def _build_entries(source: DiscoveredVideos, prompts: Sequence[ListedPrompt] = (
     folders = find_model_folders(argument, paths)
     videos = [VideoEntry(path, folder=folder) for path, folder in zip(paths, folders, strict=True)]
     return videos if source.metadata and not prompts else attach_metadata(videos)
+
+
+def _is_svi_schedule(prompts: str | Sequence[str], sources: Sequence[DiscoveredVideos]) -> bool:
+    """Return whether a file with `prompts = [...]` is SVI's schedule for each video, rather than a list of prompts.
+
+    SVI's video names decide. Without them, there must not be one video per prompt, and the file must have SVI's name
+    or the first video the length that SVI generates from these prompts.
+    """
+    schedule = read_generator_file(Path(prompts), one_video=True) if isinstance(prompts, str) else ()
+    if len(schedule) < 2 or schedule[0].generator is not Generator.SVI:
+        return False
+    videos = [Path(video) for source in sources for video in source.videos]
+    if all(SVI_VIDEO_NAME.fullmatch(video.stem) for video in videos):
+        return True
+    if all(count % len(schedule) == 0 for count in Counter(video.parent for video in videos).values()):
+        return False
+    if Path(str(prompts)).name == SVI_FILE:
+        return True
+    with suppress(VideoError, OSError):  # Scoring reports this error for the video.
+        num_frames = read_header(videos[0]).num_frames
+        num_switches = sum(frame < num_frames for frame in find_svi_frames(len(schedule), num_frames))
+        return num_switches + 1 == min(len(schedule), SVI_MAX_CLIPS)
+    return False
 
 
 def _get_list_label(prompts: str | Sequence[str]) -> str:
@@ -221,7 +255,7 @@ def _collect_with_local_prompts(
         videos = _apply_metadata_table(_build_entries(source), folder, source.metadata, score_prompt)
         return _check_manifest(videos, str(source.metadata))
     if source.prompts is not None:
-        entries = read_prompts(str(source.prompts), score_prompt)
+        entries = read_prompts(str(source.prompts), score_prompt, _is_svi_schedule(str(source.prompts), [source]))
         return _pair_with_list(_build_entries(source, entries), entries, str(source.prompts), name_pattern)
     return [apply_pattern_seed(video, name_pattern) for video in _attach_captions(_build_entries(source))]
 
@@ -247,8 +281,8 @@ def _attach_captions(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
     captioned = []
     for video in videos:
         file = find_caption_file(Path(video.path))
-        caption = read_caption(file) if file else ""
-        captioned.append(replace(video, prompt=caption, paired_by="caption files") if caption else video)
+        schedule = read_caption_schedule(file) if file else ()
+        captioned.append(_apply_listed_prompt(video, ListedPrompt(schedule), "caption files", 0) if schedule else video)
     check_embedded_prompts(captioned, inferred=False)
     captioned = [_use_embedded_prompt(video) for video in captioned]
     missing = [video.path for video in captioned if not video.prompt]
@@ -375,10 +409,15 @@ def _pair_within_category(videos: VideoNames, listing: PromptList) -> Pairing:
 def _choose_texts_to_match(prompts: Sequence[ListedPrompt], names: Sequence[str]) -> list[str]:
     """Return the generation prompts or the score prompts, whichever occur in more file names.
 
-    Many models generate from an extended prompt, but name the video after the original one.
+    Many models generate from an extended prompt, but name the video after the original one. Schedules that start
+    with the same prompt are told apart by their later prompts.
     """
-    generation = [prompt.text for prompt in prompts]
-    scoring = [prompt.score_prompt or prompt.text for prompt in prompts]
+    schedules_per_opening = Counter(text for text, _ in {(prompt.text, prompt.texts) for prompt in prompts})
+    generation = [
+        " | ".join(segment.text for segment in prompt.texts) if schedules_per_opening[prompt.text] > 1 else prompt.text
+        for prompt in prompts
+    ]
+    scoring = [prompt.score_prompt or text for prompt, text in zip(prompts, generation, strict=True)]
     if scoring == generation:
         return generation
     return max(generation, scoring, key=lambda texts: sum(map(bool, find_prompts_in_names(names, texts))))

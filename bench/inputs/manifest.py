@@ -23,7 +23,14 @@ from bench._system.console import escape_text, log_message
 from bench.errors import ConfigError
 from bench.inputs.file_names import extract_alphanumerics, tokenize_name
 from bench.inputs.folders import VIDEO_EXTENSIONS
-from bench.inputs.prompt_schedules import CHUNK_COLUMNS, TimedText, normalize_integer, parse_frame_rate, parse_schedule
+from bench.inputs.prompt_schedules import (
+    SCHEDULE_COLUMNS,
+    Schedule,
+    Switches,
+    normalize_integer,
+    parse_frame_rate,
+    parse_schedule,
+)
 from bench.inputs.tables.columns import COLUMN_ALIASES, INPUT_COLUMN_WORDS, TableSchema, normalize_column_name
 from bench.inputs.tables.file_formats import PADDING_CHARS
 from bench.inputs.tables.reader import Row, UnknownColumnsError, read_table
@@ -33,9 +40,7 @@ from metrics.decoding.sources import absolute_path
 CORE_COLUMNS = ("path", "prompt", "method", "seed")
 """The columns that every release reads by these names. All other columns are copied to `VideoEntry.extra`."""
 
-MANIFEST_SCHEMA = TableSchema(
-    "manifest", (*CORE_COLUMNS, "prompts", "score_prompt", "fps", "style", *CHUNK_COLUMNS), ("path",)
-)
+MANIFEST_SCHEMA = TableSchema("manifest", (*CORE_COLUMNS, "score_prompt", "fps", "style", *SCHEDULE_COLUMNS), ("path",))
 
 WIDE_MANIFEST_SCHEMA = replace(MANIFEST_SCHEMA, required=("prompt", "method"))
 """The schema of a manifest in wide format, with one column of videos per model, seed or prompt."""
@@ -73,6 +78,7 @@ class VideoEntry:
         seed_hint: a seed in the file's name or metadata. It is used if `seed` is empty and the hints are consistent.
         embedded_prompt: the prompt in the file's metadata.
         in_list_order: True if the prompt was inferred only from the order of the files.
+        switches: `texts` with its times in frames, once `bench.planning.external` has read the video's header.
     """
 
     path: str
@@ -82,7 +88,7 @@ class VideoEntry:
     extra: tuple[tuple[str, str], ...] = ()
     score_prompt: str = ""
     fps: float = 0.0
-    texts: tuple[TimedText, ...] = ()
+    texts: Schedule = ()
     style: str = ""
     tags: tuple[str, ...] = ()
     folder: Path | None = field(default=None, compare=False)
@@ -91,6 +97,7 @@ class VideoEntry:
     seed_hint: int | None = field(default=None, compare=False)
     embedded_prompt: str = field(default="", compare=False)
     in_list_order: bool = field(default=False, compare=False)
+    switches: Switches = field(default=Switches(), compare=False)
 
     @property
     def model_folder(self) -> Path:
@@ -128,7 +135,7 @@ def _parse_row(row: Row) -> VideoEntry:
     """Convert a row to a video entry. The path stays as written."""
     values = {}
     for name, value in row.known.items():
-        if name in ("prompt", "prompts", *CHUNK_COLUMNS):
+        if name in ("prompt", *SCHEDULE_COLUMNS):
             continue
         if isinstance(value, bool) or not isinstance(value, str | int | float):
             raise ConfigError(f"{row.where}: `{name}` must be a string, not {value!r}")

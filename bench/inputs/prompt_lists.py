@@ -23,14 +23,19 @@ from typing import TypeVar
 from bench._system.console import escape_text, log_message
 from bench.config.prompt import DIMENSION_PREFIX, Prompt, PromptSet, normalize_prompt
 from bench.errors import ConfigError
+from bench.inputs.generator_files import LONGLIVE_SUFFIX, SVI_FILE, SVI_VIDEO_NAME, YAML_EXTENSIONS, read_generator_file
 from bench.inputs.known_lists import identify_known_list
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.prompt_schedules import (
-    CHUNK_COLUMNS,
-    TimedText,
+    SCHEDULE_COLUMNS,
+    Generator,
+    Schedule,
+    Switches,
     compute_text_changes,
     describe_default_interval,
+    has_durations,
     normalize_integer,
+    parse_durations,
     parse_schedule,
 )
 from bench.inputs.tables.columns import TableSchema
@@ -46,7 +51,7 @@ PROMPT_LIST_SCHEMA = TableSchema(
     "prompt list",
     (
         *("prompt", "score_prompt", "style", "auxiliary_info", "dimension", "id", "tags"),
-        *("prompts", "prompt_index", "at", *CHUNK_COLUMNS),
+        *("prompt_index", "at", *SCHEDULE_COLUMNS),
     ),
     ("prompt", "prompts"),
 )
@@ -54,7 +59,7 @@ PROMPT_LIST_SCHEMA = TableSchema(
 VIDEO_LIST_FILE = "videos.txt"
 """A file next to a prompt list that names the video of each line, as in many training datasets."""
 
-SETTINGS_EXTENSIONS = (".json", ".yaml", ".yml")
+SETTINGS_EXTENSIONS = (".json", *YAML_EXTENSIONS)
 """Extensions of the files in which generators store a video's settings, including its prompt."""
 
 MAX_FILE_NAME_LENGTH = 255
@@ -77,7 +82,7 @@ class ListedPrompt:
         cells: the entry's other short values, by column. One of them may name its video.
     """
 
-    texts: tuple[TimedText, ...]
+    texts: Schedule
     id: str = ""
     tags: tuple[str, ...] = ()
     score_prompt: str = ""
@@ -147,22 +152,26 @@ def load_prompts(
                 )
             prompt_id = f"{prompt_id}-{number}"  # Two different ids became equal when they were sanitized.
         changes = compute_text_changes(entry.texts, fps, switch_every, entry.where, num_frames)
-        prompts[prompt_id] = Prompt(prompt_id, entry.text, entry.tags, changes, entry.score_prompt, entry.style)
+        prompt = Prompt(prompt_id, entry.text, entry.tags, score_prompt=entry.score_prompt, style=entry.style)
+        prompts[prompt_id] = Switches.of(entry.texts, changes).apply(prompt)
     return PromptSet(label, tuple(prompts.values()))
 
 
-def read_prompts(source: str | Sequence[str], score_prompt: str | Sequence[str] = "") -> tuple[ListedPrompt, ...]:
+def read_prompts(
+    source: str | Sequence[str], score_prompt: str | Sequence[str] = "", one_video: bool = False
+) -> tuple[ListedPrompt, ...]:
     """Return all entries of a prompt list, including duplicates.
 
     Args:
-        source: the name of a packaged set, the path of a table, a folder with one `.txt` file per prompt, one prompt
-            of several words, or a sequence of prompts.
+        source: the name of a packaged set, the path of a table, a folder with one file per prompt, one prompt of
+            several words, or a sequence of prompts.
         score_prompt: an optional second list. The videos of the n-th prompt are scored against its n-th entry.
+        one_video: whether `prompts = [...]` lists the consecutive prompts of one video, as in SVI.
 
     Raises:
         ConfigError: the source is unknown, unreadable or empty, or the two lists differ in length.
     """
-    entries = _parse_rows(_read_rows(source), source if isinstance(source, str) else INLINE_PROMPTS_LABEL)
+    entries = _parse_rows(_read_rows(source, one_video), source if isinstance(source, str) else INLINE_PROMPTS_LABEL)
     return tuple(attach_score_prompts(score_prompt, entries, "prompts"))
 
 
@@ -207,19 +216,18 @@ def _choose_label(source: str | Sequence[str], entries: Sequence[ListedPrompt]) 
     return identify_known_list([segment.text for segment in entry.texts] for entry in entries) or Path(source).name
 
 
-def _read_rows(source: str | Sequence[str]) -> Sequence[Row]:
+def _read_rows(source: str | Sequence[str], one_video: bool = False) -> Sequence[Row]:
     if not isinstance(source, str):
         return [build_row(f"prompt {n}", {"prompt": text}, {"prompt": "prompt"}) for n, text in enumerate(source, 1)]
     if source in list_packaged_sets():
         with resources.as_file(resources.files("prompts").joinpath(f"{source}.jsonl")) as file:
             return read_table(file, PROMPT_LIST_SCHEMA).rows
     path = Path(source)
-    if path.is_dir() and (captions := [str(file) for file in path.glob("*.txt") if is_visible(file.name)]):
-        return [
-            Row(str(file), {"prompt": read_caption(file), "id": file.stem}, {"id": file.stem, "video": file.name})
-            for file in map(Path, natural_order(captions).names)
-        ]
+    if os.path.isdir(path) and (rows := _read_caption_folder(path)):  # noqa: PTH112 - Path.is_dir raises for long names.
+        return rows
     if path.suffix.lower() in TABLE_EXTENSIONS:
+        if schedule := read_generator_file(path, one_video):
+            return [Row(source, {"schedule": schedule}, {})]
         return _attach_video_names(read_table(path, PROMPT_LIST_SCHEMA).rows, path.with_name(VIDEO_LIST_FILE))
     if _is_inline_prompt(source):
         log_message(f"note: one prompt for all: {escape_text(source)}")
@@ -232,6 +240,22 @@ def _read_rows(source: str | Sequence[str]) -> Sequence[Row]:
         f"unknown prompts {source!r}: give one of {', '.join(list_packaged_sets())}, a file "
         f"({', '.join(TABLE_EXTENSIONS)}), or one prompt of several words"
     )
+
+
+def _read_caption_folder(folder: Path) -> list[Row]:
+    """Return one row per file: `a.txt` or `a_prompts.txt`, else SVI's `a/prompt.txt`, else DiTCtrl's `a.yaml`."""
+    for pattern in ("*.txt", f"*/{SVI_FILE}", "*.yaml"):
+        files = [str(file) for file in folder.glob(pattern) if all(map(is_visible, file.relative_to(folder).parts))]
+        if files:
+            break
+    rows = []
+    for file in map(Path, natural_order(files).names):
+        schedule = read_caption_schedule(file)
+        name = file.stem if file.parent == folder else file.parent.name
+        if schedule and schedule[0].generator is Generator.LONGLIVE_2:
+            name = file.name.removesuffix(LONGLIVE_SUFFIX)
+        rows.append(Row(str(file), {"schedule": schedule, "id": name}, {"id": name, "video": f"{name}{file.suffix}"}))
+    return rows
 
 
 def _attach_video_names(rows: Sequence[Row], file: Path) -> Sequence[Row]:
@@ -257,13 +281,15 @@ def _parse_rows(rows: Sequence[Row], source: str) -> list[ListedPrompt]:
     if any({"group", "prompt_index"} & row.known.keys() or {"at", "id"} <= row.known.keys() for row in rows):
         rows = _merge_schedule_rows(rows)
     entries = [_parse_row(row) for row in rows]
+    if any(entry.texts[0].generator is Generator.INFINITY_ROPE for entry in entries):
+        entries = [_remove_duration(entry) for entry in entries]
     if not entries:
         raise ConfigError(f"{source} contains no prompts. Write one prompt per line")
     if all(" " not in entry.text and _FILE_EXTENSION.search(entry.text) for entry in entries):
         raise ConfigError(
             f"{source} lists files, such as {entries[0].text[:40]!r}, instead of prompts. Give a list of prompts"
         )
-    tags: dict[tuple[TimedText, ...], dict[str, None]] = defaultdict(dict)  # The inner dicts are ordered sets.
+    tags: dict[Schedule, dict[str, None]] = defaultdict(dict)  # The inner dicts are ordered sets.
     for entry in entries:
         tags[entry.texts] |= dict.fromkeys(entry.tags)
     styles = {entry.texts: entry.style for entry in reversed(entries) if entry.style}
@@ -271,6 +297,13 @@ def _parse_rows(rows: Sequence[Row], source: str) -> list[ListedPrompt]:
         replace(entry, tags=tuple(tags[entry.texts]), style=entry.style or styles.get(entry.texts, ""))
         for entry in entries
     ]
+
+
+def _remove_duration(entry: ListedPrompt) -> ListedPrompt:
+    """Remove the duration from a single prompt, such as `a fox[40s]`, in a list of Infinity-RoPE."""
+    if len(entry.texts) > 1 or not has_durations(entry.text, in_such_list=True):
+        return entry
+    return replace(entry, texts=parse_durations(entry.text, entry.where))
 
 
 def _merge_schedule_rows(rows: Sequence[Row]) -> list[Row]:
@@ -290,14 +323,18 @@ def _merge_schedule_rows(rows: Sequence[Row]) -> list[Row]:
     merged = []
     for segments in rows_by_video.values():
         segments.sort(key=lambda segment: segment[0])
-        schedule = [{"text": row.known.get("prompt"), "at": row.known.get("at", "")} for _, row in segments]
+        schedule = [
+            {"text": row.known.get("prompt"), "at": row.known.get("at", ""), "cut": row.known.get("cut")}
+            for _, row in segments
+        ]
         first_row = segments[0][1]
-        merged.append(replace(first_row, known={**first_row.known, "prompts": schedule}))
+        merged.append(replace(first_row, known={**first_row.known, "prompts": schedule, "cut": False}))
     return merged
 
 
 def _parse_row(row: Row) -> ListedPrompt:
-    schedule = tuple(replace(segment, text=segment.text.strip()) for segment in parse_schedule(row.known, row.where))
+    parsed = row.known.get("schedule") or parse_schedule(row.known, row.where)
+    schedule = tuple(replace(segment, text=segment.text.strip()) for segment in parsed)
     if not schedule:
         raise ConfigError(f"{row.where}: no `prompt`. Enter one, or delete the entry")
     tags = _parse_tags(row)
@@ -348,25 +385,39 @@ def _sanitize_id(prompt_id: str) -> str:
 
 
 def find_caption_file(video: Path) -> Path | None:
-    """Return the caption file of `a.mp4`, if there is one: `a.txt`, `a.mp4.txt`, `a.caption`, `a.json` or `a.yaml`."""
-    extensions = (".txt", f"{video.suffix}.txt", ".caption", *SETTINGS_EXTENSIONS)
-    return next((file for file in map(video.with_suffix, extensions) if file.is_file()), None)
+    """Return the caption file of `a.mp4`, if there is one.
+
+    This is `a.txt`, `a.mp4.txt`, `a.caption`, LongLive 2's `a_prompts.txt`, `a.json` or `a.yaml`. For a video that SVI
+    named, it may also be the `prompt.txt` in the same folder.
+    """
+    endings = (".txt", f"{video.suffix}.txt", ".caption", LONGLIVE_SUFFIX, *SETTINGS_EXTENSIONS)
+    names = [f"{video.stem}{ending}" for ending in endings]
+    if SVI_VIDEO_NAME.fullmatch(video.stem):
+        names.append(SVI_FILE)
+    return next(filter(os.path.isfile, map(video.with_name, names)), None)  # Path.is_file raises for long names.
+
+
+def read_caption_schedule(file: Path) -> Schedule:
+    """Return the prompts in the caption file of one video. Settings of no video, or of several, give none.
+
+    Raises:
+        ConfigError: a text file is unreadable or too long for a prompt, or a generator's file is invalid.
+    """
+    if schedule := read_generator_file(file, one_video=True):
+        return schedule
+    if file.suffix.lower() not in SETTINGS_EXTENSIONS:
+        name = f"caption file {escape_text(str(file))}"
+        text, _ = decode_text(read_file_bytes(file, name), name)
+        if len(text) > MAX_TEXT_LENGTH:
+            raise ConfigError(f"{name} has {len(text):,} characters, but the limit is {MAX_TEXT_LENGTH:,}. Shorten it")
+        return parse_schedule({"prompt": " ".join(text.split())}, name)
+    with suppress(ConfigError):  # Such files may contain arbitrary data.
+        rows = read_table(file, PROMPT_LIST_SCHEMA, quiet=True).rows
+        if len(rows) == 1 and isinstance(rows[0].known.get("prompts", rows[0].known.get("prompt")), str | list):
+            schedule = parse_schedule(rows[0].known, rows[0].where)
+    return tuple(replace(segment, text=" ".join(segment.text.split())) for segment in schedule)
 
 
 def read_caption(file: Path) -> str:
-    """Return the prompt in a caption file. A settings file without exactly one prompt gives an empty string.
-
-    Raises:
-        ConfigError: a text file is unreadable, or too long for a prompt.
-    """
-    if file.suffix.lower() in SETTINGS_EXTENSIONS:
-        with suppress(ConfigError):  # Such files may contain arbitrary data.
-            rows = read_table(file, PROMPT_LIST_SCHEMA, quiet=True).rows
-            prompt = rows[0].known.get("prompt") if len(rows) == 1 else None
-            return " ".join(prompt.split()) if isinstance(prompt, str) else ""
-        return ""
-    name = f"caption file {escape_text(str(file))}"
-    text, _ = decode_text(read_file_bytes(file, name), name)
-    if len(text) > MAX_TEXT_LENGTH:
-        raise ConfigError(f"{name} has {len(text):,} characters, but the limit is {MAX_TEXT_LENGTH:,}. Shorten it")
-    return " ".join(text.split())
+    """Return the first prompt in a caption file, or an empty string. See `read_caption_schedule`."""
+    return next((segment.text for segment in read_caption_schedule(file)), "")

@@ -11,10 +11,12 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from enum import StrEnum
 from itertools import pairwise
 from typing import Any
 
+from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.inputs.tables.file_formats import parse_json
 from generators.api import TextChange
@@ -24,6 +26,28 @@ DEFAULT_SWITCH_INTERVAL = "10s"
 
 CHUNK_COLUMNS = ("switch_chunks", "n_chunks")
 """Columns that give switch times in chunks: the chunks at which the prompt changes, and the total number of chunks."""
+
+SCHEDULE_COLUMNS = ("prompts", "cut", *CHUNK_COLUMNS)
+"""The columns that `parse_schedule` reads besides `prompt`."""
+
+CUT_PREFIX = "The scene transitions."
+"""The beginning of a prompt that asks for a cut, as in LongLive 2."""
+
+WAN_FPS = 16
+BLOCK_FRAMES = 12
+"""The frames in a block of three latents, which Self-Forcing and its successors generate at once."""
+
+DEFAULT_DURATION = 10.5
+"""The seconds that a prompt without a duration lasts in Infinity-RoPE."""
+
+_BOOLEANS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False, "": False, "none": False}
+
+_DURATION = r"\[(?P<seconds>\d{1,6}(?:\.\d{0,6})?)\s*s\s*(?P<mark>[#@]?)\]"
+_FINAL_DURATION = re.compile(rf"{_DURATION}[\s.#]*(?=[|;]|\Z)", re.ASCII)
+"""The duration at the end of a prompt of Infinity-RoPE or Echo-Forcing: `[5s]`, `[7.5 s]`, `[10s#]`, `[10s@]`."""
+
+_LONE_HASH = re.compile(r"#(?!\w)")
+"""A cut mark outside the brackets, but not `#1` or a hashtag."""
 
 _SWITCH_TIME = re.compile(
     r"(?P<frames>\d{1,9})|(?P<seconds>\d{1,9}(?:\.\d{1,9})?) ?s|(?P<numerator>\d{1,6})/(?P<denominator>\d{1,6})",
@@ -35,6 +59,15 @@ _EXPORTED_INTEGER = re.compile(r"(?P<digits>\d+)(?:[.,]0{1,2}|[eE]\+?(?P<exponen
 """An integer as spreadsheets and pandas may write it: `42`, `42.0`, `42,00`, `1e3`."""
 
 
+class Generator(StrEnum):
+    """The generators whose own prompt files determine the switch frames, by their names in messages."""
+
+    INFINITY_ROPE = "Infinity-RoPE and Echo-Forcing"
+    LONGLIVE_2 = "LongLive 2"
+    SVI = "Stable Video Infinity"
+    DITCTRL = "DiTCtrl (the middle of each blend)"
+
+
 @dataclass(frozen=True)
 class TimedText:
     """One prompt of a schedule.
@@ -43,17 +76,53 @@ class TimedText:
         at: the start time in frames ("160"), in seconds ("10s") or as a fraction of the video ("3/6"). Empty if the
             list states no time.
         text: the prompt from that time on.
+        cut: whether the switch to this prompt is a requested cut.
+        generator: the generator whose format the schedule has, if any.
+        frame: the frame at which that generator switches to this prompt, if its file alone determines that.
     """
 
     at: str
     text: str
+    cut: bool = False
+    generator: Generator | None = None
+    frame: int = 0
 
 
-def parse_schedule(values: Mapping[str, Any], where: str) -> tuple[TimedText, ...]:
+Schedule = tuple[TimedText, ...]
+
+
+@dataclass(frozen=True)
+class Switches:
+    """The later prompts of a schedule, with their times in frames. `Prompt` describes the fields."""
+
+    changes: tuple[TextChange, ...] = ()
+    cuts: tuple[int, ...] = ()
+    exact: tuple[int, ...] = ()
+    nominal: tuple[int, ...] = ()
+
+    @classmethod
+    def of(cls, schedule: Sequence[TimedText], changes: tuple[TextChange, ...]) -> Switches:
+        """Return the changes together with the cuts that the schedule requests."""
+        return cls(changes, tuple(change.at for change, later in zip(changes, schedule[1:], strict=True) if later.cut))
+
+    @property
+    def frames(self) -> tuple[int, ...]:
+        """The frame at which each later prompt takes effect."""
+        return self.exact or tuple(change.at for change in self.changes)
+
+    def apply(self, prompt: Prompt) -> Prompt:
+        """Return the prompt with these switches."""
+        return replace(
+            prompt, changes=self.changes, cuts=self.cuts, exact_switches=self.exact, nominal_starts=self.nominal
+        )
+
+
+def parse_schedule(values: Mapping[str, Any], where: str) -> Schedule:
     """Return the schedule in a row's `prompts` or `prompt` column. It is empty if the row has no prompt.
 
     A changing prompt is a list such as `["rain", "sun"]` or `[{"at": 0, "text": "rain"}, {"at": "10s", "text":
-    "sun"}]`. A table cell contains the list as JSON or as a Python literal.
+    "sun", "cut": true}]`, or a string such as `rain[10s#] | sun[5s]`. A table cell contains the list as JSON or as a
+    Python literal.
 
     Args:
         values: the row's values by canonical column name.
@@ -63,37 +132,72 @@ def parse_schedule(values: Mapping[str, Any], where: str) -> tuple[TimedText, ..
         ConfigError: the value is neither a string nor a valid schedule.
     """
     value = values.get("prompts", values.get("prompt", ""))
-    if isinstance(value, str) and "prompts" in values and value.startswith("["):
-        (_, value), *surplus = parse_json(value, f"{where}: `prompts`")
-        if surplus:
-            raise ConfigError(f'{where}: `prompts` must be a single list such as ["rain", "sun"]')
+    if "prompts" in values:
+        value = _parse_list_cell(value, "prompts", where)
     if isinstance(value, list):
         schedule = tuple(_parse_segment(item, where) for item in value)
     elif isinstance(value, bool) or not isinstance(value, str | int | float):
         raise ConfigError(f"{where}: `prompt` must be a string, not {value!r}")
+    elif has_durations(str(value)):
+        return parse_durations(str(value), where)
     else:
         schedule = (TimedText("", str(value)),) if str(value).strip() else ()
     if any(segment.at for segment in schedule) and not all(segment.at for segment in schedule[1:]):
         raise ConfigError(f"{where}: only some prompts have a start time. Give `at` for all of them, or for none")
     if schedule and schedule[0].at and convert_to_frame(schedule[0].at, 1, where) != 0:
         raise ConfigError(f"{where}: `at` must be 0 for the first prompt, not {schedule[0].at}")
+    if "cut" in values and len(schedule) > 1:
+        schedule = _apply_cuts(schedule, values["cut"], where)
     return _apply_chunk_times(schedule, values, where) if "switch_chunks" in values else schedule
+
+
+def _parse_list_cell(value: Any, column: str, where: str) -> Any:
+    """Parse a table cell that contains a list. Return any other value unchanged."""
+    if not (isinstance(value, str) and value.startswith("[")):
+        return value
+    (_, parsed), *surplus = parse_json(value, f"{where}: `{column}`")
+    if surplus:
+        raise ConfigError(f"{where}: `{column}` must be a single list")
+    return parsed
 
 
 def _parse_segment(item: Any, where: str) -> TimedText:
     fields = {"text": item} if isinstance(item, str) else item
-    if isinstance(fields, dict) and fields.keys() <= {"at", "text", "prompt"}:
+    if isinstance(fields, dict) and fields.keys() <= {"at", "text", "prompt", "cut"}:
         text = fields.get("text", fields.get("prompt"))
         at = fields.get("at", "")
         if isinstance(text, str) and text.strip() and isinstance(at, str | int | float) and at is not True:
-            return TimedText(str(at).strip(), text.strip())
+            is_cut = _parse_cut(fields.get("cut"), where) or text.strip().startswith(CUT_PREFIX)
+            return TimedText(str(at).strip(), text.strip(), is_cut)
     raise ConfigError(
         f'{where}: a changing prompt must be a list of strings, or of objects such as {{"at": "10s", "text": "rain"}}, '
         f"not {str(item)[:60]}"
     )
 
 
-def _apply_chunk_times(schedule: Sequence[TimedText], values: Mapping[str, Any], where: str) -> tuple[TimedText, ...]:
+def _parse_cut(value: Any, where: str) -> bool:
+    is_cut = _BOOLEANS.get(normalize_integer(str(value)).strip().lower())
+    if is_cut is None:
+        raise ConfigError(f"{where}: `cut` must be true or false, not {str(value)[:40]!r}")
+    return is_cut
+
+
+def _apply_cuts(schedule: Schedule, value: Any, where: str) -> Schedule:
+    """Mark cuts from a list with one value per prompt, as in StoryMem, or from one value for all switches."""
+    value = _parse_list_cell(value, "cut", where)
+    marks = value if isinstance(value, list) else [value] * len(schedule)
+    if len(marks) != len(schedule):
+        raise ConfigError(
+            f"{where}: `cut` has {len(marks)} values for {len(schedule)} prompts. Give one per prompt, including the "
+            "first: true if the prompt starts with a cut"
+        )
+    return tuple(
+        replace(segment, cut=_parse_cut(mark, where) or segment.cut)
+        for segment, mark in zip(schedule, marks, strict=True)
+    )
+
+
+def _apply_chunk_times(schedule: Schedule, values: Mapping[str, Any], where: str) -> Schedule:
     """Set start times from chunk indices: `"switch_chunks": [3], "n_chunks": 6` starts the second prompt at "3/6"."""
     starts = re.findall(r"\d+", str(values["switch_chunks"]))
     num_chunks = normalize_integer(str(values.get("n_chunks", "")))
@@ -105,8 +209,55 @@ def _apply_chunk_times(schedule: Sequence[TimedText], values: Mapping[str, Any],
             f"{num_chunks or 'unknown'}"
         )
     return tuple(
-        TimedText(f"{start}/{num_chunks}", segment.text) for start, segment in zip([0, *starts], schedule, strict=True)
+        replace(segment, at=f"{start}/{num_chunks}") for start, segment in zip([0, *starts], schedule, strict=True)
     )
+
+
+def has_durations(line: str, in_such_list: bool = False) -> bool:
+    """Return whether a line has Infinity-RoPE's syntax: a prompt that ends in a duration, followed by `|`.
+
+    In a list with such lines, a duration at the end of the line is enough.
+
+    Example:
+        >>> [has_durations(line) for line in ("rain[5s] | sun", "rain | sun", "a [5s] timer | neon", "A | B [5s]")]
+        [True, False, False, False]
+    """
+    return any(in_such_list or line.startswith("|", match.end()) for match in _FINAL_DURATION.finditer(line))
+
+
+def parse_durations(line: str, where: str) -> Schedule:
+    """Parse a line of Infinity-RoPE or Echo-Forcing. The subtitles after `;` are dropped.
+
+    The marks `#` (a new scene) and `@` (an earlier scene) ask for a cut at the end of their prompt. Each prompt lasts a
+    whole number of blocks, so 10 s are 9.75 s.
+
+    Example:
+        >>> [(later.at, later.frame, later.cut) for later in parse_durations("a[10s#] | b[5s] | c; subtitle", "")[1:]]
+        [('10s', 153, True), ('15s', 225, False)]
+
+    Raises:
+        ConfigError: a prompt is empty, or contains `;`.
+    """
+    prompts, _, subtitles = line.partition(";")
+    if _FINAL_DURATION.search(subtitles):
+        raise ConfigError(
+            f"{where}: a prompt contains `;`, but Infinity-RoPE and Echo-Forcing read the rest of the line as "
+            "subtitles. Remove the `;`, or the text after it if the generator ignored that text"
+        )
+    schedule = []
+    start, num_blocks, is_cut = 0.0, 0, False
+    for part in prompts.strip().removesuffix("|").split("|"):
+        text = _LONE_HASH.sub("", re.sub(_DURATION, "", part)).strip()
+        if not text:
+            raise ConfigError(f"{where}: prompt {len(schedule) + 1} is empty. Write `rain[10s] | sun[10s]`")
+        frame = max(0, BLOCK_FRAMES * num_blocks - 3)
+        schedule.append(TimedText(f"{round(start, 6):.12g}s", text, is_cut, Generator.INFINITY_ROPE, frame))
+        duration = re.search(_DURATION, part)
+        seconds = float(duration["seconds"]) if duration else DEFAULT_DURATION
+        start += seconds
+        num_blocks += max(1, int(seconds * WAN_FPS / BLOCK_FRAMES))
+        is_cut = bool((duration and duration["mark"]) or _LONE_HASH.search(part))
+    return tuple(schedule)
 
 
 def describe_default_interval(schedules: Iterable[Sequence[TimedText]]) -> str:
@@ -149,7 +300,7 @@ def convert_to_frame(time: str, fps: float, where: str, num_frames: int = 0) -> 
         ConfigError: the time has none of these forms.
     """
     match = _SWITCH_TIME.fullmatch(normalize_integer(time))
-    if match is None:
+    if match is None or not int(match["denominator"] or 1):
         raise ConfigError(f'{where}: {time!r} is not a valid time. Give frames (160) or seconds ("10s")')
     if match["numerator"]:
         return round(int(match["numerator"]) * num_frames / int(match["denominator"]))

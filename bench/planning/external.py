@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from bench._system.console import escape_text, to_one_line
+from bench._system.console import WARNING_PREFIX, abbreviate, escape_text, log_message, to_one_line
 from bench.config.catalog import Catalog
 from bench.config.profile import Profile
 from bench.errors import ConfigError, CorruptFileError, raise_if_transient
@@ -16,12 +16,8 @@ from bench.inputs.assignment import Assignment, assign_standalone, assign_to_run
 from bench.inputs.known_lists import identify_known_list
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.method_names import assign_method_names, choose_model_titles
-from bench.inputs.prompt_schedules import (
-    DEFAULT_SWITCH_INTERVAL,
-    TimedText,
-    compute_text_changes,
-    describe_default_interval,
-)
+from bench.inputs.prompt_schedules import Generator
+from bench.inputs.switch_frames import SourceVideo, resolve_switches
 from bench.planning.common_format import VideoSpec, nearly_equal, suggest_format_options
 from bench.planning.grid import Grid, external_key, metric_settings
 from bench.planning.options import ScoreOptions
@@ -32,13 +28,16 @@ from bench.store.files import find_file, path_exists, retry_transient
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, generated_methods
 from bench.store.store import Store
-from metrics.decoding import FrameFormat, probe
+from metrics.decoding import FrameFormat
 from metrics.decoding.headers import count_frames, read_header
 from metrics.decoding.sources import absolute_path, stored_file
 from metrics.errors import VideoError
 
 SAMPLED_HEADERS = 8
 """Number of videos per model whose headers the plan reads to compare formats. The report compares all videos."""
+
+MAX_SWITCH_MESSAGES = 6
+"""Number of distinct notes and warnings on prompt switches that are shown. Each video may have its own schedule."""
 
 
 def video_paths_by_method(store: Store, videos: Sequence[VideoEntry]) -> dict[str, set[Path]]:
@@ -105,8 +104,7 @@ def plan_external(
     if options.rate and options.seams:
         raise ConfigError("--seams and --chunk cannot be combined with --rate, which drops frames. Remove one of them.")
     run, stored_paths = store.info_or_none(), video_paths_by_method(store, videos)
-    timing_note = "" if options.switch_every else describe_default_interval(video.texts for video in videos)
-    videos = [_resolve_prompt_times(video, options) for video in videos]
+    videos = _resolve_prompt_times(videos, options)
     model_titles = choose_model_titles(videos, options.method, stored_paths)
     names = assign_method_names(model_titles, _stored_titles(run))
     titles = {names[title]: title for title in model_titles}
@@ -141,7 +139,7 @@ def plan_external(
         feature_cache=cache_folder() if options.cache else "",
     )
     format_note = _note_format_differences(cells, store)
-    return grid, [note for note in (timing_note, *notes, *duplicate_notes, format_note) if note]
+    return grid, [note for note in (*notes, *duplicate_notes, format_note) if note]
 
 
 def _stored_titles(run: RunInfo | None) -> dict[str, str]:
@@ -151,26 +149,46 @@ def _stored_titles(run: RunInfo | None) -> dict[str, str]:
     return {name: to_one_line(run.method_infos[name].title) if name in run.method_infos else "" for name in run.methods}
 
 
-def _resolve_prompt_times(video: VideoEntry, options: ScoreOptions) -> VideoEntry:
-    """Return the entry with the start times of its prompt segments converted to frame indices."""
-    if not video.texts:
-        return video
-    name, rate = escape_text(video.path), options.rate or video.fps or options.fps
-    has_fractions, count = any("/" in text.at for text in video.texts), 0
+def _resolve_prompt_times(videos: Sequence[VideoEntry], options: ScoreOptions) -> list[VideoEntry]:
+    """Return the entries with their switches in frames. Each distinct note or warning is logged once."""
+    resolved = []
+    names_by_message: dict[str, list[str]] = defaultdict(list)
+    for video in videos:
+        source = _read_source(video, options) if video.texts else None
+        if source is None:
+            resolved.append(video)
+            continue
+        switches, messages = resolve_switches(video.texts, source, options.switch_every)
+        if video.score_prompt or video.style:
+            messages.append("warning: with a scoring prompt or a style, the metrics ignore the prompt switches")
+        for message in messages:
+            names_by_message[message].append(source.name)
+        resolved.append(replace(video, switches=switches))
+    warnings_first = sorted(names_by_message, key=lambda message: not message.startswith(WARNING_PREFIX))
+    for message in warnings_first[:MAX_SWITCH_MESSAGES]:
+        names = names_by_message[message]
+        applies_to_all = len(names) == len(videos)
+        log_message(
+            message
+            if applies_to_all and not message.startswith(WARNING_PREFIX)
+            else f"{message} ({abbreviate(names, 2)})"
+        )
+    if (num_hidden := len(warnings_first) - MAX_SWITCH_MESSAGES) > 0:
+        log_message(f"note: {num_hidden} more messages on prompt switches; --dry-run lists the switches of each video")
+    return resolved
+
+
+def _read_source(video: VideoEntry, options: ScoreOptions) -> SourceVideo | None:
+    """Return a video's frame rate and length, or None if it is unreadable. Scoring reports the error later."""
     try:
-        if not rate:
-            properties = probe(video.path)
-            rate = properties.fps if properties.fps_known else 0.0
-        if has_fractions:
-            count = count_frames(video.path, _target_format(video, options))
-    except (OSError, VideoError) as error:  # Scoring reports this error for the video.
+        header = read_header(video.path)
+        # Without an exact header, only times that are relative to the length justify decoding the video.
+        is_relative = any("/" in segment.at or segment.generator is Generator.SVI for segment in video.texts)
+        num_frames = count_frames(video.path) if is_relative and not header.exact else header.num_frames
+    except (OSError, VideoError) as error:
         raise_if_transient(error)
-        return replace(video, texts=())
-    start_times = [text.at or options.switch_every or DEFAULT_SWITCH_INTERVAL for text in video.texts[1:]]
-    if not rate and any(start_time.endswith("s") for start_time in start_times):
-        raise ConfigError(f"{name} has no frame rate, but its prompt changes are given in seconds. Pass --fps.")
-    changes = compute_text_changes(video.texts, rate, options.switch_every, name, count)
-    return replace(video, texts=(video.texts[0], *(TimedText(str(change.at), change.text) for change in changes)))
+        return None
+    return SourceVideo(escape_text(video.path), video.fps or options.fps or header.fps, num_frames, options.rate)
 
 
 def _build_cells(

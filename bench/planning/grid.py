@@ -24,7 +24,7 @@ from typing import Any
 
 import msgspec
 
-from bench._system.console import escape_text
+from bench._system.console import escape_text, log_message
 from bench.config.catalog import CLASS_KEY, Catalog, find_section, strip_description
 from bench.config.profile import Profile, RunSettings, Settings
 from bench.config.prompt import Prompt, PromptSet
@@ -167,6 +167,16 @@ def choose_prompts(
     return PromptSet(f"first {count} of {prompt_set.label}", prompt_set.prompts[:count])
 
 
+def _warn_about_late_switches(prompt_set: PromptSet, num_frames: int) -> None:
+    late = [prompt for prompt in prompt_set.prompts if prompt.changes and prompt.changes[-1].at >= num_frames]
+    if late:
+        log_message(
+            f"warning: {len(late)} of {len(prompt_set.prompts)} prompts switch beyond the end of a video with "
+            f"{num_frames} frames, such as {late[0].id} at frame {late[0].changes[-1].at}. Raise --frames, or switch "
+            "earlier with --switch-every or in the list"
+        )
+
+
 def plan(
     catalog: Catalog,
     profile: Profile,
@@ -183,6 +193,7 @@ def plan(
     _reject_unknown_sections(catalog, profile)
     names = catalog.choose_methods(methods, profile.run.also)
     prompt_set = choose_prompts(prompts, profile, switch_every, score_prompt)
+    _warn_about_late_switches(prompt_set, profile.video.num_frames)
     start, start_identity = _start_settings(catalog, profile)
     method_settings = {
         name: _resolve_and_validate(

@@ -120,7 +120,11 @@ def _pair_by_ids(videos: VideoNames, cells: Sequence[str], texts: Sequence[str])
         trailing_numbers = [token for token in tokens[stop:] if token.isdecimal()]
         prompts.append(prompt_by_key.get(" ".join(tokens[start:stop]), ""))
         seeds.append(trailing_numbers[0] if len(trailing_numbers) == 1 else "")
-        templates.add(tuple("#" if token.isdecimal() else token for token in (*tokens[:start], "", *tokens[stop:])))
+        before, after = tokens[:start], tokens[stop:]
+        for repeat_start, repeat_stop in spans:  # `fox_0301/i2v_fox` has the id twice.
+            if repeat_start >= stop and tokens[repeat_start:repeat_stop] == tokens[start:stop]:
+                after = (*tokens[stop:repeat_start], *tokens[repeat_stop:])
+        templates.add(tuple("#" if token.isdecimal() else token for token in (*before, "", *after)))
     if len(templates) > 1:  # `clip` and `clip (3)` are not two samples of the id `clip`.
         return Pairing(())
     return Pairing(tuple(prompts), tuple(seeds) if all(seeds) else (), BY_LIST)

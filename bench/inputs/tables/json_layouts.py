@@ -52,7 +52,8 @@ def _read_pandas_layout(document: Entry, schema: TableSchema, is_json_lines: boo
     values = list(document.values())
     if all(isinstance(value, dict) for value in values) and any(map(schema.match_exact, document)):
         return [{column: cells.get(label) for column, cells in document.items()} for label in values[0]]
-    if is_json_lines or not all(isinstance(value, list) for value in values):
+    is_one_schedule = {"prompts", "cut"} <= document.keys()
+    if is_json_lines or is_one_schedule or not all(isinstance(value, list) for value in values):
         return []
     if {"columns", "data"} <= document.keys():
         return [dict(zip(map(str, document["columns"]), row, strict=False)) for row in document["data"]]

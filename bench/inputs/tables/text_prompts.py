@@ -22,6 +22,7 @@ from itertools import accumulate, groupby, pairwise
 from typing import Any
 
 from bench.errors import ConfigError
+from bench.inputs.prompt_schedules import has_durations
 from bench.inputs.tables.file_formats import PADDING_CHARS
 
 VIDEO_SEPARATOR = "###"
@@ -283,7 +284,7 @@ def _split_video_names(texts: Sequence[str]) -> ParsedColumns:
 def _split_fields(texts: Sequence[str], where: str) -> ParsedColumns:
     """Split the lines into fields, if all lines contain one of the `FIELD_SEPARATORS` equally often."""
     separator = next((candidate for candidate in FIELD_SEPARATORS if all(candidate in text for text in texts)), "")
-    if len(texts) < 2 or not separator:
+    if len(texts) < 2 or not separator or (separator == "|" and any(map(has_durations, texts))):
         return {}
     rows = [[cell.strip(PADDING_CHARS) for cell in text.split(separator)] for text in texts]
     if len(set(map(len, rows))) != 1:

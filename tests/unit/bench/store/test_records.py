@@ -52,7 +52,8 @@ def test_a_record_round_trips_unchanged(path: Path) -> None:
     record = read_record(path)
     write_record(path, record)
     before, after = json.loads(OLD.read_text()), json.loads(path.read_text())
-    before["prompt"] |= {"changes": [], "score_prompt": "", "style": "", "cuts": [], "exact_switches": []}  # new fields
+    before["prompt"] |= {"changes": [], "score_prompt": "", "style": ""}  # fields added since then
+    before["prompt"] |= {"cuts": [], "exact_switches": [], "nominal_starts": []}
     for score in before["scores"].values():
         score |= {"traceback": "", "text": "", "stated_fps": 0.0, "profile": "", "reference": "", "switches": ""}
     scuts = before["scores"]["scuts"]  # the detector's version is also stored in the settings
