@@ -22,7 +22,14 @@ from pkgutil import resolve_name
 from typing import Any, Literal, get_args
 
 Trait = Literal[
-    "stability", "guard", "won_by_frozen", "shows_motion", "adjacent_frames", "single_shot", "published_with_raft"
+    "stability",
+    "guard",
+    "won_by_frozen",
+    "shows_motion",
+    "adjacent_frames",
+    "compares_with_start",
+    "counts_cuts",
+    "published_with_raft",
 ]
 """A fact about a metric that decides how reports rank it.
 
@@ -31,7 +38,8 @@ Trait = Literal[
 - won_by_frozen: A frozen video gets the best score.
 - shows_motion: It exposes a frozen video.
 - adjacent_frames: It compares adjacent frames without optical flow, and therefore improves with the frame rate.
-- single_shot: A cut worsens the score, so prompts that request a cut are left out of the tests.
+- compares_with_start: It compares a video with its beginning, so it is not ranked if the prompt changes.
+- counts_cuts: A cut worsens the score, so it is not ranked if a prompt requests one.
 - published_with_raft: Papers compute it with RAFT's optical flow.
 """
 
