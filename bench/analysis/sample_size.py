@@ -49,13 +49,17 @@ def count_prompts_needed(difference: float, std: float, tests: int) -> int | Non
     return max(fewest_prompts(tests), math.ceil(root**2))
 
 
-def estimate_prompts_needed(difference: float, std: float, prompts: int, tests: int) -> PromptEstimate | None:
+def estimate_prompts_needed(
+    difference: float | None, std: float | None, prompts: int, tests: int
+) -> PromptEstimate | None:
     """Estimate the number of prompts from a difference that was measured on `prompts` prompts and is not significant.
 
     The range follows from the confidence interval of the effect size d, whose variance is 1 / n + d² / (2 (n - 1)).
-    The result is None if the difference is 0, or if there are fewer than `MIN_PILOT_PROMPTS` prompts.
+    The result is None if the difference is 0 or undefined, or if there are fewer than `MIN_PILOT_PROMPTS` prompts.
     """
-    needed = count_prompts_needed(difference, std, tests) if prompts >= MIN_PILOT_PROMPTS else None
+    if difference is None or std is None or not math.isfinite(difference + std) or prompts < MIN_PILOT_PROMPTS:
+        return None
+    needed = count_prompts_needed(difference, std, tests)
     if needed is None:
         return None
     size = abs(difference)
@@ -69,18 +73,17 @@ def estimate_prompts_needed(difference: float, std: float, prompts: int, tests: 
 
 def describe_prompts_needed(difference: float | None, std: float | None, prompts: int, tests: int) -> str:
     """Return `estimate_prompts_needed` in words, to follow "80% power takes". Empty if there is no estimate."""
-    if difference is None or std is None or not math.isfinite(difference + std):
-        return ""
     estimate = estimate_prompts_needed(difference, std, prompts, tests)
-    if estimate is None:
-        return ""
+    return format_estimate(estimate) if estimate else ""
+
+
+def format_estimate(estimate: PromptEstimate) -> str:
+    """Return an estimate in words, with its range."""
     needed, low = _format_count(estimate.prompts), _format_count(estimate.low)
-    if estimate.high is None:
-        spread = f"{low} or more, and there may be no difference"
-    elif (high := _format_count(estimate.high)) != low:
-        spread = f"{low} to {high}"
-    else:
-        spread = f"it rests on {prompts} prompts"
+    high = estimate.high and _format_count(estimate.high)
+    if high == low:
+        return f"about {needed} prompts (a rough estimate)"
+    spread = f"{low} to {high}" if high else f"{low} or more, and there may be no difference"
     return f"about {needed} prompts (a rough estimate: {spread})"
 
 

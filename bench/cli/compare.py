@@ -20,6 +20,7 @@ STANDARD_OUTPUT = "-"
     cls=Command,
     short_help="Test whether a new version of a model is worse.",
     examples=[
+        "compare baseline ours",
         "compare results/v1 results/v2 --fail-if-worse",
         "compare results/all:old results/all:new --margin mawe=5%",
         "compare results/fp16 results/int8 --frame-by-frame --margin psnr=30",
@@ -30,7 +31,11 @@ STANDARD_OUTPUT = "-"
 @click.option(
     "--metrics", default="", metavar="A,B", help="Metrics to compare. Default: all metrics in OLD that rank models."
 )
-@click.option("--fail-if-worse", is_flag=True, help="Exit with 1 if NEW is significantly worse or scores are missing.")
+@click.option(
+    "--fail-if-worse",
+    is_flag=True,
+    help="Exit with 1 if NEW is significantly worse, has newly broken videos, or lacks scores.",
+)
 @click.option(
     "--margin",
     default="",
@@ -72,7 +77,7 @@ def compare(
     """Test whether NEW is worse than OLD, on videos with the same prompts and seeds.
 
     OLD and NEW are results folders, or .zip files from `report --bundle`. Append :MODEL to select one model, as in
-    results/ours:svd.
+    results/ours:svd. A model name alone refers to the latest folder under results/.
 
     Without NEW, estimate how many prompts are needed to detect the loss given in --margin.
     """

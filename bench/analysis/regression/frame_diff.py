@@ -11,8 +11,8 @@ import numpy as np
 
 from bench.analysis.leaderboard.fidelity import MIN_MATCHING_PSNR
 from bench.analysis.regression import runs
-from bench.analysis.regression.gate import Change, CompareOptions, Margin, VersionComparison, assemble_comparison
-from bench.analysis.regression.metric_comparison import MarginTest, MetricComparison
+from bench.analysis.regression.gate import CompareOptions, VersionComparison, assemble_comparison
+from bench.analysis.regression.metric_comparison import Margin, MarginTest, MetricComparison
 from bench.analysis.regression.runs import OLD
 from bench.analysis.results import Results
 from bench.analysis.stats.significance import PairedTest
@@ -60,12 +60,8 @@ def compare_videos(old: str, new: str, options: CompareOptions) -> VersionCompar
         if old_video.status == new_video.status == "ok"
     ]
     missing = len(runs.version_videos(results, OLD)) + results.count_pending(OLD) - len(pairs)
-    gaps = (
-        (f"videos are missing: {missing} of {runs.version_title(results, OLD)} have no finished pair",)
-        if missing
-        else ()
-    )
-    changes = []
+    gaps = (f"{missing} of the videos of {runs.version_title(results, OLD)} have no finished pair",) if missing else ()
+    comparisons = []
     notes = list[str]()
     for metric, margin in zip(metrics, margins.values(), strict=True):
         scores = [
@@ -75,12 +71,12 @@ def compare_videos(old: str, new: str, options: CompareOptions) -> VersionCompar
             )
             for old_video, new_video in pairs
         ]
-        change = _compute_change(metric, scores, margin.size)
-        failures = change.failures if options.allow_missing and pairs else (*gaps, *change.failures)
-        changes.append(change._replace(failures=failures, lacks=(*gaps, *change.lacks)))
+        comparison = _compare_pooled_scores(metric, scores, margin)
+        with_gaps = replace(comparison, missing=gaps)
+        lacks = comparison.lacks if options.allow_missing and pairs else with_gaps.lacks
+        comparisons.append(replace(with_gaps, failures=(*lacks, *comparison.failures)))
         notes += _describe_worst_pair(metric.info, scores, margin.size)
-    objects = [_to_metric_comparison(*row) for row in zip(metrics, margins.values(), changes, strict=True)]
-    return assemble_comparison(results, changes, notes, objects)
+    return assemble_comparison(results, comparisons, notes)
 
 
 def _pair_videos(records: Sequence[Record]) -> list[tuple[Record, Record]]:
@@ -104,41 +100,35 @@ def _pair_videos(records: Sequence[Record]) -> list[tuple[Record, Record]]:
     return pairs
 
 
-def _to_metric_comparison(metric: Fidelity, margin: Margin, change: Change) -> MetricComparison:
-    """Convert a table row to an element of `VersionComparison.metrics`. Fidelity has no paired test."""
-    return MetricComparison(
-        metric.info,
-        change.old,
-        change.new,
-        change.videos,
-        test=PairedTest(None, None, None, None, change.prompts, exact=True),
-        p=None,
-        smallest=None,
-        margin=MarginTest(margin, margin.size, shown=bool(change.margin_kept), prompts=None),
-        failures=change.failures,
-        verdict=change.verdict,
-    )
-
-
-def _compute_change(metric: Fidelity, scores: Sequence[tuple[Record, Score]], limit: float) -> Change:
-    """Return the table row of a metric. The old value is a perfect match, and the new value pools all pairs."""
-    info = metric.info
+def _compare_pooled_scores(
+    metric: Fidelity, scores: Sequence[tuple[Record, Score]], margin: Margin
+) -> MetricComparison:
+    """Compare the pooled value of all pairs with the margin, without a test. The old value is a perfect match."""
+    limit = margin.size
     perfect = _pool_series(metric, [[metric.equal]])
     compared = [(record, score) for record, score in scores if score.value is not None]
-    lacks = tuple(dict.fromkeys(f"cannot be compared: {score.reason}" for _, score in scores if score.value is None))
-    row = Change(info.name, "not compared", perfect, None, margin=limit, failures=lacks, lacks=lacks)
-    row = row._replace(title=info.title, unit=info.unit, better=info.better)
-    if not compared:
-        return row
-    value = _pool_series(metric, [score.series[metric.column] for _, score in compared])
-    is_within_margin = value >= limit if info.better == "higher" else value <= limit
-    return row._replace(
-        verdict="worse" if not is_within_margin else "equal" if value == perfect else "not worse",
-        new=value,
-        prompts=len({record.prompt_key for record, _ in compared}),
+    prompts = len({record.prompt_key for record, _ in compared})
+    comparison = MetricComparison(
+        metric.info,
+        old=perfect,
+        new=None,
         videos=len(compared),
-        margin_kept=is_within_margin,
-        failures=lacks if is_within_margin else (*lacks, f"{value:.4g} is beyond the margin of {limit:g}"),
+        test=PairedTest(None, None, None, None, prompts, exact=True),
+        p=None,
+        smallest=None,
+        obstacle="; ".join(dict.fromkeys(score.reason for _, score in scores if score.value is None)),
+        margin=MarginTest(margin, limit, shown=False, prompts=None),
+    )
+    if not compared:
+        return comparison
+    value = _pool_series(metric, [score.series[metric.column] for _, score in compared])
+    is_within_margin = value >= limit if metric.info.better == "higher" else value <= limit
+    return replace(
+        comparison,
+        new=value,
+        verdict="worse" if not is_within_margin else "equal" if value == perfect else "not worse",
+        margin=MarginTest(margin, limit, shown=is_within_margin, prompts=None),
+        failures=() if is_within_margin else (f"{value:.4g} is beyond the margin of {limit:g}",),
     )
 
 

@@ -11,12 +11,13 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 import pandas as pd
 
 from bench._system.console import split_commas
+from bench.analysis.broken import describe_broken_videos
 from bench.analysis.dataframes.comparisons import (
     censor_stable_times,
     compare_pairs,
@@ -27,10 +28,12 @@ from bench.analysis.dataframes.comparisons import (
 from bench.analysis.leaderboard.columns import is_stable_time
 from bench.analysis.leaderboard.flags import find_static_flag
 from bench.analysis.regression import runs
-from bench.analysis.regression.added_metrics import ADDED_METRICS, describe_too_few_prompts, drop_unscored, is_added
-from bench.analysis.regression.metric_comparison import Margin, MarginTest, MetricComparison, Verdict
+from bench.analysis.regression.added_metrics import ADDED_METRICS, describe_too_few_prompts, drop_unusable, is_added
+from bench.analysis.regression.broken_videos import compare_broken_videos
+from bench.analysis.regression.metric_comparison import Change, Margin, MarginTest, MetricComparison, Verdict
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.results import Results
+from bench.analysis.sample_size import count_prompts_needed, estimate_prompts_needed, format_estimate
 from bench.analysis.sources import Sources
 from bench.analysis.stats.intervals import (
     DECIBELS,
@@ -49,9 +52,9 @@ from bench.analysis.stats.significance import (
     fewest_prompts,
     mean_per_prompt,
     paired_tests,
-    prompts_needed,
 )
 from bench.analysis.temporal.derived_scores import BLUR, EXPOSURE, NOISE
+from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.errors import ConfigError
 from metrics.api import MetricInfo
 
@@ -73,7 +76,7 @@ MIN_VISIBLE_LOSS = {EXPOSURE: 0.4, NOISE.name: 0.25, BLUR.name: 0.1}
 Smaller losses are invisible, and re-encoding alone can cause them.
 """
 
-MIN_RESOLVABLE_LOSS = {"degradation": 0.2, "stagnation": 5.0, "stable_time": 0.5}
+MIN_RESOLVABLE_LOSS = {"degradation": 0.2, "stagnation": 5.0, "stable_time": 0.5, "switch_jump": 0.1}
 """The smallest loss that these built-in metrics can resolve. Does not apply to plugins of the same names."""
 
 NO_GAIN_METRICS = frozenset({NOISE.name, BLUR.name})
@@ -119,43 +122,6 @@ class CompareOptions:
         return metric in self.margins or (not self.margins if self.fail_if_worse is None else self.fail_if_worse)
 
 
-class Change(NamedTuple):
-    """A row of `VersionComparison.table`: one metric, over the videos for which both versions have a value.
-
-    Attributes:
-        old, new: The means of the two versions.
-        difference, low, high, p, p_holm: The paired test of new minus old.
-        smallest: The minimum detectable difference at 80 % power.
-        margin: The largest accepted loss, in the metric's unit.
-        failures: Why the gate fails on this metric.
-        lacks: Why scores are missing or cannot be compared.
-        interval: How `low` and `high` were computed. "sign-flip" is the interval that agrees with `p_holm`. Where that
-            interval is unbounded or a single point, "bootstrap" is the uncorrected 95 % bootstrap interval, which is
-            too narrow with fewer than ten prompts and does not affect the verdict. An empty string means no interval.
-    """
-
-    metric: str
-    verdict: Verdict
-    old: float | None
-    new: float | None
-    difference: float | None = None
-    low: float | None = None
-    high: float | None = None
-    p: float | None = None
-    p_holm: float | None = None
-    smallest: float | None = None
-    prompts: int = 0
-    videos: int = 0
-    margin: float | None = None
-    margin_kept: bool | None = None
-    failures: tuple[str, ...] = ()
-    lacks: tuple[str, ...] = ()
-    title: str = ""
-    unit: str = ""
-    better: str = ""
-    interval: str = ""
-
-
 @dataclass(frozen=True)
 class VersionComparison:
     """The comparison of two versions of a model on the same prompts and seeds.
@@ -163,7 +129,7 @@ class VersionComparison:
     Attributes:
         old: The name of the old version.
         new: The name of the new version.
-        table: One `Change` per metric.
+        table: One `Change` per metric. If any video is broken, the first row is `broken_videos`.
         pairs: Number of videos that both versions have.
         prompts: Number of distinct prompts among these videos.
         only_old: Number of videos that only the old version has.
@@ -194,7 +160,7 @@ class VersionComparison:
 
     @property
     def passed(self) -> bool:
-        """True if no metric is visibly worse, every margin is met, and no score is missing."""
+        """True if there is no newly broken video, visibly worse metric, missed margin or missing score."""
         return not self.failures
 
 
@@ -206,26 +172,25 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     """
     results = Results(runs.add_derived_metrics(versions))
     runs.pair_videos(results)  # raises if the versions have no video in common
-    selected, notes = drop_unscored(results, choose_metrics(results, options), options.named)
+    selected, notes = drop_unusable(results, choose_metrics(results, options), options.named)
     if not selected:
         raise ConfigError(" ".join(("The two versions have no ranking metric in common.", *notes)))
-    static_note = _describe_static_videos(results)
-    comparisons = _compare_metrics(results, selected, options, still=bool(static_note))
+    no_gain_note = _explain_no_gain(results)
+    comparisons = _compare_metrics(results, selected, options, no_gain=bool(no_gain_note))
     if _is_undecidable(comparisons):
-        subset = _compare_decidable_subset(results, selected, options, still=bool(static_note))
+        subset = _compare_decidable_subset(results, selected, options, no_gain=bool(no_gain_note))
         if subset:
             kept = [comparison.metric for comparison in subset]
             dropped = [metric for metric in selected if metric not in kept]
             prompts = max(comparison.test.n for comparison in comparisons)
             notes.append(describe_too_few_prompts(dropped, prompts, fewest_prompts(_count_tests(comparisons))))
             comparisons = subset
-    if static_note:
-        notes.append(static_note)
-    return assemble_comparison(results, [_table_row(comparison) for comparison in comparisons], notes, comparisons)
+    notes += describe_broken_videos(results.records)
+    return assemble_comparison(results, comparisons, [*notes, *filter(None, [no_gain_note])])
 
 
 def _compare_decidable_subset(
-    results: Results, metrics: Sequence[MetricInfo], options: CompareOptions, *, still: bool
+    results: Results, metrics: Sequence[MetricInfo], options: CompareOptions, *, no_gain: bool
 ) -> list[MetricComparison]:
     """Compare the established metrics and as many added ones as the number of prompts allows.
 
@@ -235,12 +200,12 @@ def _compare_decidable_subset(
     kept = [metric for metric in metrics if metric not in optional]
     if not optional or not kept:
         return []
-    best = _compare_metrics(results, kept, options, still=still)
+    best = _compare_metrics(results, kept, options, no_gain=no_gain)
     if _is_undecidable(best):
         return []
     for candidate in sorted(optional, key=lambda metric: ADDED_METRICS.index(metric.name)):
         extended = [metric for metric in metrics if metric in kept or metric == candidate]
-        comparisons = _compare_metrics(results, extended, options, still=still)
+        comparisons = _compare_metrics(results, extended, options, no_gain=no_gain)
         if not _is_undecidable(comparisons):
             kept = extended
             best = comparisons
@@ -264,7 +229,7 @@ def _has_too_few_prompts(comparison: MetricComparison, num_tests: int) -> bool:
 
 
 def _compare_metrics(
-    results: Results, metrics: Sequence[MetricInfo], options: CompareOptions, *, still: bool
+    results: Results, metrics: Sequence[MetricInfo], options: CompareOptions, *, no_gain: bool
 ) -> list[MetricComparison]:
     """Test metrics as one Holm family, and decide on which of them the gate fails."""
     paired = [*chain(*zip(*runs.pair_videos(results), strict=True))]
@@ -284,8 +249,11 @@ def _compare_metrics(
     comparisons = []
     for metric in metrics:
         test = tests.get(metric.name, PairedTest(None, None, None, None, 0, exact=True))
-        comparison = _compare_metric(results, metric, test, num_tests, options.margins.get(metric.name), still=still)
-        comparison = replace(comparison, obstacle=obstacles[metric.name])
+        comparison = _compare_metric(
+            results, metric, test, num_tests, options.margins.get(metric.name), no_gain=no_gain
+        )
+        if obstacles[metric.name]:
+            comparison = replace(comparison, obstacle=obstacles[metric.name], missing=())
         lacks = () if tolerate_missing and not comparison.obstacle else comparison.lacks
         failures = (*lacks, *comparison.failures) if options.decides(metric.name) else ()
         comparisons.append(replace(comparison, failures=failures))
@@ -293,7 +261,7 @@ def _compare_metrics(
 
 
 def _compare_metric(
-    results: Results, metric: MetricInfo, test: PairedTest, num_tests: int, margin: Margin | None, *, still: bool
+    results: Results, metric: MetricInfo, test: PairedTest, num_tests: int, margin: Margin | None, *, no_gain: bool
 ) -> MetricComparison:
     """Complete the paired test of one metric with means, verdict and margin test."""
     values = paired_values(results.scores, metric.name, runs.SIDES)
@@ -310,15 +278,22 @@ def _compare_metric(
         p=test.p_holm,
         smallest=_detectable_difference(metric, test, num_tests),
         missing=runs.describe_missing_scores(results, metric.name),
-        verdict=_decide_verdict(metric, test, still),
+        verdict=_decide_verdict(metric, test, no_gain),
     )
+    if comparison.verdict == "no difference shown":
+        comparison = replace(
+            comparison, prompts_needed=estimate_prompts_needed(test.difference, test.std, test.n, num_tests)
+        )
     if margin and (limit := margin.of(comparison.old or 0.0)):  # a relative margin is undefined if the mean is 0
         margin_test, failure = _test_margin(metric, old, new, prompts, margin, limit)
         return replace(comparison, margin=margin_test, failures=(failure,) if failure else ())
     if comparison.verdict == "worse":
         return replace(comparison, failures=(comparison.worse_by,))
     if _has_too_few_prompts(comparison, num_tests):
-        failure = f"{test.n} prompts are too few to detect any loss: at least {fewest_prompts(num_tests)} are needed"
+        failure = (
+            f"{test.n} prompts are too few to detect any loss: at least {fewest_prompts(num_tests)} are needed for a "
+            "significant result, and usually many more for 80% power"
+        )
         return replace(comparison, failures=(failure,))
     return comparison
 
@@ -332,41 +307,15 @@ def _with_fallback_interval(test: PairedTest, differences: Array, prompts: Seque
     return replace(test, low=low, high=high, bootstrapped=True)
 
 
-def _table_row(comparison: MetricComparison) -> Change:
-    test = comparison.test
-    margin = comparison.margin
-    interval = "bootstrap" if test.bootstrapped else "sign-flip"
-    return Change(
-        comparison.metric.name,
-        comparison.verdict,
-        old=comparison.old,
-        new=comparison.new,
-        difference=test.difference,
-        low=test.low,
-        high=test.high,
-        p=test.p,
-        p_holm=comparison.p,
-        smallest=comparison.smallest,
-        prompts=test.n,
-        videos=comparison.videos,
-        margin=margin.size if margin else None,
-        margin_kept=margin.shown if margin else None,
-        failures=comparison.failures,
-        lacks=comparison.lacks,
-        title=comparison.metric.title,
-        unit=comparison.metric.unit,
-        better=comparison.metric.better,
-        interval="" if test.low is None else interval,
-    )
-
-
 def assemble_comparison(
-    results: Results, changes: Sequence[Change], notes: Sequence[str], metrics: Sequence[MetricComparison] = ()
+    results: Results, comparisons: Sequence[MetricComparison], notes: Sequence[str]
 ) -> VersionComparison:
-    """Assemble the comparison of two versions from its table rows, and count the videos behind it."""
+    """Assemble the comparison of two versions from its metrics and its broken videos, and count the videos."""
     pairs = runs.pair_videos(results)
-    table = pd.DataFrame(changes)
-    table["failures"] = [list(change.failures) for change in changes]
+    if broken := compare_broken_videos(results):
+        comparisons = [broken, *comparisons]
+    table = pd.DataFrame([comparison.to_row() for comparison in comparisons]).astype({"prompts_needed": "Int64"})
+    table["failures"] = [list(comparison.failures) for comparison in comparisons]
     return VersionComparison(
         runs.version_title(results, OLD),
         runs.version_title(results, NEW),
@@ -376,23 +325,24 @@ def assemble_comparison(
         only_old=len(runs.version_videos(results, OLD)) - len(pairs),
         only_new=len(runs.version_videos(results, NEW)) - len(pairs),
         notes=tuple(dict.fromkeys((*results.sources.notes, *results.notes, *notes))),
-        metrics=tuple(metrics),
+        metrics=tuple(comparisons),
     )
 
 
 def choose_metrics(results: Results, options: CompareOptions) -> list[MetricInfo]:
     """Return the metrics to compare.
 
-    The default is every ranking metric of the old run, so that a metric missing from the new run fails the gate. Two
-    kinds are left out: metrics that are undefined for all videos, such as `seams` without declared seams, and reference
-    metrics if the old version is the reference itself.
+    The default is every ranking metric of the old run, so that a metric missing from the new run fails the gate. Left
+    out are metrics that are undefined for all videos, such as `seams` without declared seams, metrics that would punish
+    a change that the prompts request, and reference metrics if the old version is the reference itself.
     """
     known = {metric.name: metric for metric in results.info.metrics}
     scored = {name for record in results.finished(OLD) for name in record.scores}
+    excused = find_excused_metrics(results.info.metrics, results.records)
     ranking = [
         name
         for name, metric in known.items()
-        if metric.better != "neither" and not runs.is_always_undefined(results, name)
+        if metric.better != "neither" and name not in excused and not runs.is_always_undefined(results, name)
         if not metric.needs_reference or name in scored
     ]
     chosen = list(dict.fromkeys((*(options.metrics or ranking), *options.margins)))
@@ -413,17 +363,20 @@ def _to_named_tuples(table: pd.DataFrame) -> list[Any]:
     return list(table.astype(object).where(table.notna(), None).itertuples(index=False))
 
 
-def _describe_static_videos(results: Results) -> str:
-    """Return a note if so many new videos are static that no improvement counts. Empty otherwise."""
-    flag = find_static_flag(results.finished(NEW))
+def _explain_no_gain(results: Results) -> str:
+    """Return a note if so many new videos are broken or static that no improvement counts. Empty otherwise."""
+    videos = results.finished(NEW)
+    new = runs.version_title(results, NEW)
+    if videos and 2 * sum(bool(video.broken) for video in videos) >= len(videos):
+        return f"No improvement counts, because at least half of the videos of {new} are broken."
+    flag = find_static_flag(videos)
     if flag is None or not flag.unranked:
         return ""
-    new = runs.version_title(results, NEW)
     return f"{new}: {flag.unranked}. No improvement counts, because static videos score well on most metrics."
 
 
-def _decide_verdict(metric: MetricInfo, test: PairedTest, still: bool) -> Verdict:
-    """Return the verdict on the new version. If its videos are static (`still`), it is never "better"."""
+def _decide_verdict(metric: MetricInfo, test: PairedTest, no_gain: bool) -> Verdict:
+    """Return the verdict on the new version. With `no_gain`, it is never "better"."""
     if test.difference is None:
         return "not compared"
     if not test.difference and not test.std:
@@ -434,7 +387,7 @@ def _decide_verdict(metric: MetricInfo, test: PairedTest, still: bool) -> Verdic
     if loss > 0:
         thresholds = MIN_RESOLVABLE_LOSS if is_added(metric) else MIN_VISIBLE_LOSS
         return "worse" if loss >= thresholds.get(metric.name, 0.0) else "not worse"
-    return "not worse" if still or metric.name in NO_GAIN_METRICS else "better"
+    return "not worse" if no_gain or metric.name in NO_GAIN_METRICS else "better"
 
 
 def _mean_over_prompts(metric: MetricInfo, values: Array, prompts: Sequence[int]) -> float | None:
@@ -473,10 +426,10 @@ def _test_margin(
     if excess.difference >= 0:
         failure = f"worse by {excess.difference + limit:.3g}, and the margin allows less than {allowed}"
         return MarginTest(margin, limit, shown=False, prompts=None), failure
-    needed = prompts_needed(excess.difference, excess.std, 1)
+    needed = None if excess.std is None else count_prompts_needed(excess.difference, excess.std, 1)
     if excess.p < SIGNIFICANCE_LEVEL:
         return MarginTest(margin, limit, shown=True, prompts=needed), ""
     failure = f"a loss of {allowed} or more is not ruled out"
-    if needed is not None:
-        failure += f": that would take about {max(needed, excess.n + 1)} prompts, and there are {excess.n}"
+    if estimate := estimate_prompts_needed(excess.difference, excess.std, excess.n, 1):
+        failure += f": that would take {format_estimate(estimate)}, and there are {excess.n}"
     return MarginTest(margin, limit, shown=False, prompts=needed), failure

@@ -1,10 +1,22 @@
-"""The comparison of two model versions on one metric, as an object (`VersionComparison.metrics`)."""
+"""The comparison of two model versions on one metric.
+
+Comparisons are computed as `MetricComparison` objects, which `VersionComparison.metrics` offers. `to_row` flattens one
+into a `Change`, the row of `VersionComparison.table` from which every output format is written.
+
+Example:
+    >>> cuts = MetricInfo("scuts", "SCuts", "cuts", "lower", "1")
+    >>> test = PairedTest(difference=2.0, low=1.0, high=3.0, p=0.001, n=12, exact=True, p_holm=0.004)
+    >>> comparison = MetricComparison(cuts, 0.5, 2.5, videos=12, test=test, p=0.004, smallest=1.4, verdict="worse")
+    >>> comparison.worse_by, comparison.to_row()[:5]
+    ('worse by 2, p = 0.004', ('scuts', 'worse', 0.5, 2.5, 2.0))
+"""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Literal
+from typing import Literal, NamedTuple
 
+from bench.analysis.sample_size import PromptEstimate
 from bench.analysis.stats.significance import PairedTest
 from metrics.api import MetricInfo
 
@@ -48,6 +60,46 @@ class MarginTest:
     prompts: int | None
 
 
+class Change(NamedTuple):
+    """A row of `VersionComparison.table`: the flat form of a `MetricComparison`.
+
+    Attributes:
+        old, new: The means of the two versions.
+        difference, low, high, p, p_holm: The paired test of new minus old.
+        smallest: The minimum detectable difference at 80 % power.
+        margin: The largest accepted loss, in the metric's unit.
+        failures: Why the gate fails on this metric.
+        lacks: Why scores are missing or cannot be compared.
+        prompts_needed: The estimated number of prompts that would detect the difference with 80 % power. None unless
+            the verdict is "no difference shown".
+        interval: How `low` and `high` were computed. "sign-flip" is the interval that agrees with `p_holm`. Where that
+            interval is unbounded or a single point, "bootstrap" is the uncorrected 95 % bootstrap interval, which is
+            too narrow with fewer than ten prompts and does not affect the verdict. An empty string means no interval.
+    """
+
+    metric: str
+    verdict: Verdict
+    old: float | None
+    new: float | None
+    difference: float | None = None
+    low: float | None = None
+    high: float | None = None
+    p: float | None = None
+    p_holm: float | None = None
+    smallest: float | None = None
+    prompts: int = 0
+    videos: int = 0
+    margin: float | None = None
+    margin_kept: bool | None = None
+    failures: tuple[str, ...] = ()
+    lacks: tuple[str, ...] = ()
+    title: str = ""
+    unit: str = ""
+    better: str = ""
+    interval: str = ""
+    prompts_needed: int | None = None
+
+
 @dataclass(frozen=True)
 class MetricComparison:
     """Two versions compared on one metric, over the videos for which both have a value.
@@ -65,6 +117,7 @@ class MetricComparison:
         margin: The test of the metric's margin, if one was stated.
         failures: Why the gate fails on this metric. Empty if it passes.
         verdict: The result in words.
+        prompts_needed: The prompts that would detect the difference with 80 % power, if it is not significant.
     """
 
     metric: MetricInfo
@@ -79,6 +132,7 @@ class MetricComparison:
     margin: MarginTest | None = None
     failures: tuple[str, ...] = ()
     verdict: Verdict = "not compared"
+    prompts_needed: PromptEstimate | None = None
 
     @property
     def loss(self) -> float | None:
@@ -90,14 +144,41 @@ class MetricComparison:
     @property
     def lacks(self) -> tuple[str, ...]:
         """The reasons why scores are missing or not comparable."""
-        if self.obstacle:
-            return (f"cannot be compared: {self.obstacle}",)
-        missing = self.missing or (() if self.videos else ("none is defined on both sides",))
-        return tuple(f"scores are missing: {description}" for description in missing)
+        obstacles = (f"cannot be compared: {self.obstacle}",) if self.obstacle else ()
+        missing = self.missing or (() if self.videos or obstacles else ("none is defined on both sides",))
+        return (*obstacles, *(f"scores are missing: {description}" for description in missing))
 
     @property
     def worse_by(self) -> str:
         """The loss and its p-value in words. Empty unless the new version is significantly worse."""
-        if self.verdict != "worse" or self.loss is None:
+        if self.verdict != "worse" or self.loss is None or self.p is None:
             return ""
         return f"worse by {self.loss:.3g}, p = {self.p:.2g}"
+
+    def to_row(self) -> Change:
+        """Return the comparison as a table row."""
+        test = self.test
+        interval = "bootstrap" if test.bootstrapped else "sign-flip"
+        return Change(
+            self.metric.name,
+            self.verdict,
+            old=self.old,
+            new=self.new,
+            difference=test.difference,
+            low=test.low,
+            high=test.high,
+            p=test.p,
+            p_holm=self.p,
+            smallest=self.smallest,
+            prompts=test.n,
+            videos=self.videos,
+            margin=self.margin.size if self.margin else None,
+            margin_kept=self.margin.shown if self.margin else None,
+            failures=self.failures,
+            lacks=self.lacks,
+            title=self.metric.title,
+            unit=self.metric.unit,
+            better=self.metric.better,
+            interval="" if test.low is None else interval,
+            prompts_needed=self.prompts_needed.prompts if self.prompts_needed else None,
+        )

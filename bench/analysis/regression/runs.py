@@ -9,22 +9,25 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
+from bench._system.console import join_words
 from bench.analysis.dataframes.seeds import use_name_as_prompt
 from bench.analysis.leaderboard import flags
 from bench.analysis.leaderboard.inline_code import without_backticks
-from bench.analysis.regression.added_metrics import is_added
+from bench.analysis.regression.added_metrics import ADDED_METRICS, is_added, list_versions
 from bench.analysis.regression.outdated_frames import OUTDATED_FRAMES, OUTDATED_OBSTACLE, flag_outdated
 from bench.analysis.results import Results
 from bench.analysis.sources import Sources, gather
 from bench.analysis.stats.intervals import is_defined
 from bench.analysis.temporal import derived_scores as derived
-from bench.errors import ConfigError
+from bench.errors import ConfigError, StoreError
 from bench.store.bundles import open_records
+from bench.store.external_videos import stated_rate
+from bench.store.files import CREATE_RUN_HINT
 from bench.store.records import Record
 from bench.store.run_info import external_method_info
+from bench.store.store import find_latest_run, open_store
 
 SIDES = OLD, NEW = "old", "new"
 """The method names of the two versions."""
@@ -41,6 +44,9 @@ NO_BREAKS_NOTE = (
 )
 """The warning for a comparison that cannot detect frozen videos."""
 
+RESULTS_FOLDER = Path("results")
+"""The folder whose latest run holds the models that are given by name alone."""
+
 ABSENT, UNDEFINED = "no video", "undefined"
 """States of a missing score: the video was not generated, or the metric has no value for it."""
 
@@ -53,8 +59,30 @@ def split_run_argument(argument: str) -> tuple[str, str]:
     return location, model
 
 
+def _locate_version(argument: str) -> tuple[str, str]:
+    """Return the run and the model of an argument. A name that is not a run is a model of the latest run.
+
+    A folder of videos is not a run, so `score old new` can be followed by `compare old new`.
+    """
+    location, model = split_run_argument(argument)
+    if model or "://" in location or Path(location).is_file() or open_store(location).exists():
+        return location, model
+    try:
+        latest = str(find_latest_run(RESULTS_FOLDER))
+    except StoreError:
+        return location, model  # Opening it raises an error that names the argument.
+    name = location.rstrip("/")
+    run = gather([open_records(latest)], keep_variants=True)
+    if name in run.info.methods or any(record.title == name for record in run.records):
+        return latest, name
+    raise StoreError(
+        f"{argument} is neither a results folder nor a model of the latest run, {latest} (which has "
+        f"{', '.join(run.info.methods) or 'none'}). Name the run as in RUN:MODEL, or {CREATE_RUN_HINT}"
+    )
+
+
 def open_versions(*arguments: str, named: Collection[str] = ()) -> Sources:
-    """Open one or two arguments of the form `RUN` or `RUN:MODEL` as the old and the new version.
+    """Open one or two arguments of the form `RUN`, `RUN:MODEL` or `MODEL` as the old and the new version.
 
     A run with several models needs `:MODEL`. If only one argument has it, the other run's model of the same name is
     used. See `combine_versions` for `named`.
@@ -63,7 +91,7 @@ def open_versions(*arguments: str, named: Collection[str] = ()) -> Sources:
         ConfigError: The model is ambiguous or unknown.
         StoreError: A run does not exist or cannot be read.
     """
-    parsed = [split_run_argument(argument) for argument in arguments]
+    parsed = [_locate_version(argument) for argument in arguments]
     runs = [gather([open_records(location)], keep_variants=True) for location, _ in parsed]
     methods = [_resolve_method(run, method, location) for run, (location, method) in zip(runs, parsed, strict=True)]
     if parsed[0][0] != parsed[-1][0]:
@@ -166,10 +194,10 @@ def add_derived_metrics(versions: Sources) -> Sources:
     """
     if not any(derived.EXPOSURE in record.scores for record in versions.records):
         return versions
-    count_breaks = partial(
-        derived.with_breaks,
-        metrics=derived.shared_break_metrics(versions.records),
-        flashes=derived.can_detect_flashes(versions.records),
+    # Breaks are counted without the metrics whose versions differ, so that both sides follow the same rules.
+    mixed = {name for name in ADDED_METRICS if len(list_versions(versions.records, name)) > 1}
+    count_breaks = derived.create_break_counter(
+        [replace(r, scores={name: s for name, s in r.scores.items() if name not in mixed}) for r in versions.records]
     )
     for derive, metrics, note in (
         (derived.with_noise_and_blur, (derived.NOISE, derived.BLUR), NO_NOISE_AND_BLUR_NOTE),
@@ -187,7 +215,7 @@ def add_derived_metrics(versions: Sources) -> Sources:
     return versions
 
 
-# -- Missing and incomparable scores --------- -------------------------------------------------------------------------
+# -- Missing and incomparable scores -----------------------------------------------------------------------------------
 
 
 def describe_missing_scores(results: Results, metric: str) -> tuple[str, ...]:
@@ -261,9 +289,16 @@ def why_incomparable(records: Sequence[Record], metric: str) -> str:
     if flags.find_other_settings(records, metric):
         labels = " / ".join(flags.settings_labels(records, metric))
         return f"computed with different settings ({labels}); rerun the command that produced the older scores"
-    by_flow = flags.uses_optical_flow(records, metric)
-    for name, description in (("size", "resolutions"), ("rate", "frame rates"), ("coding", "compression")):
-        if name in differences and (by_flow or (name == "rate" and flags.depends_on_rate(records, metric))):
-            input_kind = "optical flow" if by_flow else "adjacent frames"
-            return f"it uses {input_kind}, and the videos have different {description}; convert them to one format"
+    uses_flow = flags.uses_optical_flow(records, metric)
+    if "rate" in differences and flags.depends_on_rate(records, metric):
+        rates = join_words([f"{rate:.4g}" for rate in sorted({stated_rate(record) for record in records} - {0.0})])
+        # Their lengths agree, so the videos have either the same number of frames or the same duration.
+        frame_counts = {(record.prompt_key, record.seed, record.num_frames) for record in records}
+        advice = "score both versions with the same --rate"
+        if len(frame_counts) == len({key[:2] for key in frame_counts}):
+            advice = f"the frame counts are equal, so correct a wrong frame rate with --fps, or else {advice}"
+        return f"it compares adjacent frames, and the videos have different frame rates ({rates} fps); {advice}"
+    for name, description in (("size", "resolutions"), ("coding", "compression")):
+        if name in differences and uses_flow:
+            return f"it uses optical flow, and the videos have different {description}; convert them to one format"
     return ""

@@ -14,9 +14,10 @@ from typing import Any
 from xml.etree import ElementTree
 
 from bench._system.console import escape_text, join_words
-from bench.analysis.leaderboard.columns import STABILITY_METRICS, display_title
+from bench.analysis.leaderboard.columns import DEGRADATION, STABILITY_METRICS, display_title
 from bench.analysis.regression.gate import Verdict, VersionComparison
 from bench.analysis.regression.power import PowerAnalysis
+from bench.analysis.sample_size import format_estimate
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.reporting.tables.formatting import ARROWS, format_header, format_value
 from bench.reporting.templates import escape_markdown
@@ -168,7 +169,7 @@ def list_comparison_notes(comparison: VersionComparison, gate: bool = False) -> 
         for reason in dict.fromkeys((*failures, *row.lacks)):
             prefix = "FAILS on " if gate and reason in row.failures else ""
             reasons.setdefault((prefix, reason), []).append(row.title)
-    lines += comparison.notes
+    lines += [*_describe_prompts_needed(comparison), *comparison.notes]
     return [*lines, *(f"{prefix}{', '.join(titles)}: {reason}." for (prefix, reason), titles in reasons.items())]
 
 
@@ -181,10 +182,14 @@ def format_power_table(old: str, estimates: Sequence[PowerAnalysis]) -> str:
         counts = [f"{bound}{estimate.prompts[size]}" if estimate.prompts.get(size) else "–" for size in sizes]
         rows.append((format_header(estimate.metric), format_value(estimate.mean, estimate.metric.unit), *counts))
     lines = ["Prompts needed to detect a regression with 80% power:", "", format_text_table(rows), ""]
+    lines.append(
+        "These numbers are for assumed losses. For the actual difference, score the new version on a few prompts and "
+        "pass it to `compare` too."
+    )
     lines.append("Comparing fewer metrics at once (--metrics) requires fewer prompts.")
     if not all(estimate.several_seeds for estimate in estimates):
         lines.append(
-            "With one seed per prompt, these are upper bounds. "
+            "With one seed per prompt, these are upper bounds, and often far too high. "
             "For a better estimate, generate two videos per prompt (`run --seeds 0,1`)."
         )
     if any(count is None for estimate in estimates for count in estimate.prompts.values()):
@@ -206,16 +211,31 @@ def _apply_display_titles(comparison: VersionComparison) -> VersionComparison:
 
 
 def _describe_uncounted_changes(comparison: VersionComparison) -> list[str]:
-    """Return sentences about the significant changes that count as neither worse nor better."""
+    """Return sentences about the changes that count as neither worse nor better."""
     rows = [row for row in comparison.rows if row.verdict == "not worse"]
-    losses = [row.title for row in rows if (row.difference > 0) == (row.better == "lower")]
-    gains = [row.title for row in rows if row.title not in losses]
-    sentences = []
+    untested = [row.title for row in rows if row.difference is None]  # `--reference` has margins, but no test.
+    tested = [row for row in rows if row.difference is not None]
+    losses = [row.title for row in tested if (row.difference > 0) == (row.better == "lower")]
+    gains = [row.title for row in tested if row.title not in losses]
+    sentences = [f"{comparison.new} is within the margin on {join_words(untested)}."] if untested else []
     if losses:
         sentences.append(f"The loss on {join_words(losses)} is significant, but too small to count as worse.")
     if gains:
         sentences.append(f"The gain on {join_words(gains)} is significant, but does not count as better.")
     return sentences
+
+
+def _describe_prompts_needed(comparison: VersionComparison) -> list[str]:
+    """Return the number of prompts for one undecided metric: degradation, or else the one that needs the fewest.
+
+    A metric with a margin is skipped, because its failure states the number of prompts.
+    """
+    titles = {row.metric: row.title for row in comparison.rows}
+    estimates = {m.metric.name: m.prompts_needed for m in comparison.metrics if m.prompts_needed and not m.margin}
+    if not estimates:
+        return []
+    name = DEGRADATION if DEGRADATION in estimates else min(estimates, key=lambda name: estimates[name].prompts)
+    return [f"Detecting the difference in {titles[name]} with 80% power takes {format_estimate(estimates[name])}."]
 
 
 def _format_title(comparison: VersionComparison) -> str:

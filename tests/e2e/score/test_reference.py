@@ -159,7 +159,7 @@ def test_a_gate_fails_where_a_video_is_missing_or_of_another_format(rows: Path) 
     video(rows / "short" / "fox", frames=12)
     scored(rows, "bf16", "half", "short")
     gate = partial(bench.compare, f"{rows}/out:bf16", reference=True)
-    assert "videos are missing: 1 of" in gate(f"{rows}/out:half").failures["psnr"][0]
+    assert "scores are missing: 1 of the videos of" in gate(f"{rows}/out:half").failures["psnr"][0]
     assert gate(f"{rows}/out:half", allow_missing=True).passed
     assert "the reference is longer" in gate(f"{rows}/out:short", allow_missing=True).failures["psnr"][0]
 

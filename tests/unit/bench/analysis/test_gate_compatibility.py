@@ -126,3 +126,26 @@ def test_lossless_h264_is_comparable_with_a_baseline_that_recorded_it_as_lossy(o
     old = replace(video, source="/old/a.mp4", lossy=True, reader_revision=old_revision)
     new = replace(video, method="new", source=f"/new/{new_file}", lossy=False, reader_revision=1)
     assert ("different compression" not in why_incomparable([old, new], "mawe")) == comparable
+
+
+def test_a_baseline_with_an_earlier_version_of_an_added_metric_is_not_compared_on_it(tmp_path):
+    old = write_run(tmp_path / "old", ("metric_0", "degradation"), prompts=12)
+    new = write_run(tmp_path / "new", ("metric_0", "degradation"), prompts=12, shift={"degradation": 9})
+    store = Store(new)
+    for video in store.records():
+        scores = {**video.scores, "degradation": replace(video.scores["degradation"], version="2")}
+        store.save(replace(video, scores=scores))
+    comparison = compare(old, new)
+    assert (comparison.passed, compared_names(comparison)) == (True, ["metric_0"])
+    assert f"{old} has version 1 but {new} has version 2" in comparison.notes[0]
+    requested = compare(old, new, "degradation")
+    assert (requested.passed, requested.rows[0].verdict, requested.rows[0].difference) == (False, "not compared", None)
+
+
+@pytest.mark.parametrize(("frames", "may_be_mislabeled"), [(24, True), (36, False)])
+def test_different_frame_rates_suggest_fps_only_for_equal_frame_counts(frames, may_be_mislabeled):
+    old = replace(
+        record("old", Prompt("p", "a kite"), 0.0), scores={"stillness": StoredScore(1, settings={"flow": ""})}
+    )
+    reason = why_incomparable([old, replace(old, method="new", fps=12.0, num_frames=frames)], "stillness")
+    assert ("--fps" in reason, "--rate" in reason, "optical flow" in reason) == (may_be_mislabeled, True, False)

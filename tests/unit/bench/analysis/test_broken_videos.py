@@ -1,0 +1,127 @@
+"""Broken videos fail at 0 s, never improve their model, and fail the gate."""
+
+import json
+from dataclasses import replace
+
+import numpy as np
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from bench import compare, load
+from bench.analysis.broken import fail_if_broken
+from bench.analysis.scores import build_scores_table
+from bench.config.prompt import Prompt
+from bench.store.records import StoredScore
+from bench.store.store import Store
+from metrics import score_frames
+from metrics.appearance.exposure import Exposure
+from metrics.stability.degradation import Degradation
+from metrics.stability.stable_time import StableTime
+from tests.support.stores import WOBBLE, info, record
+from tests.support.synthetic_scenes import FPS, make_pan
+from tests.support.tiny_grid import call
+
+PROMPTS = [Prompt(f"p{number}", f"prompt {number}") for number in range(12)]
+
+
+def write_run(folder, broken=(), unchecked=False, files="", value=0.0):
+    """Write a run in which the videos with the indices `broken` are blank and have a perfect score."""
+    store = Store(folder)
+    store.open(info(folder.name, ("ours",), prompts=PROMPTS))
+    for number, prompt in enumerate(PROMPTS):
+        video = record("ours", prompt, value if number in broken else 10.0 + number)
+        kind = None if unchecked else "blank" if number in broken else ""
+        store.save(replace(video, broken=kind, video_sha256=f"{files or folder.name}{number}"))
+    return folder
+
+
+def with_scores(video, scores):
+    stored = {
+        name: StoredScore(None, version=cls.info.version).with_score(scores[name])
+        for cls in (Degradation, StableTime, Exposure)
+        if (name := cls.info.name) in scores
+    }
+    return replace(video, scores=stored)
+
+
+@pytest.mark.parametrize("options", [{}, {"margin": "wobble=50%"}, {"allow_missing": True}])
+def test_one_newly_broken_video_fails_every_kind_of_gate(tmp_path, options):
+    comparison = compare(write_run(tmp_path / "old"), write_run(tmp_path / "new", broken=[3]), **options)
+    assert list(comparison.failures) == ["broken_videos"]
+    assert "p3 (blank)" in comparison.failures["broken_videos"][0]
+    counts, wobble = comparison.rows
+    assert (counts.old, counts.new, counts.verdict) == (0, 1, "worse")
+    assert wobble.difference == pytest.approx((21 - 13) / 12)  # It counts as the worst intact video.
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "verdict"), [([3], [3], "equal"), ([3, 4], [3], "better"), ([3, 4], [5], "worse")]
+)
+def test_only_videos_that_were_intact_before_fail_the_gate(tmp_path, old, new, verdict):
+    comparison = compare(write_run(tmp_path / "old", old), write_run(tmp_path / "new", new))
+    assert (comparison.rows[0].verdict, comparison.passed) == (verdict, verdict != "worse")
+
+
+@pytest.mark.parametrize(("files", "passes"), [("old", True), ("new", False)])
+def test_an_unchecked_baseline_excuses_only_identical_files(tmp_path, files, passes):
+    old = write_run(tmp_path / "old", broken=[3], unchecked=True)
+    assert compare(old, write_run(tmp_path / "new", broken=[3], files=files)).passed == passes
+
+
+def test_nothing_is_better_if_both_versions_are_entirely_broken(tmp_path):
+    old, new = (write_run(tmp_path / name, range(12), value=value) for name, value in (("old", 5.0), ("new", 0.0)))
+    assert [row.verdict for row in compare(old, new).rows] == ["equal", "not worse"]
+
+
+@settings(max_examples=40)
+@given(
+    values=st.lists(st.floats(-100, 100), min_size=6, max_size=6),
+    measured=st.none() | st.floats(-1000, 1000),
+    better=st.sampled_from(["lower", "higher"]),
+)
+def test_a_broken_video_never_beats_an_intact_one(values, measured, better):
+    intact = [record("ab"[number % 2], PROMPTS[number // 2], value) for number, value in enumerate(values)]
+    broken = record("b", PROMPTS[3], measured, broken="noise")
+    scores, _ = build_scores_table([*intact, broken], [replace(WOBBLE, better=better)], {}, lambda _: 0)
+    *kept, counted = scores["value"]
+    assert kept == values
+    assert counted == (max if better == "lower" else min)(values + [measured] * (measured is not None))
+
+
+def test_a_broken_video_has_no_better_drift_than_an_intact_one():
+    darkening = (make_pan(0, 12) * np.linspace(1, 0.5, 96)[:, None, None, None]).astype(np.uint8)
+    videos = [
+        with_scores(record("a", prompt, 0.0, 96, broken=kind), score_frames(frames, FPS, metrics=[Exposure()]))
+        for prompt, frames, kind in ((PROMPTS[0], darkening, ""), (PROMPTS[1], 0 * darkening, "blank"))
+    ]
+    scores, _ = build_scores_table(videos, [Exposure.info], {"exposure": Exposure}, lambda _: 0)
+    for reading in ("video", "std_2s"):
+        intact, blank = scores["value"][scores["reading"] == reading]
+        assert blank == intact > 0
+
+
+def test_a_broken_video_has_collapsed_in_its_values_and_series():
+    scores = score_frames(make_pan(0, 3), FPS, metrics=[Degradation(), StableTime()])
+    failed = fail_if_broken(with_scores(record("a", PROMPTS[0], 0.0, broken="noise"), scores)).scores
+    for metric, value in ((Degradation(), 3.0), (StableTime(), 0.0)):
+        score = failed[metric.info.name]
+        assert score.value == metric.window(score.series, 0, 24) == value != scores[metric.info.name].value
+        assert score.parts["onset_frame"] == 0
+
+
+@pytest.mark.slow
+def test_scored_videos_are_checked_and_compared_by_their_model_names(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    for model in ("old", "new"):
+        (tmp_path / model).mkdir()
+        for number in range(2):
+            np.save(f"{model}/{number}.npy", make_pan(number, 2) * np.uint8((model, number) != ("new", 1)))
+    assert call("score", "old", "new", "--prompts", "a pan", "--profile", "gate", "--fps", "8", "--workers", "1") == 0
+    table = load("results/scores").query("metric == 'stable_time'")
+    assert sorted(zip(table["broken"], table["value"], strict=True)) == [("", 2.0)] * 3 + [("blank", 0.0)]
+    capsys.readouterr()
+    assert call("compare", "old", "new", "--margin", "scuts=1", "--json") == 1
+    counts, *_ = json.loads(capsys.readouterr().out)["metrics"]
+    assert "1.npy (blank)" in counts["failures"][0]
+    assert call("compare", "old", "newer") == 4
