@@ -30,6 +30,7 @@ from bench.analysis.protocols.imports import (
 )
 from bench.analysis.selection import select_models
 from bench.analysis.temporal.derived_scores import with_long_dynamics
+from bench.analysis.temporal.switch_scores import describe_excused_metrics, with_switch_scores
 from bench.analysis.variants import with_common_variant
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
@@ -110,6 +111,11 @@ class Sources:
         metrics, records, notes = with_common_variant(self.info.metrics, self.records)
         return replace(self, info=replace(self.info, metrics=metrics), records=records, notes=(*self.notes, *notes))
 
+    def with_derived_scores(self) -> Sources:
+        """Return these sources with the columns that are computed from stored scores."""
+        info, records = with_switch_scores(*with_long_dynamics(self.info, self.records))
+        return replace(self, info=info, records=records)
+
     def changed(self, records: Iterable[Record]) -> Iterator[str]:
         """Yield a message for each external video that has moved or changed since it was scored."""
         for store, stored in (self.places[record.key] for record in records):
@@ -154,8 +160,8 @@ def gather(
     for other in folders[1:]:
         merged = _merge_sources(merged, other)
     merged = _with_imports(merged, stores, imports)
-    info, records = with_long_dynamics(merged.info, merged.records)
-    merged = replace(merged, info=info, records=records)
+    merged = merged.with_derived_scores()
+    merged = replace(merged, notes=(*merged.notes, *describe_excused_metrics(merged.info.metrics, merged.records)))
     if methods:
         info, records = select_models(merged.info, merged.records, methods)
         merged = replace(merged, info=info, records=records)

@@ -50,7 +50,11 @@ def center(page, selector):
 def test_the_first_screen_names_the_best_and_the_worst_model_and_when_it_fails(browser, index, width):
     page = open_page(browser, index, width=width)
     assert texts(page, ".lane[data-method] .who b") == ["Steady", "Garish", "Blurry"]
-    assert texts(page, ".lane .outcome b") == ["Holds up for 12 s", "Degrades after 8.0 s", "Degrades after 3.0 s"]
+    assert texts(page, ".lane .outcome b") == [
+        "Holds up for 12 s",
+        "Degrades after 8.0 s",
+        "2 of 2 degrade after 3.0 to 6.0 s",
+    ]
     assert (
         page.execute_script("return document.querySelector('.survival > .axis').getBoundingClientRect().bottom") < 700
     )

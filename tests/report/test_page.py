@@ -114,7 +114,7 @@ def test_the_page_explains_missing_results(report: Path) -> None:
     assert "nothing moves" in text
     assert "1 video has not been generated or scored yet" in text
     assert "other start" in text
-    assert re.search(r"smallest possible uncorrected p is 0\.25", text)
+    assert "With 3 prompts, no difference can be significant" in text
 
 
 def test_the_report_is_reproducible_and_changes_no_other_file(store: Store, report: Path) -> None:

@@ -23,7 +23,9 @@ from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
 from bench.analysis.results import Results
+from bench.analysis.sample_size import describe_prompts_needed
 from bench.analysis.selection import select_models
+from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.stats.significance import paired_tests, prompts_needed, smallest_p
 from bench.analysis.temporal.breaks_summary import describe_breaks
 from bench.analysis.temporal.breaks_table import summarize_break_kinds
@@ -155,7 +157,7 @@ def test_statistical_ties_with_the_best_model_are_marked() -> None:
     assert [r.method for r in data.rows if "mawe" in r.tied] == ["opensora"]
 
 
-def test_with_few_prompts_all_models_tie_and_the_note_gives_the_required_number() -> None:
+def test_with_few_prompts_all_models_tie_and_the_only_count_is_the_estimate_for_80_percent_power() -> None:
     data = data_of({name: values[:4] for name, values in FAR.items()}, GROUPS)
     assert {r.method for r in data.rows if "mawe" in r.tied or r.marks.get("mawe") == "best"} == {
         "svd",
@@ -163,8 +165,14 @@ def test_with_few_prompts_all_models_tie_and_the_note_gives_the_required_number(
         "opensora",
     }
     assert holm_family_size(data.comparisons) == (3, "pairs of a metric")
-    assert any("With 4 prompts, no difference can be significant" in note and "0.12" in note for note in data.notes)
-    assert "With 4 prompts, no difference can be statistically significant." in " ".join(data.headline)
+    assert any("With 4 prompts, no difference can be significant" in note for note in data.notes)
+    (test,) = data.comparisons.query("first == 'seine' and second == 'opensora'").itertuples()
+    estimate = describe_prompts_needed(test.difference, test.std, 4, 3)
+    assert data.headline[1] == (
+        "With 4 prompts, no difference can be statistically significant. "
+        f"For Seine and Opensora on MAWE, 80% power takes {estimate}."
+    )
+    assert "7 prompts" not in " ".join((*data.notes, *data.headline, *data.findings))
 
 
 @pytest.mark.parametrize(
@@ -212,15 +220,22 @@ def with_metrics(data: Report, further: dict[str, dict[str, Sequence[float]]]) -
     return make_report(replace(data.info, metrics=(*data.columns, *columns)), records)
 
 
-def test_the_headline_puts_significant_differences_before_best_means() -> None:
+def test_the_headline_names_significant_differences_instead_of_best_means() -> None:
     level = [50.0 + i for i in range(12)]
     data = data_of({"old": level, "new": [v - 0.1 * (-1) ** i - 0.01 for i, v in enumerate(level)]})
     exposure = {"old": [0.25 + 0.01 * i for i in range(12)], "new": [10.9 + 0.1 * i for i in range(12)]}
-    headline = with_metrics(data, {"exposure": exposure}).headline
-    assert [*headline] == [
-        "On Exposure change, Old is significantly better than New.",
-        "New has the best mean on MAWE, but not significantly.",
-    ]
+    report = with_metrics(data, {"exposure": exposure})
+    assert report.headline == ("On Exposure change, Old is significantly better than New.",)
+    assert report.findings[0].startswith("For New and Old on MAWE, 80% power takes about ")
+
+
+def test_the_headline_does_not_list_the_best_model_of_every_metric() -> None:
+    levels = {name: {model: [float(model != name)] * 2 for model in "abc"} for name in "abc"}
+    report = with_metrics(data_of(levels["a"]), {"flicker": levels["b"], "wobble": levels["c"]})
+    assert report.headline == (
+        "No model has the best mean on every metric.",
+        "With 2 prompts, no difference can be statistically significant.",
+    )
 
 
 def _report_with_several_leaders(without: tuple[str, Sequence[int]] = ("", ())) -> Report:
@@ -245,7 +260,8 @@ def test_a_leader_is_not_better_than_all_others_where_some_have_no_score() -> No
     scores = {name: [10.0 * position + i % 2 for i in range(14)] for position, name in enumerate("abcdef")}
     data = with_metrics(data_of(scores), {"seams": scores})
     records = [replace(r, scores={"mawe": r.scores["mawe"]}) if r.method == "f" else r for r in data.results.records]
-    assert make_report(data.info, records).headline == (
+    report = make_report(data.info, records)
+    assert (*report.headline, *report.findings) == (
         "On MAWE, A is significantly better than all 5 others.",
         "On Jump at seams, A is significantly better than all 4 others with a score.",
     )
@@ -272,10 +288,9 @@ def test_metrics_with_the_same_result_share_a_sentence() -> None:
     data = data_of({"a": [1.0 + i % 2 for i in range(12)], "b": [3.0 + i % 3 for i in range(12)]})
     far = {"a": [1.0 + 0.1 * (i % 2) for i in range(12)], "b": [90.0 + i % 3 for i in range(12)]}
     found = with_metrics(data, {"flicker": far, "wobble": {"a": far["b"], "b": far["a"]}}).headline
-    assert [*found] == [
-        "On MAWE and Flicker, A is significantly better than B.",
-        "On Wobble, B is significantly better than A.",
-    ]
+    assert found == (
+        "On MAWE and Flicker, A is significantly better than B. On Wobble, B is significantly better than A.",
+    )
 
 
 def test_a_significant_difference_is_named_where_the_best_mean_has_none() -> None:
@@ -313,8 +328,7 @@ def test_own_frames_reading_excludes_the_shared_first_chunk() -> None:
 
 
 def test_required_prompts_depend_on_variance_and_the_smallest_p_value() -> None:
-    # (1.96 + 0.8416)^2 = 7.849 prompts for a difference of one standard deviation, at level 0.05 and power 0.8
-    assert prompts_needed(1.0, 2.0, 1) == math.ceil(4 * 7.849)
+    assert prompts_needed(1.0, 2.0, 1) == math.ceil((1.96 * math.sqrt(5) + 0.8416 * 2) ** 2)
     assert prompts_needed(1.0, 1e-9, 1) == 6  # 2^(1-6) = 0.031 is the first p below 0.05
     assert prompts_needed(1.0, 1e-9, 36) == 11
     assert smallest_p(6) < 0.05 < smallest_p(5)
@@ -717,7 +731,9 @@ def test_a_caveat_warns_if_frozen_videos_were_not_checked() -> None:
     (said,) = [sentence for sentence in write_caveats(rows, [exposure], []) if "frozen frames" in sentence]
     assert "Exposure change. Add `stillness` to `--metrics`" in said
     stillness = replace(exposure, name="stillness")
-    assert not any("stand still" in sentence for sentence in write_caveats(rows, [exposure, stillness], []))
+    for score, is_warned in ((rows[0].scores["mawe"], False), (NO_SUMMARY, True)):
+        scored = [replace(row, scores={"stillness": score}) for row in rows]
+        assert any("frozen frames" in text for text in write_caveats(scored, [exposure, stillness], [])) == is_warned
 
 
 def test_models_with_the_same_breaks_share_a_sentence() -> None:

@@ -22,6 +22,7 @@ from bench.store.store import Store
 from metrics.api import MetricInfo
 from metrics.decoding.sources import IRREGULAR_STEPS
 from metrics.stability.degradation import Degradation
+from metrics.stability.notes import NOTES
 from tests.report.sample import NUM_FRAMES, read_csv, write_video
 from tests.report.stable_runs import stability_report, stability_run, stability_scores
 from tests.support.reports import make_report, make_sources
@@ -43,10 +44,15 @@ def with_stillness(videos, values, stability=True):
 
 
 def test_the_headline_gives_the_finding_first_and_its_certainty_last():
-    assert stability_report(VIDEOS).headline == (
-        "Steady holds up for all 12 s, though half of its videos hardly change.",
-        "Blurry blurs after 3.0 s (median), and Garish oversaturates after 7.0 s.",
-        "With 4 prompts, these differences are not statistically significant; that takes at least 8 prompts.",
+    holds, fails, certainty = stability_report(VIDEOS).headline
+    assert holds == "Steady holds up for all 12 s, though half of its videos hardly change."
+    assert fails == (
+        "Blurry blurs after 3.0 s (median); Garish oversaturates after 7.0 s (median; 3 of 4 videos); "
+        "Shaky darkens in 1 of 4 videos after 10.0 s."
+    )
+    assert certainty.startswith(
+        "With 4 prompts, these differences are not statistically significant. "
+        "For Steady and Shaky on Stable time, 80% power takes about "
     )
 
 
@@ -62,7 +68,7 @@ def test_the_headline_gives_the_finding_first_and_its_certainty_last():
             {"a": [stability_scores(2.0)] * 8, "b": [stability_scores(6.0, "noise")] * 8},
             [
                 "No model holds up; B lasts longest, 6.0 s on average.",
-                "A blurs after 2.0 s (median), and B turns noisy after 6.0 s.",
+                "A blurs after 2.0 s (median); B turns noisy after 6.0 s (median).",
                 "With 8 prompts, the difference in stable time is statistically significant.",
             ],
         ),
@@ -78,19 +84,85 @@ def test_headlines_of_ties_of_failures_and_of_a_single_model(videos, expected):
     assert list(stability_report(videos).headline) == expected
 
 
-def test_the_headline_of_many_models_names_the_earliest_failures_and_counts_the_rest():
-    videos = {f"m{index}": [stability_scores(9.0 - index)] * 2 for index in range(7)}
+def test_the_headline_of_many_models_describes_the_earliest_failure_and_names_the_rest():
+    videos = {f"m{index}": [stability_scores(9.0 - index)] * 2 for index in range(4)}
     assert stability_report(videos).headline[1] == (
-        "M6 blurs after 3.0 s (median), M5 blurs after 4.0 s, M4 blurs after 5.0 s, "
-        "and 4 more models degrade after 6.0 to 9.0 s."
+        "M3 blurs after 6.0 s (median); videos of M2 (2 of 2), M1 (2 of 2) and M0 (2 of 2) also degrade."
     )
+
+
+def test_a_kind_is_counted_only_in_the_videos_that_show_it_and_stagnation_is_not_left_out():
+    videos = [stability_scores(3.0, kind, stagnation=6.0) for kind in ("blur", "blur", "washing_out", "washing_out")]
+    report = stability_report({"a": videos, "b": [HOLDS] * 4})
+    assert report.headline[1] == "A degrades after 3.0 s (median) and stagnates in 4 of 4 videos."
+    details = [detail.text for detail in report.outcomes["a"].details]
+    assert details == ["median", "4 of 4 videos", "blur in 2, washing out in 2", "4 of 4 stagnate"]
+
+
+def with_parts(scores, value=None, **parts):
+    score = scores["degradation"]
+    return scores | {"degradation": replace(score, value=value or score.value, parts={**score.parts, **parts})}
+
+
+def test_borderline_verdicts_and_what_the_detector_left_out_are_stated():
+    narrow = with_parts(HOLDS, 1.45, notes="bars,opening")
+    report = stability_report({"a": [narrow, with_parts(HOLDS, notes="bars")], "b": [HOLDS] * 2})
+    assert report.headline[0] == "Both models hold up for all 12 s (1 video of A is borderline)."
+    assert {model.row.method: model.is_borderline for model in report.stability} == {"a": True, "b": False}
+    assert f"In 2 videos of A, {NOTES['bars']}. In 1 video of A, {NOTES['opening']}." in format_summary(report)
+
+
+@pytest.mark.parametrize(("count", "is_ranked"), [(3, True), (12, False)])
+def test_a_model_with_blank_videos_is_named_listed_last_and_not_called_frozen(count, is_ranked):
+    info, records = with_stillness({"new": [HOLDS] * 12, "old": [HOLDS] * 12}, {"new": 0.0, "old": 0.0})
+    frozen = {"stillness": StoredScore(100.0, {"flag": "frozen"})}
+    records[:count] = [replace(r, broken="blank", scores=r.scores | frozen) for r in records[:count]]
+    report = arrange_for_display(make_report(info, records))
+    assert report.headline[:2] == ("Old holds up for all 12 s.", f"New is broken in {count} of 12 videos (blank).")
+    old, new = report.rows
+    assert (old.method, new.ranked, [flag.kind for flag in new.flags]) == ("old", is_ranked, [FlagKind.BROKEN])
+    assert new.scores["stable_time"].mean == 12 - count
+    assert "p0, p1" in report.caveats[0]
+
+
+def test_stable_time_is_a_restricted_mean_if_lengths_differ_and_every_format_marks_it_as_a_lower_bound():
+    info, records = stability_run({"a": [HOLDS] * 4 + [stability_scores(40.5, num_frames=120)] * 4})
+    report = make_report(info, [*records[:4], *(replace(record, num_frames=120) for record in records[4:])])
+    assert report.rows[0].scores["stable_time"].mean == pytest.approx(40.5)
+    assert "≥ 40.50" in format_summary(report)
+    assert r"$\geq$\,40.50" in format_scores_latex(report)
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [{"version": "0"}, {"settings": {"model": "other"}}, {"settings": {"flow_weights": "sha256:0123"}}],
+    ids=["version", "variant", "weights"],
+)
+@pytest.mark.parametrize("sort", ["", "stable_time"])
+def test_scores_of_another_version_variant_or_checkpoint_are_never_ranked_with_the_rest(changes, sort):
+    other = {name: replace(score, **changes) for name, score in HOLDS.items()}
+    failing = [stability_scores(2.0)] * 8
+    report = stability_report({"other": [other] * 8, "a": failing, "b": failing}, sort=sort)
+    assert [row.method for row in arrange_for_display(report).rows] == ["a", "b", "other"]
+    assert "other" not in {*report.comparisons["first"], *report.comparisons["second"]}
+    assert not any(report.has_winner(column.name) for column in report.columns)
+    assert report.caveats[0].startswith("Other cannot be compared on Degradation, Stagnation and Stable time: ")
+
+
+def test_undefined_stagnation_is_explained_once_and_does_not_count_as_moving():
+    short = HOLDS | {"stagnation": replace(HOLDS["stagnation"], value=None, parts={}, reason="the clip is too short")}
+    text = format_summary(stability_report({"a": [short] * 2, "b": [short] * 2}))
+    assert text.count("Stagnation") == 1
+    assert "No model has a score for Stagnation: the clip is too short." in text
+    mixed = stability_report({"a": [short, short, short, STAGNATES]})
+    assert [detail.text for detail in mixed.outcomes["a"].details] == ["1 of 1 stagnates"]
 
 
 def test_models_that_cannot_be_compared_are_described_but_not_ranked():
     info, records = stability_run({"a": [stability_scores(2.0)], "b": [stability_scores(6.0)]})
     report = make_report(info, [replace(r, prompt=replace(r.prompt, text=r.key)) for r in records])
     assert report.caveats[0].startswith("A and B cannot be compared")
-    assert report.headline == ("No model holds up.", "A blurs after 2.0 s (median), and B blurs after 6.0 s.")
+    assert report.headline == ("No model holds up.", "A blurs after 2.0 s; B blurs after 6.0 s.")
 
 
 def test_the_headline_does_not_give_one_number_of_prompts_for_models_with_different_prompts():
@@ -106,8 +178,8 @@ def test_the_headline_does_not_give_one_number_of_prompts_for_models_with_differ
 
 
 def test_the_chart_ends_with_the_model_that_the_headline_names_as_the_first_to_fail():
-    report = stability_report({"early": [stability_scores(2.5), HOLDS], "late": [stability_scores(5.0)] * 2})
-    assert report.headline[1] == "Early blurs after 2.5 s (median), and Late blurs after 5.0 s."
+    report = stability_report({"early": [stability_scores(2.5), HOLDS] * 2, "late": [stability_scores(5.0)] * 4})
+    assert report.headline[1] == "Early blurs after 2.5 s (median; 2 of 4 videos); Late blurs after 5.0 s (median)."
     assert [model.row.method for model in order_survival_curves(report)] == ["late", "early"]
     assert [row.method for row in arrange_for_display(report).rows] == ["early", "late"]  # sorted by the mean
 
@@ -154,7 +226,7 @@ def test_the_terminal_is_sorted_by_stable_time_and_needs_no_legend():
     header, *lines = text.splitlines()
     assert re.split(r"\s\s+", header) == ["model", "Stable time ↑", "Degradation ↓", "Stagnation ↓", "Frozen frames ↓"]
     assert [line.split()[0] for line in lines[:4]] == ["Steady", "Shaky", "Garish", "Blurry"]
-    assert lines[3].endswith("degrades after 3.0 s (median; blur)")
+    assert lines[3].endswith("degrades after 3.0 s (median; 4 of 4 videos; blur)")
     assert "\n".join(report.headline) in text
     assert not re.search(r"[*≈≠†]| med ", text)
 
@@ -182,7 +254,7 @@ def test_the_papers_table_stays_first_for_its_own_methods():
     assert [column.name for column in report.columns[:3]] == ["mawe", "scuts", "clip"]
     assert [row.method for row in report.rows] == ["svd", "streaming_t2v"]
     assert "MAWE" in report.headline[0]
-    assert report.findings[1] == "Svd blurs after 2.0 s (median)."
+    assert report.headline[1] == "Svd blurs after 2.0 s (median)."
 
 
 def test_time_windows_align_videos_of_different_frame_rates():
@@ -256,9 +328,8 @@ def test_advice_is_a_comment_in_latex_and_not_part_of_the_caption():
     records = [replace(r, source="a.mp4", num_frames=48 if r.method == "shaky" else r.num_frames) for r in records]
     comments, _, table = format_scores_latex(make_report(info, records)).partition(r"\begin{table*}")
     assert "Shaky cannot be compared with the other models" in table
-    for advice in ("score them with --frames 24", "3 tests need 7 prompts"):
-        assert advice in comments
-        assert advice not in table
+    assert "--frames 24" in comments
+    assert "--frames 24" not in table
 
 
 def test_data_files_keep_their_order_and_titles(folder):

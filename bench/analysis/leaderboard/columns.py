@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.results import Results
+from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.analysis.temporal.windows import VBENCH, VIDEO, column_metric, column_name
 from bench.errors import ConfigError
 from metrics.aggregation.drift import DRIFTS
@@ -14,7 +15,10 @@ from metrics.vbench.scale import RANGES
 
 STABLE_TIME, DEGRADATION, STAGNATION = "stable_time", "degradation", "stagnation"
 
-STABILITY_METRICS = (STABLE_TIME, DEGRADATION, STAGNATION)
+ONSET_METRICS = (STABLE_TIME, DEGRADATION)
+"""The metrics that find the onset of degradation, in the order in which the headline looks for a difference."""
+
+STABILITY_METRICS = (*ONSET_METRICS, STAGNATION)
 """The metrics that measure how long a model's videos stay stable, in the order in which tables show them."""
 
 GUARD_METRICS = frozenset({"stillness", STAGNATION, "motion_drift"})
@@ -70,7 +74,10 @@ def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:
     Raises:
         ConfigError: The run has no values for this reading.
     """
-    metrics = results.info.metrics
+    excused = find_excused_metrics(results.info.metrics, results.records)
+    metrics = [
+        replace(metric, better="neither") if metric.name in excused else metric for metric in results.info.metrics
+    ]
     if reading == VIDEO:
         return tuple(sorted(metrics, key=lambda m: TABLE_1.index(m.name) if m.name in TABLE_1 else len(TABLE_1)))
     if reading == VBENCH:
@@ -82,8 +89,9 @@ def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:
     if reading not in DRIFTS:
         raise ConfigError(f"--drift {reading!r}: unknown drift definition. Available: {', '.join(DRIFTS)}")
     available = {*results.scores["metric"][results.scores["reading"] == reading]}
+    better = {metric.name: metric.better if metric.name in excused else DRIFTS[reading].better for metric in metrics}
     return tuple(
-        MetricInfo(column_name(m.name, reading), f"{m.title}, {reading}", m.unit, DRIFTS[reading].better, m.version)
+        MetricInfo(column_name(m.name, reading), f"{m.title}, {reading}", m.unit, better[m.name], m.version)
         for m in metrics
         if m.name in available
     )

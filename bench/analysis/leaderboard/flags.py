@@ -41,7 +41,7 @@ FROZEN_TOLERANCE = 1e-5
 """Largest change of `APPEARANCE_SERIES` between identical frames. Any motion changes one of them by more."""
 
 MIN_STATIC_FRACTION = 0.5
-"""Fraction of frozen or looping videos at which a model is no longer ranked, so that it cannot win by freezing."""
+"""Fraction of frozen, looping or broken videos at which a model is no longer ranked, so that it cannot win by them."""
 
 PROMPT_TRUNCATED_KEY = "prompt_truncated"
 """The score detail that is true if the prompt exceeded the token limit of the metric's model."""
@@ -56,6 +56,7 @@ ADJACENT_FRAME_METRICS = frozenset({"flickering", "motion_smoothness"})
 class FlagKind(Enum):
     """The subject of a flag. Code tests the kind of a flag, never its wording."""
 
+    BROKEN = auto()
     STATIC = auto()
     NO_SHARED_PROMPTS = auto()
     OTHER_START = auto()
@@ -145,12 +146,14 @@ def uses_optical_flow(records: Sequence[Record], metric: str) -> bool:
     Such scores depend on the video format. Flow is measured in pixels per frame, so it scales with resolution and frame
     rate. Compression also changes how well one frame predicts the next.
     """
-    return any(FLOW in record.scores[metric].settings for record in records if metric in record.scores)
+    return any(record.scores[metric].settings.get(FLOW) for record in records if metric in record.scores)
 
 
 def depends_on_rate(records: Sequence[Record], metric: str) -> bool:
     """Return whether a metric scores the same motion differently at another frame rate."""
-    return metric in ADJACENT_FRAME_METRICS or uses_optical_flow(records, metric)
+    # A metric with the setting `flow` compares adjacent frames even if its optical flow is turned off.
+    settings = (record.scores[metric].settings for record in records if metric in record.scores)
+    return metric in ADJACENT_FRAME_METRICS or any(FLOW in entry for entry in settings)
 
 
 def settings_label(score: StoredScore) -> str:
@@ -228,6 +231,7 @@ class Flag:
 OTHER_VIDEOS = "so its means cover different videos. Tests use only the videos that two models share."
 
 FLAGS: Mapping[FlagKind, Flag] = {
+    FlagKind.BROKEN: Flag("broken {count}", "{clause} from the start.", "{why}"),
     FlagKind.STATIC: Flag("{what} {count}", "{clause}.", "{why}"),
     FlagKind.NO_SHARED_PROMPTS: Flag(
         "other prompts", "shares no prompt and seed with another model.", "no shared prompts", compared=False
@@ -376,6 +380,8 @@ def _describe_formats(finished: Sequence[Record]) -> Mapping[str, object]:
 
 def _video_flags(finished: Sequence[Record]) -> FlagFields:
     """Yield the flags that follow from a model's finished videos alone."""
+    if broken := sum(bool(record.broken) for record in finished):
+        yield FlagKind.BROKEN, _count_failed_videos(broken, len(finished), "is broken" if broken == 1 else "are broken")
     yield from _static_flags(finished)
     if len(lengths := sorted({record.num_frames for record in finished})) > 1:
         yield FlagKind.MIXED_LENGTHS, {"lengths": ", ".join(map(str, lengths))}
@@ -404,21 +410,30 @@ def detect_static(record: Record) -> str | None:
 
 def _static_flags(finished: Sequence[Record]) -> FlagFields:
     """Yield the `STATIC` flag if any video is frozen or loops."""
-    flags = [flag for record in finished if (flag := detect_static(record)) is not None]
+    # A blank video is also frozen, but it is reported as broken.
+    flags = ["" if record.broken else flag for record in finished if (flag := detect_static(record)) is not None]
     counts = Counter(filter(None, flags))
     if counts:
         number = counts.total()
-        videos = len(flags)
         verbs = {"loop": "loops" if number == 1 else "loop", "frozen": "is frozen" if number == 1 else "are frozen"}
-        subject = f"{number} of {videos} videos"
-        if number == videos:
-            subject = "its video" if videos == 1 else f"all {videos} videos"
-        clause = f"{subject} {' or '.join(verbs.get(kind, kind) for kind in sorted(counts, reverse=True))}"
-        unranked = clause if number >= MIN_STATIC_FRACTION * videos else ""
+        predicate = " or ".join(verbs.get(kind, kind) for kind in sorted(counts, reverse=True))
         yield (
             FlagKind.STATIC,
-            {"what": counts.most_common(1)[0][0], "count": f"{number}/{videos}", "clause": clause, "why": unranked},
+            {"what": counts.most_common(1)[0][0], **_count_failed_videos(number, len(flags), predicate)},
         )
+
+
+def _count_failed_videos(number: int, videos: int, predicate: str) -> dict[str, object]:
+    """Return the template fields of a flag that excludes a model from the ranking if it applies to many videos."""
+    subject = f"{number} of {videos} videos"
+    if number == videos:
+        subject = "its video" if videos == 1 else f"all {videos} videos"
+    clause = f"{subject} {predicate}"
+    return {
+        "count": f"{number}/{videos}",
+        "clause": clause,
+        "why": clause if number >= MIN_STATIC_FRACTION * videos else "",
+    }
 
 
 def _coverage_flags(keys: Set[PairingKey], majority: Set[PairingKey], shared: Set[PairingKey]) -> FlagFields:

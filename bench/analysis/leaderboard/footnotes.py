@@ -13,10 +13,14 @@ from bench.analysis.dataframes.comparisons import holm_family_size
 from bench.analysis.leaderboard.columns import display_title
 from bench.analysis.leaderboard.flags import settings_labels
 from bench.analysis.leaderboard.inline_code import without_backticks
-from bench.analysis.leaderboard.ranking import MOTION_METRICS, WON_BY_FROZEN_VIDEOS, describe_tested_prompts
+from bench.analysis.leaderboard.ranking import (
+    MOTION_METRICS,
+    WON_BY_FROZEN_VIDEOS,
+    describe_tested_prompts,
+    has_too_few_prompts,
+)
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.stats.intervals import ENOUGH_CLUSTERS, MIN_CLUSTERS
-from bench.analysis.stats.significance import fewest_prompts, smallest_p
 from bench.analysis.temporal.windows import column_metric, column_reading
 from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS
@@ -90,10 +94,11 @@ def write_footnotes(
 ) -> Iterator[Note]:
     """Yield the notes under the table, in reading order."""
     rows = [replace(row, title=without_backticks(row.title)) for row in rows]
+    scored = [column for column in columns if any(row.scores[column.name].n for row in rows)]
     yield from _explain_marks(rows, records)
     if len(comparisons):
         yield _explain_tests(comparisons)
-    yield from (Note(NoteKind.STATIC_VIDEOS, text) for text in _warn_of_frozen_winners(columns))
+    yield from (Note(NoteKind.STATIC_VIDEOS, text) for text in _warn_of_frozen_winners(scored))
     yield from _explain_settings(rows, columns, records)
     yield from _explain_flags(rows)
 
@@ -152,19 +157,13 @@ def _explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
 
 
 def _explain_tests(comparisons: pd.DataFrame) -> Note:
-    prompts = int(comparisons["prompts"].max())
     (tests, family) = holm_family_size(comparisons)
     corrected = f", Holm-corrected over the {tests} tested {family}" if tests > 1 else ""
     test = f"paired sign-flip test{corrected}"
     note = f"{TIED}: no significant difference from the best ({test})."
-    if prompts >= (needed := fewest_prompts(tests)):
-        return Note(NoteKind.TESTS, note)
-    return Note(
-        NoteKind.TESTS,
-        f"{note} With {describe_tested_prompts(comparisons)}, no difference can be significant.",
-        f"The smallest possible uncorrected p is {smallest_p(prompts, tests):.2g}, and {tests} "
-        f"{'test needs' if tests == 1 else 'tests need'} {needed} prompts.",
-    )
+    if has_too_few_prompts(comparisons):
+        note += f" With {describe_tested_prompts(comparisons)}, no difference can be significant."
+    return Note(NoteKind.TESTS, note)
 
 
 def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[str]:

@@ -1,126 +1,94 @@
-"""The headline of a report: which models hold up, which fail, when and how, and then how certain that is.
-
-Example:
-    >>> format_time_range([2.98, 3.02]), format_time_range([3.0, 7.44]), format_time_range([0.5])
-    ('3.0 s', '3.0 to 7.4 s', '0.5 s')
-"""
+"""The headline of a report: which models hold up, which fail, when and how, and then how certain that is."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from itertools import islice
 
 import pandas as pd
 
 from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import significant_pairs
-from bench.analysis.leaderboard.columns import DEGRADATION, STABLE_TIME, display_title
-from bench.analysis.leaderboard.ranking import describe_tested_prompts
-from bench.analysis.stats.significance import fewest_prompts
-from bench.analysis.temporal.stability import ModelStability, Outcome, VideoStability, is_comparable
+from bench.analysis.leaderboard import outcomes
+from bench.analysis.leaderboard.columns import ONSET_METRICS, display_title
+from bench.analysis.leaderboard.footnotes import LOWER_BOUND
+from bench.analysis.leaderboard.outcomes import (
+    describe_broken,
+    describe_degradation,
+    describe_kinds,
+    describe_video,
+    format_length,
+    format_time_range,
+    parenthesize,
+    summarize_outcome,
+)
+from bench.analysis.leaderboard.ranking import describe_tested_prompts, describe_unranked, plan_prompts
+from bench.analysis.leaderboard.rows import TableRow
+from bench.analysis.temporal.stability import ModelStability, Outcome, is_comparable
 from metrics.api import MetricInfo
-from metrics.stability.kinds import KINDS
 
 MAX_NAMED = 4
-"""Maximum number of models that one clause lists by name. Any further models are only counted."""
+"""Maximum number of models that a clause lists by name. Failing models are always all named."""
 
-VERBS = {
-    "oversaturation": "oversaturates",
-    "color_cast": "shifts color",
-    "darkening": "darkens",
-    "washing_out": "washes out",
-    "blur": "blurs",
-    "noise": "turns noisy",
-    "loss_of_structure": "loses structure",
-}
-"""The verb phrase for each kind of degradation."""
+MAX_DESCRIBED = 3
+"""Maximum number of degrading models that each get a clause. With more, only the first to fail gets one."""
 
 
 def write_headline(
-    models: Sequence[ModelStability], columns: Sequence[MetricInfo], comparisons: pd.DataFrame
+    rows: Sequence[TableRow], models: Sequence[ModelStability], columns: Sequence[MetricInfo], comparisons: pd.DataFrame
 ) -> tuple[str, ...]:
-    """Return up to three sentences: the models that hold up, those that fail, and the certainty of the differences.
+    """Return up to three lines: the models that hold up, those that fail, and the certainty of the differences.
 
     Args:
+        rows: The rows of the table.
         models: The stability of every model, longest-lasting first. Trivial baselines and upper bounds are ignored.
         columns: The columns of the table.
         comparisons: The paired tests on these columns.
     """
     models = [model for model in models if model.row.block == "systems"]
     if len(models) == 1:
-        return describe_only_model(models[0])
-    # A model that is unranked for frozen videos would hold up trivially. It gets a sentence of its own elsewhere.
-    lasting = [m for m in models if m.outcome is not Outcome.DEGRADES and (m.row.ranked or m.row.is_incomparable)]
-    failing = [model for model in models if model.outcome is Outcome.DEGRADES]
-    sentences = (
-        _describe_lasting(lasting, len(models)) if lasting else _describe_longest(failing, len(models)),
-        _describe_failing(failing),
+        unscored = [row for row in rows if row.broken and row.block == "systems" and row.method != models[0].row.method]
+        remarks = " ".join([*(f"{describe_broken(row)}." for row in unscored), *describe_unranked(rows)])
+        return tuple(filter(None, (*_describe_only_model(models[0]), remarks)))
+    # A model that is unranked for frozen videos would hold up trivially. `describe_failures` names it.
+    flawless = [m for m in models if m.outcome is Outcome.HOLDS and not m.is_static and not m.row.broken]
+    lines = [
+        _describe_flawless(flawless, len(models)) if flawless else _describe_longest(models),
+        describe_failures(rows, models),
         _describe_certainty(models, columns, comparisons),
-    )
-    return tuple(filter(None, sentences))
+    ]
+    return tuple(filter(None, lines))
 
 
-def describe_video(video: VideoStability, subject: str = "The video") -> str:
-    """Return one sentence about a single video."""
-    if video.onset is None:
-        finding = f"{subject} holds up for all {format_length([video.length])}"
-        conjunction = "though it"
-    else:
-        kinds = f" ({name_kinds(video.kinds)})" if video.kinds else ""
-        finding = f"{subject} degrades after {video.onset:.1f} s of {format_length([video.length])}{kinds}"
-        conjunction = "and it"
-    if video.stagnation_onset is None:
-        return f"{finding}."
-    when = f"after {video.stagnation_onset:.1f} s" if video.stagnation_onset else "from the start"
-    return f"{finding}, {conjunction} hardly changes {when}."
+def describe_failures(rows: Sequence[TableRow], models: Sequence[ModelStability]) -> str:
+    """Return one line that names every model with broken or degraded videos, and every model that is not ranked."""
+    clauses = [describe_broken(row) for row in rows if row.broken and row.block == "systems"]
+    degrading = [model for model in models if model.degraded and model.row.block == "systems"]
+    degrading.sort(key=lambda model: (model.outcome is not Outcome.DEGRADES, model.typical_seconds))
+    described = degrading if len(degrading) <= MAX_DESCRIBED else degrading[:1]
+    clauses += map(describe_degradation, described)
+    if others := degrading[len(described) :]:
+        counts = [f"{model.row.title} ({len(model.degraded)} of {len(model.videos)})" for model in others]
+        clauses.append(f"videos of {join_words(counts)} also degrade")
+    failures = [f"{'; '.join(clauses)}."] if clauses else []
+    return " ".join([*failures, *describe_unranked(rows)])
 
 
-def describe_only_model(model: ModelStability) -> tuple[str, ...]:
-    """Return the headline of a report with one model, which has nothing to be compared with."""
-    title = model.row.title
-    count = len(model.videos)
-    if count == 1:
-        return (describe_video(next(iter(model.videos.values())), title),)
-    if model.median_seconds is None:
-        finding = _describe_lasting([model], 1)
-    else:
-        finding = f"{title} {_choose_verb(model)} after {format_time_range([model.median_seconds])} (median)."
-    if not model.onsets:
-        return finding, f"None of its {count} videos degrades."
-    verb = "degrades" if len(model.onsets) == 1 else "degrade"
-    kinds = f" ({name_kinds(model.kinds)})" if model.kinds else ""
-    return finding, f"{len(model.onsets)} of its {count} videos {verb}, after {format_time_range(model.onsets)}{kinds}."
-
-
-def describe_outcome(model: ModelStability) -> str:
-    """Return a model's outcome in a few words, for a table."""
-    if model.median_seconds is not None:
-        return f"degrades after {model.median_seconds:.1f} s"
-    if model.onsets:
-        return f"{count_videos(len(model.onsets), model, 'degrade')} after {format_time_range(model.onsets)}"
-    return "holds up"
-
-
-def count_videos(count: int, model: ModelStability, verb: str) -> str:
-    """Return a phrase such as "1 of 4 degrades" or "2 of 4 stagnate"."""
-    return f"{count} of {len(model.videos)} {verb}{'s' * (count == 1)}"
-
-
-def name_kinds(kinds: Sequence[str]) -> str:
-    """Return kinds of degradation in words. A kind that this release does not know keeps its identifier."""
-    return ", ".join(KINDS.get(kind, kind) for kind in kinds)
-
-
-def format_time_range(seconds: Sequence[float]) -> str:
-    """Return the range of some onsets in tenths of a second, the precision of every onset in a report."""
-    ends = (f"{value:.1f}" for value in (min(seconds), max(seconds)))
-    return f"{' to '.join(dict.fromkeys(ends))} s"
-
-
-def format_length(lengths: Sequence[float]) -> str:
-    """Return the range of some video lengths, rounded down so that it never overstates how long a video lasts."""
-    ends = (int(length) if length >= 10 else int(10 * length) / 10 for length in (min(lengths), max(lengths)))
-    return f"{' to '.join(f'{end:g}' for end in dict.fromkeys(ends))} s"
+def _describe_only_model(model: ModelStability) -> list[str]:
+    """Return the findings on a model that has nothing to be compared with."""
+    if len(model.videos) == 1 == model.row.ok:
+        return [describe_video(next(iter(model.videos.values())), model.row.title)]
+    clauses = [describe_broken(model.row)] if model.row.broken else []
+    if not model.degraded:
+        return [f"{clauses[0]}." if clauses else _describe_flawless([model], 1)]
+    clauses.append(describe_degradation(model))
+    count = len(model.degraded)
+    onsets = format_time_range([video.stable_seconds for video in model.degraded])
+    subject = f"{count} of its {len(model.videos)} videos {'degrades' if count == 1 else 'degrade'}"
+    is_news = model.median_seconds is not None or [*model.kinds.values()] not in ([], [count])
+    details = f"{subject}, after {onsets}{parenthesize([describe_kinds(model)])}."
+    return [f"{'; '.join(clauses)}.", details if is_news else ""]
 
 
 def _name_models(models: Sequence[ModelStability]) -> str:
@@ -130,21 +98,31 @@ def _name_models(models: Sequence[ModelStability]) -> str:
     return join_words(titles)
 
 
-def _describe_lasting(lasting: Sequence[ModelStability], total: int) -> str:
-    """Name the models that have no degraded video or, if there are none, the models with few degraded videos."""
-    flawless = [model for model in lasting if model.outcome is Outcome.HOLDS]
-    named = flawless or lasting
-    subject = _name_models(named)
-    if len(named) == total > 1:
+def _describe_flawless(models: Sequence[ModelStability], total: int) -> str:
+    """Name the models that have no degraded video."""
+    subject = _name_models(models)
+    if len(models) == total > 1:
         subject = "Both models" if total == 2 else f"All {total} models"
-    elif len(named) > MAX_NAMED and not all(is_comparable(model.row) for model in named):
-        subject = f"{len(named)} of {total} models"  # To name only some of them would rank them.
-    lengths = [seconds for model in named for seconds in model.lengths]
+    elif len(models) > MAX_NAMED and not all(is_comparable(model.row) for model in models):
+        subject = f"{len(models)} of {total} models"  # To name only some of them would rank them.
+    lengths = [seconds for model in models for seconds in model.lengths]
     is_one_length = format_length([min(lengths)]) == format_length([max(lengths)])
     duration = f"for all {format_length(lengths)}" if is_one_length else f"to the end ({format_length(lengths)})"
-    verb = "holds" if len(named) == 1 else "hold"
-    extent = "" if flawless else " in most videos"
-    return f"{subject} {verb} up {duration}{extent}{_describe_stagnation(named)}."
+    reservations = [
+        _count_by_model(models, [model.borderline for model in models], "borderline"),
+        _count_by_model(models, [m.row.ok + m.row.failed - len(m.videos) for m in models], "not scored"),
+    ]
+    verb = "holds" if len(models) == 1 else "hold"
+    return f"{subject} {verb} up {duration}{parenthesize(reservations)}{_describe_stagnation(models)}."
+
+
+def _count_by_model(models: Sequence[ModelStability], counts: Sequence[int], state: str) -> str:
+    """Return a clause such as "2 videos of A are borderline", or "" if all counts are 0."""
+    affected = [model for model, count in zip(models, counts, strict=True) if count]
+    if not affected:
+        return ""
+    owners = f" of {_name_models(affected)}" if len(models) > 1 else ""
+    return f"1 video{owners} is {state}" if sum(counts) == 1 else f"{sum(counts)} videos{owners} are {state}"
 
 
 def _describe_stagnation(models: Sequence[ModelStability]) -> str:
@@ -153,7 +131,7 @@ def _describe_stagnation(models: Sequence[ModelStability]) -> str:
     if not stagnating:
         return ""
     stagnant = sum(model.stagnant for model in stagnating)
-    total = sum(len(model.videos) for model in stagnating)
+    total = sum(model.checked_for_stagnation for model in stagnating)
     amount = "all" if stagnant == total else "half" if 2 * stagnant == total else "most"
     if len(stagnating) == len(models):
         return f", though {amount} of {'its' if len(models) == 1 else 'their'} videos hardly change"
@@ -163,60 +141,38 @@ def _describe_stagnation(models: Sequence[ModelStability]) -> str:
     return f", though {subject} hardly {verb}{extent}"
 
 
-def _describe_longest(failing: Sequence[ModelStability], total: int) -> str:
-    """Return a sentence stating that no model holds up.
-
-    It names the longest-lasting model if the models are comparable.
-    """
+def _describe_longest(models: Sequence[ModelStability]) -> str:
+    """Return a sentence stating that no model holds up. It names the longest-lasting model if that is comparable."""
+    failing = [model for model in models if model.onsets]
     if not failing:
         return ""
-    opening = "No model holds up" if len(failing) == total else "No ranked model holds up"
+    opening = "No model holds up" if len(failing) == len(models) else "No ranked model holds up"
+    if any(model.outcome is Outcome.MOSTLY_HOLDS for model in failing):
+        opening += " in every video"
     ranked = [model for model in failing if model.row.ranked and is_comparable(model.row)]
     if len(ranked) < 2 or not all(ranked[0].outlasts(other) for other in ranked[1:]):
         return f"{opening}."
     best = ranked[0]
-    mean = format_time_range([best.mean_stable_seconds])
-    return f"{opening}; {best.row.title} lasts longest, {mean} on average{_describe_stagnation([best])}."
-
-
-def _choose_verb(model: ModelStability) -> str:
-    return next((VERBS[kind] for kind in model.kinds if kind in VERBS), "degrades")
-
-
-def _describe_failing(failing: Sequence[ModelStability]) -> str:
-    """Describe how and when models fail, starting with the earliest failure."""
-    if not failing:
-        return ""
-    medians = {model.row.method: model.median_seconds or 0.0 for model in failing}
-    ordered = sorted(failing, key=lambda model: medians[model.row.method])
-    named = ordered if len(ordered) <= MAX_NAMED else ordered[: MAX_NAMED - 1]
-    clauses: list[str] = []
-    for model in named:
-        when = format_time_range([medians[model.row.method]])
-        clauses.append(f"{model.row.title} {_choose_verb(model)} after {when}")
-    clauses[0] += " (median)"
-    if others := [medians[model.row.method] for model in ordered[len(named) :]]:
-        clauses.append(f"{len(others)} more models degrade after {format_time_range(others)}")
-    return f"{', '.join(clauses[:-1])}, and {clauses[-1]}." if len(clauses) > 1 else f"{clauses[0]}."
+    mean = f"{LOWER_BOUND} " * best.is_censored + format_time_range([best.restricted_mean.seconds])
+    return f"{opening}; {best.row.title} lasts longest, {mean} on average."
 
 
 def _describe_certainty(
-    models: Sequence[ModelStability], columns: Sequence[MetricInfo], comparisons: pd.DataFrame
+    models: Sequence[ModelStability], columns: Sequence[MetricInfo], all_comparisons: pd.DataFrame
 ) -> str:
     """Describe the significant differences in stable time or, if there are none, in degradation."""
-    comparisons = comparisons[comparisons["metric"].isin([STABLE_TIME, DEGRADATION])]
+    comparisons = all_comparisons[all_comparisons["metric"].isin(ONSET_METRICS)]
     tested = comparisons[comparisons["prompts"] > 0]
     if not tested["difference"].any():
         return ""
     titles = {model.row.method: model.row.title for model in models}
     by_name = {column.name: column for column in columns}
-    for metric in (STABLE_TIME, DEGRADATION):
+    for metric in ONSET_METRICS:
         pairs = comparisons[comparisons["metric"] == metric]
         if len(significant_pairs(pairs)):
             return _describe_significant_pairs(pairs, by_name[metric], titles)
     if not any(model.onsets for model in models):
         return ""  # No video degrades, so the headline claims no difference that needs a test.
-    prompts = int(tested["prompts"].max())
     tests = int(tested.groupby("metric").size().max())
     if tests < comparisons.groupby("metric").size().max():
         num_pairs = math.comb(len(models), 2)
@@ -224,12 +180,12 @@ def _describe_certainty(
             f"The models have different prompts, so this is not a ranking: only {tests} of {num_pairs} pairs of models "
             f"can be tested, and no difference is statistically significant."
         )
-    opening = f"With {describe_tested_prompts(tested)}"
-    if tests == 1:
-        return f"{opening}, the difference is not statistically significant."
-    needed = fewest_prompts(tests)
-    advice = f"; that takes at least {needed} prompts" if prompts < needed else ""
-    return f"{opening}, these differences are not statistically significant{advice}."
+    subject = "the difference is" if tests == 1 else "these differences are"
+    finding = f"With {describe_tested_prompts(tested)}, {subject} not statistically significant."
+    onset_columns = [by_name[metric] for metric in ONSET_METRICS if metric in by_name]
+    return " ".join(
+        [finding, *islice(plan_prompts([model.row for model in models], onset_columns, all_comparisons), 1)]
+    )
 
 
 def _describe_significant_pairs(pairs: pd.DataFrame, column: MetricInfo, titles: dict[str, str]) -> str:
@@ -247,3 +203,12 @@ def _describe_significant_pairs(pairs: pd.DataFrame, column: MetricInfo, titles:
     leader = max((method for method in titles if method in beaten), key=lambda method: len(beaten[method]))
     losers = join_words(beaten[leader]) if len(beaten[leader]) <= MAX_NAMED else f"{len(beaten[leader])} models"
     return f"{prompts}, {titles[leader]} is significantly better than {losers} in {quantity}."
+
+
+def describe_outcome(model: ModelStability) -> str:
+    """Return a model's outcome in a few words, for a table."""
+    return summarize_outcome(model).verdict
+
+
+count_videos = outcomes._count_videos
+name_kinds = outcomes.name_kinds

@@ -10,10 +10,12 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import islice
 
 import pandas as pd
 
 from bench._system.console import join_words
+from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos
 from bench.analysis.dataframes.comparisons import holm_family_size, significant_pairs
 from bench.analysis.leaderboard.columns import (
     DEGRADATION,
@@ -23,8 +25,16 @@ from bench.analysis.leaderboard.columns import (
     display_title,
     is_stable_time,
 )
-from bench.analysis.leaderboard.flags import FLOW, FlagKind, depends_on_rate, detect_static, uses_optical_flow
+from bench.analysis.leaderboard.flags import (
+    FLOW,
+    FlagKind,
+    depends_on_rate,
+    detect_static,
+    find_other_settings,
+    uses_optical_flow,
+)
 from bench.analysis.leaderboard.rows import BLOCKS, TOY_WEIGHTS_PREFIX, TableRow
+from bench.analysis.sample_size import describe_prompts_needed
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, fewest_prompts
 from bench.analysis.temporal.windows import column_metric
 from bench.planning.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
@@ -177,7 +187,7 @@ def sort_rows(rows: Sequence[TableRow], column: MetricInfo) -> list[TableRow]:
 def describe_ranking(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame
 ) -> Iterator[str]:
-    """Yield the main results by metric: unranked models, the findings, their certainty, and trivial baselines."""
+    """Yield the main results, most important first: who leads, how certain that is, and warnings about the metrics."""
     ranked_columns = [column for column in columns if column.better != "neither"]
     if columns and not ranked_columns:
         yield "These metrics are diagnostic: they rank nothing."
@@ -186,42 +196,68 @@ def describe_ranking(
     rankings = {column: rank_models(rows, column, comparisons) for column in ranked_columns}
     contests = {column: ranking for column, ranking in rankings.items() if column.name not in GUARD_METRICS}
     ranked = list(dict.fromkeys(titles[method] for ranking in rankings.values() for method, _ in ranking.order))
-    unranked = list(describe_unranked(rows))
-    yield from unranked
     if len(ranked) > 1:
-        yield from _describe_split_lead(rows, contests)
-        yield from _describe_wins(contests, titles)
-        yield from _describe_guard_failures(rankings, titles)
-        yield from _describe_best_means(contests, titles)
-        if comparisons["difference"].any() and not len(significant_pairs(comparisons)):
-            prompts = int(comparisons["prompts"].max())
-            (tests, _) = holm_family_size(comparisons)
-            verb = "can be" if prompts < fewest_prompts(tests) else "is"
-            yield f"With {describe_tested_prompts(comparisons)}, no difference {verb} statistically significant."
-        elif not contests and not len(significant_pairs(comparisons)):
+        yield from _describe_lead(rows, contests, titles)
+        tests = comparisons[comparisons["metric"].isin([column.name for column in columns])]
+        if tests["difference"].any() and not len(significant_pairs(tests)):
+            verb = "can be" if has_too_few_prompts(comparisons) else "is"
+            finding = f"With {describe_tested_prompts(tests)}, no difference {verb} statistically significant."
+            yield " ".join([finding, *islice(plan_prompts(rows, columns, comparisons), 1)])
+        elif not contests and not len(significant_pairs(tests)):
             yield f"The models do not differ on {format_metric_list(ranked_columns)}."
-        yield from _describe_ties(contests)
-    elif not unranked:
+        yield from _describe_guard_failures(rankings, titles)
+    elif not any(row.unranked and row.ok for row in rows):
         yield from _explain_no_ranking(rows, ranked)
     yield from _describe_baseline_wins(rows, contests)
 
 
-def describe_significant(
+def describe_each_metric(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame
 ) -> Iterator[str]:
-    """Yield only the significant differences on some columns, for a report whose headline is about other columns."""
+    """Yield the significant differences on every column, for which the headline has no room."""
     titles = {row.method: row.title for row in rows}
     rankings = {column: rank_models(rows, column, comparisons) for column in columns}
-    yield from _describe_wins({c: ranking for c, ranking in rankings.items() if c.name not in GUARD_METRICS}, titles)
+    contests = {column: ranking for column, ranking in rankings.items() if column.name not in GUARD_METRICS}
+    yield from (sentence for _, sentence in _describe_wins(contests, titles))
     yield from _describe_guard_failures(rankings, titles)
 
 
+def has_too_few_prompts(comparisons: pd.DataFrame) -> bool:
+    """Return whether no difference can be significant, however large it is."""
+    tests, _ = holm_family_size(comparisons)
+    return int(comparisons["prompts"].max()) < fewest_prompts(tests)
+
+
+def plan_prompts(rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame) -> Iterator[str]:
+    """Yield, for each column, how many prompts it takes to tell the best model from the next, if that is still open.
+
+    The pair with the smallest p-value would give a number that is too low, because it is the luckiest of many pairs.
+    """
+    titles = {row.method: row.title for row in rows}
+    tests, _ = holm_family_size(comparisons)
+    for column in (column for column in columns if column.name not in GUARD_METRICS):
+        pairs = {
+            frozenset((t.first, t.second)): t for t in comparisons[comparisons["metric"] == column.name].itertuples()
+        }
+        order = [method for method, _ in rank_models(rows, column, comparisons).order]
+        for method in order[1:]:
+            test = pairs.get(frozenset((order[0], method)))
+            if test is None or not test.prompts or not test.difference:
+                continue
+            estimate = describe_prompts_needed(test.difference, test.std, test.prompts, tests)
+            if estimate and test.p_holm >= SIGNIFICANCE_LEVEL:
+                models = f"{titles[order[0]]} and {titles[method]}"
+                yield f"For {models} on {display_title(column)}, 80% power takes {estimate}."
+            break
+
+
 def describe_unranked(rows: Sequence[TableRow]) -> Iterator[str]:
-    """Yield which models are not ranked, and why. The caveats name those that cannot be compared at all."""
+    """Yield which models are not ranked because their videos are frozen or loop."""
     reasons: dict[str, list[str]] = {}
     for row in rows:
-        if row.unranked and row.ok and not row.is_incomparable:
-            reasons.setdefault(row.unranked, []).append(row.title)
+        for flag in row.flags:
+            if flag.kind is FlagKind.STATIC and flag.unranked and row.block == "systems":
+                reasons.setdefault(flag.unranked, []).append(row.title)
     for reason, titles in reasons.items():
         yield f"{join_words(titles)} {'is' if len(titles) == 1 else 'are'} not ranked: {reason}."
 
@@ -251,16 +287,24 @@ def format_metric_list(columns: Sequence[MetricInfo]) -> str:
     return join_words(titles)
 
 
-def _describe_split_lead(rows: Sequence[TableRow], rankings: Mapping[MetricInfo, Ranking]) -> Iterator[str]:
-    """Yield a sentence if different models lead on different metrics.
+def _describe_lead(
+    rows: Sequence[TableRow], rankings: Mapping[MetricInfo, Ranking], titles: Mapping[str, str]
+) -> Iterator[str]:
+    """Yield at most one line on who leads: the clearest win of each leader or, without any win, the best means."""
+    clearest_wins: dict[str, str] = {}
+    for leader, sentence in _describe_wins(rankings, titles):
+        clearest_wins.setdefault(leader, sentence)
+    if len(clearest_wins) > MAX_LEADERS:
+        yield _describe_split_lead(rows, {column: ranking for column, ranking in rankings.items() if ranking.beats})
+    elif line := " ".join(clearest_wins.values()) or _describe_best_means(rankings, titles) or _describe_ties(rankings):
+        yield line
 
-    The sentence also names any model that no other model beats on the first few metrics.
+
+def _describe_split_lead(rows: Sequence[TableRow], decided: Mapping[MetricInfo, Ranking]) -> str:
+    """Say that different models lead on different metrics, and name any model that is unbeaten on the first few.
 
     Only models with the full number of videos are named, because a model with fewer videos is harder to beat.
     """
-    decided = {column: ranking for column, ranking in rankings.items() if ranking.beats}
-    if len({ranking.leader for ranking in decided.values()}) <= MAX_LEADERS:
-        return
     max_videos = max(row.ok for row in rows if row.ranked)
     unbeaten = [row for row in rows if row.ok == max_videos]
     columns = list[MetricInfo]()
@@ -272,13 +316,13 @@ def _describe_split_lead(rows: Sequence[TableRow], rankings: Mapping[MetricInfo,
     names = join_words([row.title for row in unbeaten], "or")
     exception = f", but on {format_metric_list(columns)} none is significantly better than {names}"
     is_notable = len(columns) > 1 and len(unbeaten) <= MAX_NAMED_MODELS
-    yield f"No model leads on every metric{exception if is_notable else ''}."
+    return f"No model leads on every metric{exception if is_notable else ''}."
 
 
-def _describe_wins(rankings: Mapping[MetricInfo, Ranking], titles: Mapping[str, str]) -> Iterator[str]:
-    """Yield which model is significantly better than which. Metrics with the same result share a sentence."""
-    claims: dict[str, list[MetricInfo]] = {}
-    fractions: dict[str, float] = {}
+def _describe_wins(rankings: Mapping[MetricInfo, Ranking], titles: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+    """Yield each leading method with a sentence on whom it beats, clearest first. Equal results share a sentence."""
+    claims: dict[tuple[str, str], list[MetricInfo]] = {}
+    fractions: dict[tuple[str, str], float] = {}
     models = {method for ranking in rankings.values() for method, _ in ranking.order}
     for column, ranking in rankings.items():
         if not ranking.beats:
@@ -288,11 +332,11 @@ def _describe_wins(rankings: Mapping[MetricInfo, Ranking], titles: Mapping[str, 
         opponents = _format_opponents(
             beaten, others, "others" if len(ranking.order) == len(models) else "others with a score"
         )
-        claim = f"{titles[ranking.leader]} is significantly better than {opponents}"
-        claims.setdefault(claim, []).append(column)
-        fractions[claim] = len(beaten) / len(ranking.order)
-    for claim in sorted(claims, key=lambda claim: -fractions[claim]):
-        yield f"On {format_metric_list(claims[claim])}, {claim}."
+        claims.setdefault((ranking.leader, opponents), []).append(column)
+        fractions[ranking.leader, opponents] = len(beaten) / len(ranking.order)
+    for leader, opponents in sorted(claims, key=lambda claim: -fractions[claim]):
+        metrics = format_metric_list(claims[leader, opponents])
+        yield leader, f"On {metrics}, {titles[leader]} is significantly better than {opponents}."
 
 
 def _describe_guard_failures(rankings: Mapping[MetricInfo, Ranking], titles: Mapping[str, str]) -> Iterator[str]:
@@ -309,29 +353,37 @@ def _describe_guard_failures(rankings: Mapping[MetricInfo, Ranking], titles: Map
         yield f"On {display_title(column)}, {titles[worst]} is significantly worse than {opponents}."
 
 
-def _describe_best_means(rankings: Mapping[MetricInfo, Ranking], titles: Mapping[str, str]) -> Iterator[str]:
-    """Yield the best means on metrics without a significant difference."""
+def _describe_best_means(rankings: Mapping[MetricInfo, Ranking], titles: Mapping[str, str]) -> str:
+    """Name the models with the best means, unless they are many. "" if no model stands out on any metric."""
     leads: dict[tuple[str, ...], list[MetricInfo]] = {}
     for column, ranking in rankings.items():
-        if ranking.stands_out and not ranking.beats:
+        if ranking.stands_out:
             leads.setdefault(tuple(titles[method] for method in ranking.best), []).append(column)
-    if leads:
-        clauses = "; ".join(
-            f"{join_words(best)} {'has' if len(best) == 1 else 'have'} the best mean on {format_metric_list(columns)}"
-            for best, columns in leads.items()
+    if len(leads) > MAX_LEADERS or any(len(best) > MAX_NAMED_MODELS for best in leads):
+        overall = set.intersection(*map(set, leads))
+        if not overall:
+            return "No model has the best mean on every metric."
+        columns = [column for column, ranking in rankings.items() if ranking.stands_out]
+        return (
+            f"The best means on {format_metric_list(columns)} include those of {_format_model_list(sorted(overall))}."
         )
-        follows_wins = any(ranking.beats for ranking in rankings.values())
-        yield f"{clauses}{', but not significantly' if follows_wins else ''}."
+    clauses = [
+        f"{join_words(best)} {'has' if len(best) == 1 else 'have'} the best mean on {format_metric_list(columns)}"
+        for best, columns in leads.items()
+    ]
+    return f"{'; '.join(clauses)}." if clauses else ""
 
 
-def _describe_ties(rankings: Mapping[MetricInfo, Ranking]) -> Iterator[str]:
-    """Yield the metrics on which most or all models share the best mean."""
+def _describe_ties(rankings: Mapping[MetricInfo, Ranking]) -> str:
+    """Name the metrics on which most or all models share the best mean. "" if there are none."""
     ties: dict[str, list[MetricInfo]] = {}
     for column, ranking in rankings.items():
-        if ranking.best and not ranking.stands_out and not ranking.beats:
+        if ranking.best:
             ties.setdefault("all" if len(ranking.best) == len(ranking.order) else "most", []).append(column)
-    for quantifier, columns in ties.items():
-        yield f"On {format_metric_list(columns)}, {quantifier} models have the same mean."
+    return " ".join(
+        f"On {format_metric_list(columns)}, {quantifier} models have the same mean."
+        for quantifier, columns in ties.items()
+    )
 
 
 def _format_opponents(beaten: Sequence[str], others: Sequence[str], noun: str) -> str:
@@ -378,15 +430,15 @@ def _describe_baseline_wins(rows: Sequence[TableRow], rankings: Mapping[MetricIn
         yield f"On {metrics}, a trivial baseline ({baselines}) has a better mean than every model."
 
 
-# -- Caveats ------------------------------------------------ ---------------------------------------------------------
+# -- Caveats ----------------------------------------------------------------------------------------------------------
 
 
 def write_caveats(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record], *, advise: bool = True
 ) -> Iterator[str]:
-    """Yield the warnings shown above the table: toy models, incomparable videos and substitute metric models.
+    """Yield the warnings shown above the table: toy models, broken or incomparable videos, substitute metrics.
 
-    With `advise=False`, the warnings leave out the commands that would help, as the caption in a paper must.
+    With `advise=False`, the warnings leave out file names and commands, as the caption in a paper must.
     """
     models = [row for row in rows if row.block == "systems" and row.ok]
     methods = {row.method for row in models}
@@ -394,18 +446,22 @@ def write_caveats(
     if toy_titles := [row.title for row in models if row.is_toy]:
         prefix = "" if len(toy_titles) == len(models) else f"{_format_model_list(toy_titles)}: "
         yield f"{prefix}{TOY_MODELS_CAVEAT}" if prefix else f"{TOY_MODELS_CAVEAT[0].upper()}{TOY_MODELS_CAVEAT[1:]}"
+    if broken := [*describe_broken_videos(records)]:
+        yield " ".join(broken) if advise else HOW_BROKEN_VIDEOS_COUNT
     if len(models) > 1:
         given: set[str] = set()
         for finding, suggestions in (
             *_describe_incomparable_models(models, finished),
             *_describe_incomparable_metrics(models, columns, finished),
+            *_describe_other_settings(models, columns, records),
         ):
             advice = [suggestion for suggestion in suggestions if suggestion not in given]
             given.update(advice)
             yield f"{finding}; {', and '.join(advice)}." if advise and advice else f"{finding}."
         affected = [column for column in columns if column.name in WON_BY_FROZEN_VIDEOS]
         is_unchecked = not finished or any(detect_static(record) is None for record in finished)
-        if affected and is_unchecked and not any(column.name in MOTION_METRICS for column in columns):
+        motion = [row.scores[column.name].n for row in models for column in columns if column.name in MOTION_METRICS]
+        if affected and is_unchecked and not any(motion):
             yield (
                 f"The videos were not checked for frozen frames, and a frozen video scores best on "
                 f"{format_metric_list(affected)}.{' Add `stillness` to `--metrics`.' if advise else ''}"
@@ -422,7 +478,11 @@ def _describe_substitute_models(columns: Sequence[MetricInfo], finished: Sequenc
         settings = [score.settings for score in scores if score.value is not None]
         if name in RAFT_METRICS and (flows := sorted({str(entry.get(FLOW, RAFT)) for entry in settings} - {RAFT})):
             used = ["the toy optical flow model" if f == "mini" else f"the optical flow method {f}" for f in flows]
-            yield f"{column.title} uses {join_words(used)}; papers use {RAFT}."
+            risk = " DIS mistakes flicker for motion, so it can rank models differently." if "dis" in flows else ""
+            yield f"{column.title} uses {join_words(used)}; papers use {RAFT}.{risk}"
+        flow_weights = {str(entry.get("flow_weights")) for entry in settings}
+        if custom := sorted(weights for weights in flow_weights if weights.startswith("sha256:")):
+            yield f"{column.title} uses RAFT weights that are not the paper's ({join_words(custom)})."
         if name == "clip" and any(str(entry.get("weights")).startswith(TOY_WEIGHTS_PREFIX) for entry in settings):
             yield f"{column.title} uses our toy model, which knows only the synthetic dataset."
         models = {str(entry.get("model")) for entry in settings} if name == "clip" else set()
@@ -475,6 +535,23 @@ def _describe_incomparable_metrics(
         metrics = format_metric_list(affected)
         advice = _suggest_commands(finished) if kinds != {FlagKind.OTHER_COMPRESSION} else []
         yield f"{models} cannot be compared on {metrics}: the videos differ in {properties}", advice
+
+
+def _describe_other_settings(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
+) -> Iterator[tuple[str, list[str]]]:
+    """Yield which models are not compared on which metrics because they were scored differently, with advice."""
+    affected: dict[str, list[MetricInfo]] = {}
+    for column in (column for column in columns if column.better != "neither"):
+        excluded = find_other_settings(records, column_metric(column.name))
+        if titles := [row.title for row in rows if row.method in excluded]:
+            affected.setdefault(_format_model_list(titles), []).append(column)
+    for models, metrics in affected.items():
+        reason = "the scores come from different metric versions, settings or weights"
+        yield (
+            f"{models} cannot be compared on {format_metric_list(metrics)}: {reason}",
+            ["score all models in one command"],
+        )
 
 
 def _format_frame_range(records: Sequence[Record]) -> str:

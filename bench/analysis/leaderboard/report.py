@@ -8,7 +8,7 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path, PurePath
@@ -19,9 +19,10 @@ from bench._system.console import join_words, log_message
 from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.leaderboard import fidelity, ranking
-from bench.analysis.leaderboard.columns import DEGRADATION, STABILITY_METRICS, STABLE_TIME, table_columns
+from bench.analysis.leaderboard.columns import ONSET_METRICS, STABILITY_METRICS, STABLE_TIME, table_columns
 from bench.analysis.leaderboard.footnotes import Note, NoteKind, write_footnotes
-from bench.analysis.leaderboard.headline import write_headline
+from bench.analysis.leaderboard.headline import describe_failures, write_headline
+from bench.analysis.leaderboard.outcomes import OutcomeText, summarize_outcome
 from bench.analysis.leaderboard.outdated_scores import describe_outdated_scores
 from bench.analysis.leaderboard.rows import BLOCKS, TableRow, ranked_methods, table_rows
 from bench.analysis.protocols.protocol_table import ProtocolTable, find_protocol, protocol_table
@@ -32,7 +33,13 @@ from bench.analysis.sources import Sources
 from bench.analysis.temporal import breaks_summary
 from bench.analysis.temporal.breaks_table import describe_detector_agreement
 from bench.analysis.temporal.derived_scores import describe_context
-from bench.analysis.temporal.stability import ModelStability, describe_detector, summarize_stability, with_survival_mean
+from bench.analysis.temporal.stability import (
+    ModelStability,
+    describe_detector,
+    find_detector_accuracies,
+    summarize_stability,
+    with_survival_mean,
+)
 from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
 from bench.config.catalog import Catalog, find_plugins, is_trusted_plugin
 from bench.config.training_steps import parse_step_name
@@ -40,6 +47,9 @@ from bench.errors import ConfigError, PluginError
 from bench.store.run_info import RunInfo
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
+from metrics.stability.accuracy import DetectorAccuracy
+
+MAX_HEADLINE_LINES = 3
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -73,11 +83,12 @@ class Report:
         rows: One row per model, grouped by block.
         comparisons: The paired tests of the ranked models. See `bench.analysis.dataframes.comparisons`.
         caveats: Warnings shown above the table.
-        headline: The main findings and their certainty, in a few sentences.
+        headline: The main findings and their certainty, in at most `MAX_HEADLINE_LINES` lines.
         footnotes: The notes under the table.
         protocol: The published table with the measured models added, if the run follows a protocol.
         findings: Further sentences that the headline has no room for.
         stability: How long each model lasts, the longest-lasting first. Empty if that was not scored.
+        stability_summary: The lines about `stability`. They are the headline if the report leads with stability.
         leads_with_stability: Whether the headline is about how long models last, rather than about a paper's table.
         has_row_order: Whether the user chose the order of the rows, or the rows are steps of a training run.
         has_column_order: Whether the user chose the order of the columns.
@@ -96,6 +107,7 @@ class Report:
     protocol: ProtocolTable | None = None
     findings: tuple[str, ...] = ()
     stability: tuple[ModelStability, ...] = ()
+    stability_summary: tuple[str, ...] = ()
     leads_with_stability: bool = False
     has_row_order: bool = False
     has_column_order: bool = False
@@ -107,14 +119,42 @@ class Report:
         return any(column in row.beaten for row in self.rows)
 
     @property
+    def has_marked_ties(self) -> bool:
+        """True if a model is statistically tied with the winner of a column."""
+        return any(self.has_winner(column) for row in self.rows for column in row.tied)
+
+    @property
     def notes(self) -> tuple[str, ...]:
         """The text of every note under the table."""
         return tuple(note.full_text for note in self.footnotes)
 
     @property
     def detector(self) -> str:
-        """A sentence that names the variant of the degradation metric. Empty if it was not scored."""
+        """The variant of the degradation metric, and what it left out. Empty if it was not scored."""
         return describe_detector(self.results.records) if self.stability else ""
+
+    @property
+    def accuracies(self) -> dict[str, DetectorAccuracy | None]:
+        """The measured accuracy of each detector behind `stability`, by name. None if it was not measured."""
+        return find_detector_accuracies(self.results.records) if self.stability else {}
+
+    @cached_property
+    def outcomes(self) -> dict[str, OutcomeText]:
+        """The outcome of every model in `stability` in words, by method."""
+        return {model.row.method: summarize_outcome(model) for model in self.stability}
+
+    @property
+    def unscored_notes(self) -> list[str]:
+        """A sentence on the columns in which no model has a value, for each reason that their scores give."""
+        columns_by_reason: dict[str, list[MetricInfo]] = {}
+        for column in (c for c in self.columns if not any(row.scores[c.name].n for row in self.rows)):
+            scores = (record.scores.get(column.name) for record in self.results.records)
+            reasons = {score.reason for score in scores if score and score.status == "ok"}
+            columns_by_reason.setdefault(reasons.pop() if len(reasons) == 1 else "", []).append(column)
+        return [
+            f"No model has a score for {ranking.format_metric_list(columns)}{f': {reason}' if reason else ''}."
+            for reason, columns in columns_by_reason.items()
+        ]
 
     @property
     def info(self) -> RunInfo:
@@ -199,20 +239,23 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
     rows = ranking.mark_best(rows, columns, comparisons)
     stability = summarize_stability(results, rows) if reading == VIDEO else ()
     if sort == STABLE_TIME:  # A model that never degrades comes first, even if its videos are shorter.
-        flawless = {model.row.method for model in stability if not model.onsets}
+        flawless = {model.row.method for model in stability if not model.onsets and not model.has_other_detector}
         rows.sort(key=lambda row: (BLOCKS.index(row.block), row.method not in flawless))
     has_models = any(model.row.block == "systems" for model in stability)
     leads_with_stability = has_models and not _has_own_main_table(results, rows)
-    durations = write_headline(stability, columns, comparisons) if has_models else ()
+    stability_summary = write_headline(rows, stability, columns, comparisons) if has_models else ()
     if leads_with_stability:
-        headline = (*durations, *ranking.describe_unranked(rows))
-        others = [column for column in columns if column.name not in (STABLE_TIME, DEGRADATION)]
-        findings = tuple(ranking.describe_significant(rows, others, comparisons))
+        main = [column for column in columns if column.name not in ONSET_METRICS]
+        lines = list(stability_summary)
     else:
-        main = [column for column in columns if column.name not in STABILITY_METRICS] if has_models else columns
-        tests = comparisons[comparisons["metric"].isin([column.name for column in main])]
-        headline = tuple(ranking.describe_ranking(rows, main, tests))
-        findings = durations
+        main = [column for column in columns if not has_models or column.name not in STABILITY_METRICS]
+        lines = list(ranking.describe_ranking(rows, main, comparisons))
+        lines.insert(1, describe_failures(rows, stability))
+    details = (
+        *ranking.describe_each_metric(rows, main, comparisons),
+        *ranking.plan_prompts(rows, columns, comparisons),
+    )
+    headline, findings = _split_headline(lines, details)
     remarks = (*filter(None, [describe_detector(results.records) if stability else ""]), *results.notes)
     return Report(
         results=results,
@@ -225,9 +268,18 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
         footnotes=(*write_footnotes(rows, columns, comparisons, results.records), *_as_notes(remarks)),
         findings=findings,
         stability=stability,
+        stability_summary=stability_summary,
         leads_with_stability=leads_with_stability,
         has_row_order=bool(sort) or sum(parse_step_name(row.method) is not None for row in rows) > 1,
     )
+
+
+def _split_headline(lines: Iterable[str], findings: Iterable[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Return the first lines as the headline, and the other lines with those findings that the headline lacks."""
+    lines = tuple(filter(None, lines))
+    headline = lines[:MAX_HEADLINE_LINES]
+    rest = dict.fromkeys((*lines[MAX_HEADLINE_LINES:], *findings))
+    return headline, tuple(sentence for sentence in rest if not any(sentence in line for line in headline))
 
 
 def _has_own_main_table(results: Results, rows: Sequence[TableRow]) -> bool:
@@ -263,13 +315,12 @@ def build_full_report(sources: Sources, options: ReportOptions) -> Report:
     )
     published = protocol_table(protocol, all_results, report.rows, column_titles) if protocol else None
     break_sentences = breaks_summary.describe_breaks(results, report.rows)
-    if report.leads_with_stability:
-        headline = report.headline
-        findings = (*report.findings, *describe_context(results.records), *break_sentences)
-    else:
-        sentences = (*fidelity.describe_fidelity(results), *report.headline, *describe_context(results.records))
-        headline = (*sentences[:2], *break_sentences[:1], *sentences[2:], *break_sentences[1:])
-        findings = report.findings
+    lines = report.headline
+    if not report.leads_with_stability:
+        lines = (" ".join(fidelity.describe_fidelity(results)), *lines, *break_sentences[:1])
+    headline, findings = _split_headline(
+        lines, (*report.findings, *describe_context(results.records), *break_sentences)
+    )
     outdated = tuple(describe_outdated_scores(results.records))
     return replace(
         report,

@@ -53,6 +53,7 @@ class TableRow:
         hardware: The hardware that generated most of its videos. `cost` covers only those videos.
         with_loading: True if the times of all its videos include loading the weights.
         is_toy: True if its videos come from our toy weights instead of the pretrained ones.
+        broken: The kind of each broken video. See `metrics.content.KINDS`.
         marks: "best" or "second" by column.
         tied: Columns on which it does not differ significantly from the best model.
         beaten: Columns on which the best model is significantly better. Guard metrics have no winner.
@@ -77,6 +78,7 @@ class TableRow:
     hardware: str
     with_loading: bool
     is_toy: bool
+    broken: tuple[str, ...] = ()
     marks: Mapping[str, str] = field(default_factory=dict)
     tied: frozenset[str] = frozenset()
     beaten: frozenset[str] = frozenset()
@@ -116,7 +118,7 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
     """Return one row per model: those of StreamingT2V's Table 1 in its order, other models, then the baselines."""
     info = results.info
     records = results.records
-    incomparable = find_incomparable_metrics(records, [column_metric(column.name) for column in columns])
+    incomparable = find_incomparable_metrics(records, [metric.name for metric in info.metrics])
     flags = collect_flags(info.methods, records, results.method_infos)
     means = index_summaries(results.summary, {column_reading(column.name) for column in columns})
     has_shared_start = any(record.start for record in records)
@@ -149,6 +151,7 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
                 hardware=hardware,
                 with_loading=len(finished) > 0 and bool(finished["with_loading"].all()),
                 is_toy=block == "systems" and _uses_toy_weights(info, name),
+                broken=tuple(record.broken for record in results.finished(name) if record.broken),
             )
         )
     return sorted(rows, key=lambda row: (BLOCKS.index(row.block), find_published_row(row.method).position))

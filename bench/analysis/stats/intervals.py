@@ -12,7 +12,7 @@ Example:
 from __future__ import annotations
 
 import math
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from statistics import NormalDist
@@ -214,6 +214,20 @@ def bootstrap_intervals(
     replicates = np.sort(np.ascontiguousarray((totals[:, :-1] / totals[:, -1:]).T), axis=1)
     jackknife = (sums.sum(axis=1, keepdims=True) - sums) / (counts.sum() - counts)
     return [_bca_interval(*row, level) for row in zip(replicates, values, jackknife, strict=True)]
+
+
+def bootstrap_statistic(statistic: Callable[[Array], Array], clusters: int) -> Interval:
+    """Return the 95 % BCa interval of a statistic other than the mean.
+
+    Args:
+        statistic: Maps how often each sample contains each cluster, [samples, clusters], to one value per sample.
+        clusters: The number of clusters.
+    """
+    if clusters < MIN_CLUSTERS:
+        return None, None
+    resamples = np.split(_resample_counts(clusters, 0), RESAMPLES // MATMUL_BLOCK)
+    replicates = np.sort(np.concatenate([statistic(counts.astype(np.float64)) for counts in resamples]))
+    return _bca_interval(replicates, statistic(np.ones((1, clusters))), statistic(1 - np.eye(clusters)), 0.95)
 
 
 def _bca_interval(replicates: Array, values: Array, jackknife: Array, level: float) -> Interval:

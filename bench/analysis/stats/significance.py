@@ -295,24 +295,22 @@ def fewest_prompts(tests: int) -> int:
 
 
 def prompts_needed(difference: float, std: float | None, tests: int) -> int | None:
-    """Estimate the number of prompts needed to detect a difference with probability `POWER`.
+    """Return the number of prompts with which the sign-flip test detects a known difference with probability `POWER`.
 
-    The level a is Bonferroni-corrected, as Holm's procedure requires for the smallest p-value. The result is the larger
-    of `fewest_prompts` and the sample size of a paired z-test, ((z_{1 - a/2} + z_{power}) * std / difference)^2. It is
-    rough if `std` comes from few prompts, and None if `std` is unknown or the difference is 0.
+    With the effect size d = difference / std, this is ((z_{1 - a/2} sqrt(1 + d²) + z_{power}) / d)². The root accounts
+    for the sign-flip distribution, whose variance includes the squared mean. The level a is Bonferroni-corrected, as
+    Holm's procedure requires for the smallest p-value. The result is None if `std` is unknown or the difference is 0.
 
     Args:
         difference: The mean difference to detect.
         std: The standard deviation of the per-prompt differences.
         tests: The size of the Holm family, at least 1.
-
-    Source: Cohen (1988), Statistical Power Analysis for the Behavioral Sciences, 2nd ed., chapter 2: sample size for
-    the mean of paired differences, in its normal approximation.
     """
     if std is None or not difference:
         return None
-    z = NormalDist().inv_cdf(1 - SIGNIFICANCE_LEVEL / tests / 2) + NormalDist().inv_cdf(POWER)
-    return max(fewest_prompts(tests), math.ceil((z * std / difference) ** 2))
+    critical_z = NormalDist().inv_cdf(1 - SIGNIFICANCE_LEVEL / tests / 2)
+    root = (critical_z * math.hypot(std, difference) + NormalDist().inv_cdf(POWER) * std) / difference
+    return max(fewest_prompts(tests), math.ceil(root**2))
 
 
 def detectable_difference(std: float | None, prompts: int, tests: int) -> float | None:

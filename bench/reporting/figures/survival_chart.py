@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.stats.survival import SurvivalStep
-from bench.analysis.temporal.stability import ModelStability
+from bench.analysis.temporal.stability import ModelStability, Outcome
 from bench.analysis.temporal.timelines import choose_axis_end
 from bench.reporting.figures.plots import (
     SavedFigure,
@@ -81,10 +81,10 @@ def trace_survival(model: ModelStability, axis_seconds: float) -> SurvivalPaths:
 
 
 def choose_survival_axis(models: Sequence[ModelStability]) -> float:
-    """Return the last second of the time axis. It may cut off a few long videos, but never a model's median onset."""
+    """Return the last second of the time axis. It may cut off a few long videos, but never a model's typical onset."""
     lengths = [seconds for model in models for seconds in model.lengths]
-    latest_median = max(model.median_seconds or 0.0 for model in models)
-    return min(max(lengths), max(choose_axis_end(lengths), 1.1 * latest_median))
+    latest = max((model.typical_seconds for model in models if model.outcome is Outcome.DEGRADES), default=0.0)
+    return min(max(lengths), max(choose_axis_end(lengths), 1.1 * latest))
 
 
 def choose_ticks(axis_seconds: float) -> list[float]:

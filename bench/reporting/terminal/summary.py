@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from bench.analysis.leaderboard.headline import describe_outcome, name_kinds
+from bench.analysis.leaderboard.outcomes import parenthesize
 from bench.analysis.leaderboard.report import Report, build_short_report
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.results import Results
@@ -29,7 +29,7 @@ def format_run_summary(store: Store) -> str:
 
 
 def format_summary(report: Report) -> str:
-    """Return the caveats, the table and the findings, or "" if there is no metric or no video."""
+    """Return the caveats, the table with its notes, and the headline, or "" if there is no metric or no video."""
     report = arrange_for_display(report)
     metrics = _choose_columns(select_scored_columns(report))
     if not metrics or not any(row.ok for row in report.rows):
@@ -46,12 +46,8 @@ def format_summary(report: Report) -> str:
     lines = [*report.caveats, format_text_table(list(zip(*columns, strict=True)))]
     if hidden := len(metrics) - len(visible_metrics):
         lines.append(f"{hidden} more {'metric is' if hidden == 1 else 'metrics are'} in the report.")
-    lines += ["", *report.headline]
-    if report.findings and not report.leads_with_stability:
-        lines += ["", *report.findings]
-    if report.detector:
-        lines.append(report.detector)
-    return "\n".join(lines)
+    lines += [*report.unscored_notes, report.detector]
+    return "\n\n".join(filter(None, ("\n".join(filter(None, lines)), "\n".join(report.headline))))
 
 
 def _choose_columns(columns: Sequence[MetricInfo]) -> list[MetricInfo]:
@@ -79,12 +75,11 @@ def _count_videos(rows: Sequence[TableRow]) -> list[tuple[str, ...]]:
 
 def _write_notes(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
     """Return the last column: each model's outcome, and the reason if it is not ranked or not compared."""
-    outcomes = {}
-    if report.leads_with_stability:
-        for model in report.stability:
-            statistic = "" if model.median_seconds is None else "median"
-            details = "; ".join(filter(None, [statistic, name_kinds(model.kinds[:1])]))
-            outcomes[model.row.method] = describe_outcome(model) + (f" ({details})" if details else "")
+    outcomes = {
+        method: verdict + parenthesize([detail.text for detail in details])
+        for method, (verdict, details) in report.outcomes.items()
+        if report.leads_with_stability
+    }
     notes = []
     for row in report.rows:
         parts = [outcomes.get(row.method), REFERENCE_TITLES.get(row.block)]

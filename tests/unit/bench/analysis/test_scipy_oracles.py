@@ -83,7 +83,7 @@ def test_kaplan_meier_with_ties_and_censoring(seed):
     rng = np.random.default_rng(seed)
     seconds = rng.integers(1, 12, size=40).astype(float)
     degraded = rng.random(40) < 0.6
-    steps = estimate_survival(seconds.tolist(), degraded.tolist(), prompts=40)
+    steps = estimate_survival(seconds.tolist(), degraded.tolist(), prompts=range(40))
     survival = stats.ecdf(stats.CensoredData.right_censored(seconds, ~degraded)).sf
     assert [step.fraction for step in steps] == pytest.approx(survival.evaluate([step.seconds for step in steps]))
 
