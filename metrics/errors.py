@@ -22,9 +22,9 @@ NETWORK_PACKAGES = frozenset(
 )
 """Packages that only pretrained models need. The light installation omits them."""
 
-FULL_INSTALL_COMMAND = "pip install -c constraints.txt ."
+FULL_INSTALL_COMMAND = "pip install $(python -m bench.requirements full)"
 
-FULL_INSTALL_HINT = f"`{FULL_INSTALL_COMMAND}` in a clone of the repository installs it"
+FULL_INSTALL_HINT = f"`{FULL_INSTALL_COMMAND}` installs it"
 
 
 class MetricError(Exception):

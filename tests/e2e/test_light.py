@@ -6,6 +6,7 @@ import json
 import os
 import subprocess
 import sys
+from importlib.metadata import distributions
 from pathlib import Path
 
 import numpy as np
@@ -43,6 +44,21 @@ def videos(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
+def test_requirements_are_printed_before_any_of_them_is_installed() -> None:
+    repository = Path(__file__).parents[2]
+    (metadata,) = {
+        str(found.locate_file("")) for found in distributions(name="longvideo-bench") if found.read_text("METADATA")
+    }
+    program = (
+        "import sys; sys.path += sys.argv[2:]; del sys.argv[2:]; from bench.requirements import main; main(); "
+        "assert {name.partition('.')[0] for name in sys.modules} <= {*sys.stdlib_module_names, *OURS}"
+    ).replace("OURS", "('__main__', 'bench', 'metrics')")
+    line = [sys.executable, "-S", "-c", program, "light", str(repository), metadata]
+    printed = subprocess.run(line, capture_output=True, text=True, check=True).stdout
+    listed = (repository / "requirements-light.txt").read_text().splitlines()
+    assert printed.split() == [requirement for requirement in listed if not requirement.startswith("#")]
+
+
 def test_videos_are_scored_reported_and_compared(videos: Path) -> None:
     scored = command(videos, "score", "old", "new", "--prompts", "a fox", "--metrics", "scuts,exposure", "--out", "run")
     assert scored.returncode == 0, scored.stderr
@@ -59,7 +75,7 @@ def test_breaks_lists_events_and_skipped_checks(videos: Path) -> None:
 
 def test_neural_metric_explains_how_to_install_torch(videos: Path) -> None:
     scored = command(videos, "score", "old", "--metrics", "scuts,mawe", "--out", "mawe")
-    assert "skipped mawe: the light installation has no torch. Run `pip install -c constraints.txt ." in scored.stderr
+    assert "skipped mawe: the light installation has no torch. Run `pip install $(python -m" in scored.stderr
 
 
 def test_default_metrics_are_scored_unless_they_need_torch(videos: Path) -> None:
@@ -122,4 +138,4 @@ def test_missing_weights_are_detected_without_importing_torch(videos: Path, tmp_
 def test_command_that_needs_torch_explains_how_to_install_it(videos: Path, line: str) -> None:
     output = command(videos, *line.split())
     assert "Traceback" not in output.stderr
-    assert "`pip install -c constraints.txt .`" in output.stdout + output.stderr
+    assert "`pip install $(python -m bench.requirements full)`" in output.stdout + output.stderr
