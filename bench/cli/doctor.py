@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import click
+from click.core import ParameterSource
 
 from bench._system.console import print_output
 from bench.cli.help import Command
@@ -17,28 +18,44 @@ from bench.cli.options import (
 @click.command(
     cls=Command,
     short_help="Show which models and metrics can run on this machine.",
-    examples=["doctor", "doctor svd --profile paper"],
+    examples=["doctor", "doctor --all", "doctor svd --profile paper"],
 )
 @click.argument("names", nargs=-1, metavar="[METHOD]...")
 @profile_option("mini", "The settings to check the methods with.")
 @set_option
 @click.option("--weights-dir", default="", metavar="DIR", help=WEIGHTS_DIR_HELP)
 @plugin_option
+@click.option("--all", "show_all", is_flag=True, help="Also list packages, methods, and weights with their licenses.")
 def doctor(
-    names: tuple[str, ...], profile: str, overrides: tuple[str, ...], weights_dir: str, plugins: tuple[str, ...]
+    names: tuple[str, ...],
+    profile: str,
+    overrides: tuple[str, ...],
+    weights_dir: str,
+    plugins: tuple[str, ...],
+    show_all: bool,
 ) -> None:
-    """Show the installed packages, the GPU, the downloaded weights, and which methods can run.
+    """Show which metrics `score` can compute on this machine, and how to get the others.
 
-    With METHOD, list everything that this method still needs.
+    With --profile, also show which methods can run. With METHOD, list everything that this method still needs.
     """
-    from bench.cli.machine_report import describe_machine, describe_readiness
+    from bench.cli import machine_report
     from bench.config.catalog import find_plugins
     from bench.config.profile import load_profile, merge_overrides
+    from bench.planning.scoring_settings import DEFAULT_PROFILE
 
-    settings = load_profile(
-        profile, merge_overrides(overrides, {"run.weights_dir": weights_dir} if weights_dir else {})
-    )
+    changes = merge_overrides(overrides, {"run.weights_dir": weights_dir} if weights_dir else {})
+    settings = load_profile(profile, changes)
     catalog = find_plugins(plugins)
-    lines = describe_readiness(catalog, settings, names) if names else describe_machine(catalog, settings)
-    for line in lines:
-        print_output(line)
+    if names:
+        print_output("\n".join(machine_report.describe_readiness(catalog, settings, names)))
+        return
+    has_profile = click.get_current_context().get_parameter_source("profile") is not ParameterSource.DEFAULT
+    scoring_changes = {key: value for key, value in changes.items() if key.startswith(("metrics.", "run."))}
+    scoring = settings if has_profile else load_profile(DEFAULT_PROFILE, scoring_changes)
+    print_output("\n".join(machine_report.describe_scoring(catalog, scoring)) + "\n")
+    if show_all:
+        print_output("\n".join(machine_report.describe_machine(catalog, settings)))
+    elif has_profile:
+        print_output(machine_report.describe_methods(catalog, settings))
+    else:
+        print_output("`doctor --all` also lists the packages, the methods that generate videos, and all weights.")

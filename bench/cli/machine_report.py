@@ -1,4 +1,4 @@
-"""Build the output of `doctor`: package versions, the GPU, weights and their licenses, and usable methods."""
+"""Build the output of `doctor`: usable metrics and methods, package versions, and weights with their licenses."""
 
 from __future__ import annotations
 
@@ -6,40 +6,86 @@ import textwrap
 from collections.abc import Iterator, Sequence
 
 from bench.config.catalog import Catalog
-from bench.config.profile import Profile
+from bench.config.pretrained_weights import list_named_weights
+from bench.config.profile import Profile, Settings
 from bench.config.provenance import PACKAGES, collect_provenance, installed_version
+from bench.config.settings import list_weight_locations
 from bench.errors import BenchError
 from bench.planning.grid import FIRST_CHUNK, Grid, metric_settings, plan
 from bench.planning.metric_weights import predict_missing_models
-from bench.planning.readiness import Machine, disk_gb, list_obstacles, methods_without_torch
+from bench.planning.readiness import (
+    Machine,
+    disk_gb,
+    find_optional_part,
+    list_obstacles,
+    methods_without_torch,
+    missing_weights,
+)
+from bench.reporting.terminal.scores_table import suggest_substitutes
 from bench.reporting.terminal.text_table import format_text_table
-from generators.weights import Weights, fetch_command, find_weights, weights_table
+from generators.weights import Weights, fetch_command, find_weights, required_weights, weights_table
+from metrics.api import MetricInfo
 from metrics.errors import FULL_INSTALL_HINT
+from metrics.registry import BUILT_IN
 from metrics.runtime.availability import is_torch_installed
 
 WIDTH = 100
-"""The line width of the weights table."""
+"""The width at which long lines are wrapped."""
 
 
-def describe_machine(catalog: Catalog, profile: Profile) -> Iterator[str]:
-    """Yield the sections of a report on packages, the GPU, pretrained weights and every method."""
-    provenance = collect_provenance()
-    weights_dir = profile.run.weights_dir
-    yield "python {python} on {platform} ({machine}), {cpus} cores".format_map(provenance)
+def describe_scoring(catalog: Catalog, profile: Profile) -> Iterator[str]:
+    """Yield the machine, and which metrics `score` can compute on it with a profile."""
+    yield "python {python} on {platform} ({machine}), {cpus} cores".format_map(collect_provenance())
     yield f"{_describe_gpu()}\n"
-    yield (
-        format_text_table(
-            [("package", "version"), *((name, installed_version(name) or "MISSING") for name in PACKAGES)]
-        )
-        + "\n"
-    )
-    yield from _describe_weights_table(weights_dir)
+    weights_dir = profile.run.weights_dir
+    defaults = metric_settings(catalog, profile)
+    everything = metric_settings(catalog, profile.with_metrics(tuple(catalog.metrics)))
+    ready = [name for name in everything if _can_score(catalog.metrics[name].info, everything[name], weights_dir)]
+    groups = {
+        "ready, by default": [name for name in defaults if name in ready],
+        "ready, with --metrics": sorted(name for name in ready if name not in defaults),
+        "not ready, by default": [name for name in defaults if name not in ready],
+        "not ready, others": sorted(everything.keys() - {*ready, *defaults}),
+    }
+    yield f"Metrics of `score` with the profile {profile.name}:"
+    for title, names in groups.items():
+        if names:
+            label = f"  {title}:".ljust(26)
+            yield textwrap.fill(", ".join(names), WIDTH, initial_indent=label, subsequent_indent=" " * len(label))
+    yield from predict_missing_models(defaults, weights_dir)
+    yield from suggest_substitutes({name: settings for name, settings in defaults.items() if name not in ready})
     yield from (f"broken: {name}: {reason}" for name, reason in catalog.broken.items())
+
+
+def describe_methods(catalog: Catalog, profile: Profile) -> str:
+    """Return a table that says for every method whether it can run on this machine."""
     machine = Machine.detect(profile.run.device)
     names = sorted(catalog.with_sections(profile.methods).methods)
     rows = [(name, _summarize_obstacles(name, catalog, profile, machine)) for name in names]
-    yield format_text_table([("method", f"with profile {profile.name}"), *rows])
-    yield from predict_missing_models(metric_settings(catalog, profile), weights_dir)
+    return format_text_table([("method", f"with profile {profile.name}"), *rows])
+
+
+def describe_machine(catalog: Catalog, profile: Profile) -> Iterator[str]:
+    """Yield the tables of packages, of pretrained weights and of methods."""
+    versions = [(name, installed_version(name) or "MISSING") for name in PACKAGES]
+    yield format_text_table([("package", "version"), *versions]) + "\n"
+    yield from _describe_weights_table(profile.run.weights_dir)
+    yield describe_methods(catalog, profile)
+
+
+def _can_score(info: MetricInfo, settings: Settings, weights_dir: str) -> bool:
+    """Return whether a metric would have a value, possibly without its optional part."""
+    name = info.name
+    if info.package:  # Such a metric gets its model from that package, and no setting names its weights.
+        has_weights = all(find_weights(entry, weights_dir) for entry in required_weights(name))
+        if not installed_version(info.package) or not has_weights:
+            return False
+    missing = {setting for setting, _ in missing_weights(name, settings, weights_dir)}
+    if name in BUILT_IN and not is_torch_installed():
+        missing |= {*list_weight_locations({name: settings})}
+        missing |= {f"{name}.{setting}" for setting, _ in list_named_weights(name, settings)}
+    part = find_optional_part(name)
+    return missing <= ({f"{name}.{part.setting}"} if part else set())
 
 
 def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str]) -> Iterator[str]:
@@ -76,7 +122,7 @@ def _describe_gpu() -> str:
     import torch
 
     if not torch.cuda.is_available():
-        return "no CUDA GPU: the mini profile runs without one, the paper profile does not"
+        return "no CUDA GPU: scoring and the toy models need none, but generating with pretrained models does"
     properties = torch.cuda.get_device_properties(0)
     return f"GPU {properties.name}, {properties.total_memory / 1e9:.0f} GB"
 

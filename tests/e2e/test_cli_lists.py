@@ -119,14 +119,26 @@ def test_help_lists_the_main_options_first(capsys: pytest.CaptureFixture[str], c
     assert len({option for names in found for option in names}) == sum(map(len, found)) > 15
 
 
+def test_doctor_starts_with_what_can_be_scored(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("huggingface_hub.constants.HF_HUB_CACHE", str(tmp_path))
+    output = lines(capsys, "doctor")
+    groups = {title.strip(): names.replace(",", "").split() for title, _, names in (x.partition(":") for x in output)}
+    assert {"degradation", "scuts", "stillness"} <= set(groups["ready, by default"])
+    assert "clip" in groups["not ready, by default"]
+    assert any("metrics.clip.model=hub:google/siglip" in line for line in output)
+    assert len(output) < 24
+
+
 def test_doctor_lists_packages_and_weights(capsys: pytest.CaptureFixture[str]) -> None:
-    text = "\n".join(lines(capsys, "doctor", "--set", "methods.svd.weights=mini:nowhere"))
+    text = "\n".join(lines(capsys, "doctor", "--all", "--set", "methods.svd.weights=mini:nowhere"))
     assert "torch" in text
     assert "stabilityai/stable-video-diffusion-img2vid-xt" in text
     assert "licence" in text
     assert re.search(r'^svd +svd\.weights: no toy weights "mini:nowhere"', text, re.MULTILINE)
     assert "mini:raft" not in text
-    assert max(map(len, text.partition("\nmethod ")[0].splitlines())) <= 100
+    assert max(map(len, text.partition("\npackage ")[2].partition("\nmethod ")[0].splitlines())) <= 100
     assert all(re.search(rf"^{name} +\S", text, re.MULTILINE) for name in find_plugins().methods)
 
 

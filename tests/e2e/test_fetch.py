@@ -98,7 +98,7 @@ def test_interrupted_fetch_resumes_and_the_weights_are_usable(place: str, tmp_pa
         assert str(weights_path) in again.stdout
         assert weights_path == (Path(folder) / SVD.repository if folder else weights_path)
         assert resolve_weights(f"hub:{SVD.repository}/unet", folder) == weights_path / "unet"
-        doctor = subprocess.run(bench("doctor", *dir_option), capture_output=True, text=True, check=True).stdout
+        doctor = subprocess.check_output(bench("doctor", "--all", *dir_option), text=True)
         (row,) = (line for line in doctor.splitlines() if line.startswith(SVD.repository))
         assert row.endswith("present")
         frames = generate_frames(folder)

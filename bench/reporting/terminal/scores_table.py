@@ -2,33 +2,38 @@
 
 Example:
     >>> print(format_score_tables(records, store.info().metrics))   # doctest: +SKIP
-    video        prompt      model  frames  mawe  status
-    clips/a.mp4  a red ball  clips  240     45.2  ok
+    video        prompt      model  frames  MAWE ↓  status
+    clips/a.mp4  a red ball  clips  240     45.2    ok
 """
 
 from __future__ import annotations
 
-import dataclasses
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, replace
 from pathlib import Path
 from textwrap import shorten
 from typing import Any
 
 from bench._system.console import join_words
+from bench.analysis.broken import describe_broken_videos, fail_if_broken
 from bench.analysis.dataframes.summary import index_summaries, summarize_scores
+from bench.analysis.leaderboard.columns import display_title
 from bench.analysis.scores import build_scores_table
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
 from bench.analysis.temporal.windows import VIDEO
 from bench.config.provenance import current_release
 from bench.reporting.export.csv_text import strip_control_characters
-from bench.reporting.tables.formatting import is_identical
+from bench.reporting.tables.formatting import format_header, is_identical
 from bench.reporting.terminal.plan_table import PROMPT_WIDTH, VIDEOS_AT_EACH_END, format_path
 from bench.reporting.terminal.text_table import format_text_table
 from bench.store.files import write_json
 from bench.store.records import Record
 from metrics.api import MetricInfo
+from metrics.content import KINDS
+from metrics.features.hub_models import HUB_PREFIX
 from metrics.registry import metric_entry_points
+from metrics.runtime.availability import is_torch_installed
 
 MAX_LISTED_VIDEOS = 1000
 """Maximum number of videos that are listed in full. The JSON file always has all videos."""
@@ -36,16 +41,15 @@ MAX_LISTED_VIDEOS = 1000
 RESULTS_FORMAT = 1
 """The `format` version that `score --json` writes. Files without that field have version 1."""
 
+SIGLIP_OPTION = "--set metrics.clip.model=hub:google/siglip-base-patch16-224"
+
 
 def format_score_tables(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
     """Return the per-video table and the per-model table. A long list shows only its first and last videos."""
-    listed = (
-        records
-        if len(records) <= MAX_LISTED_VIDEOS
-        else [*records[:VIDEOS_AT_EACH_END], *records[-VIDEOS_AT_EACH_END:]]
-    )
+    is_long = len(records) > MAX_LISTED_VIDEOS
+    listed = [*records[:VIDEOS_AT_EACH_END], *records[-VIDEOS_AT_EACH_END:]] if is_long else records
     lines = format_video_table(listed, metrics).splitlines()
-    if len(listed) < len(records):
+    if is_long:
         lines.insert(1 + VIDEOS_AT_EACH_END, f"… {len(records) - len(listed)} more; see `load` or the report …")
     return "\n".join(lines) + "\n\n" + format_model_table(records, metrics)
 
@@ -53,33 +57,41 @@ def format_score_tables(records: Sequence[Record], metrics: Sequence[MetricInfo]
 def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
     """Return a text table with the scores and the status of each video."""
     names = [metric.name for metric in metrics]
-    header = ("video", "prompt", "model", "frames", *names, "status")
+    columns = _select_columns(records, metrics)
+    header = ("video", "prompt", "model", "frames", *map(format_header, columns), "status")
     videos = [
         (
             format_path(record.source),
             shorten(strip_control_characters(record.prompt.text), PROMPT_WIDTH, placeholder="…") or "-",
             record.title,
             str(record.num_frames or "-"),
-            *(_format_number(_get_value(record, metric.name), metric.unit) for metric in metrics),
-            "; ".join((_get_status(record, names), *record.flags)),
+            *(_format_number(_get_value(record, metric.name), metric.unit) for metric in columns),
+            "; ".join((_describe_status(record, names), *record.flags)),
         )
-        for record in records
+        for record in map(fail_if_broken, records)
     ]
     return format_text_table([header, *videos])
 
 
 def format_model_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
     """Return a text table with the number of videos and the mean scores of each model."""
-    header = ("model", "videos", "scored", "excluded", *(metric.name for metric in metrics))
+    columns = _select_columns(records, metrics)
+    header = ("model", "videos", "scored", "excluded", *map(format_header, columns))
     rows = [
         (
             row["title"],
             *(str(row[name]) for name in ("videos", "scored", "excluded")),
-            *(_format_number(row["mean"][metric.name], metric.unit) for metric in metrics),
+            *(_format_number(row["mean"][metric.name], metric.unit) for metric in columns),
         )
         for row in summarize_models(records, metrics)
     ]
     return format_text_table([header, *rows])
+
+
+def _select_columns(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[MetricInfo]:
+    """Return the metrics for which a video has a value, with the titles of the page."""
+    measured = [metric for metric in metrics if any(_get_value(record, metric.name) is not None for record in records)]
+    return [replace(metric, title=display_title(metric)) for metric in measured]
 
 
 def list_failed_videos(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[str]:
@@ -128,7 +140,7 @@ def write_results(path: Path, records: Sequence[Record], metrics: Sequence[Metri
         "format": RESULTS_FORMAT,
         "release": current_release(),
         "rows": rows,
-        "videos": [dataclasses.asdict(record) | _build_legacy_fields(record) for record in records],
+        "videos": [asdict(record) | _build_legacy_fields(record) for record in records],
         "groups": [{**row, "method": row["title"]} for row in rows],
         "lost": skip_reasons,
     }
@@ -148,10 +160,15 @@ def _build_legacy_fields(record: Record) -> dict[str, Any]:
 
 
 def suggest_weightless_options(records: Sequence[Record]) -> list[str]:
-    """Suggest options with which the skipped metrics can run without pretrained weights."""
+    """Suggest options with which the skipped metrics can run without their usual weights."""
     skipped = {
         name: score.settings for record in records for name, score in record.scores.items() if score.status == "skipped"
     }
+    return suggest_substitutes(skipped)
+
+
+def suggest_substitutes(skipped: Mapping[str, Mapping[str, Any]]) -> list[str]:
+    """Suggest other models for metrics that lack their weights. `skipped` has their settings by metric name."""
     hints = []
     entry_points = metric_entry_points()
     flow_metrics = [
@@ -164,17 +181,22 @@ def suggest_weightless_options(records: Sequence[Record]) -> list[str]:
         hints.append(
             f"To score {join_words(sorted(flow_metrics))} without weights, use --flow dis (less accurate optical flow)."
         )
+    if "clip" in skipped and not str(skipped["clip"].get("model")).startswith(HUB_PREFIX) and is_torch_installed():
+        hints.append(
+            f"To score clip with SigLIP instead, on another scale, pass `{SIGLIP_OPTION}` to `fetch clip` and `score`."
+        )
     return hints
 
 
 def describe_corrupt_videos(records: Sequence[Record]) -> list[str]:
-    """Return a warning for each video that was scored despite corrupt frames."""
+    """Return a warning for each video that was scored despite corrupt frames, and one that names broken videos."""
     corrupt = [record for record in records if record.damaged and record.status == "ok"]
-    return [
+    warnings = [
         f"{format_path(record.source)} was scored with {record.damaged} corrupt frames. "
         "Use --max-damaged 0 to reject such videos."
         for record in corrupt
     ]
+    return [*warnings, *filter(None, [" ".join(describe_broken_videos(records))])]
 
 
 def has_any_score(records: Sequence[Record]) -> bool:
@@ -188,6 +210,10 @@ def _get_status(record: Record, metrics: Sequence[str]) -> str:
     if record.status != "ok" or not values or any(map(is_defined, values)):
         return record.status
     return "no score"
+
+
+def _describe_status(record: Record, metrics: Sequence[str]) -> str:
+    return f"broken ({KINDS[record.broken]})" if record.broken else _get_status(record, metrics)
 
 
 def _get_value(record: Record, metric: str) -> float | None:
