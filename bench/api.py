@@ -299,6 +299,7 @@ def compare(
 
     Args:
         old: A results folder, an s3:// address or a bundle. Append ":MODEL" to select a model: "results/ours:svd".
+            A plain model name selects that model in results/scores.
         new: The new version, in the same form.
         metrics: The metrics to compare. Defaults to all metrics in `old` that rank models.
         margin: The largest acceptable loss per metric, such as {"mawe": "5%", "clip": 0.5}.
@@ -316,6 +317,7 @@ def compare(
     from bench.analysis.regression.frame_diff import compare_videos
     from bench.analysis.regression.gate import CompareOptions, compare_versions, parse_margins
     from bench.analysis.regression.runs import open_versions
+    from bench.reporting.terminal.printable_comparison import PrintableComparison
 
     margin_text = margin if isinstance(margin, str) else ",".join(f"{name}={size}" for name, size in margin.items())
     options = CompareOptions(
@@ -325,8 +327,10 @@ def compare(
         allow_missing=allow_missing,
     )
     if reference:
-        return compare_videos(str(old), str(new), options)
-    return compare_versions(open_versions(str(old), str(new), named=options.named), options)
+        comparison = compare_videos(str(old), str(new), options)
+    else:
+        comparison = compare_versions(open_versions(str(old), str(new), named=options.named), options)
+    return PrintableComparison(**vars(comparison))
 
 
 @_api_call()

@@ -31,7 +31,7 @@ from __future__ import annotations
 
 import os
 import warnings
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -74,8 +74,9 @@ def score(
             with `python -m bench score --profile`.
 
     Warns:
-        UserWarning: If the file is readable but has defects, such as "2 damaged frames" or "completeness unknown", or
-            if a metric is skipped because its weights are missing.
+        UserWarning: If the file is readable but has defects, such as "2 damaged frames" or "completeness unknown", if
+            a metric is skipped because its weights are missing, or if a video that is scored for degradation is blank
+            or noise from its start.
 
     Raises:
         VideoError: If the file is not a readable video.
@@ -94,6 +95,7 @@ def score(
     result = score_file(video, metrics_by_name, prompt, seams, num_frames, feature_cache)
     if flags := result.condition.flags():
         warnings.warn(f"{video}: {', '.join(flags)}", stacklevel=2)
+    _warn_if_broken(str(video), result.broken, result.scores)
     for name in result.lacking:
         warnings.warn(f"{name} is not scored: {result.scores[name].reason}", stacklevel=2)
     return VideoScores(result.scores, metrics_by_name, result.num_frames, result.probe.fps)
@@ -126,6 +128,7 @@ def score_frames(
     See `score` for the other arguments, warnings and errors.
     """
     from metrics.arrays import frame_chunks
+    from metrics.content import ContentCheck
     from metrics.decoding import PLAUSIBLE_FPS
     from metrics.scoring import VideoScorer
 
@@ -137,12 +140,22 @@ def score_frames(
     skipped = scorer.add_all(metrics_by_name)
     for name, score in skipped.items():
         warnings.warn(f"{name} is not scored: {score.reason}", stacklevel=2)
+    check = ContentCheck(float(fps))
     num_frames = 0
-    for chunk in frame_chunks(frames, layout=layout, value_range=value_range):
+    for chunk in check.watch(frame_chunks(frames, layout=layout, value_range=value_range)):
         scorer.update(chunk)
         num_frames += len(chunk)
     scores = scorer.compute(seams) | skipped
+    _warn_if_broken("the video", check.compute(), scores)
     return VideoScores({name: scores[name] for name in metrics_by_name}, metrics_by_name, num_frames, float(fps))
+
+
+def _warn_if_broken(video: str, kind: str | None, scores: Mapping[str, Score]) -> None:
+    """Warn if a video is broken from its start and a score would suggest that it never degrades."""
+    from metrics.content import KINDS
+
+    if kind and any("onset_frame" in score.parts for score in scores.values()):
+        warnings.warn(f"{video} is broken from the start ({KINDS[kind]}), so its scores mean little", stacklevel=3)
 
 
 def read_frames(video: str | Path, chunk: int = 16, num_frames: int | None = None) -> Iterator[Frames]:

@@ -33,13 +33,17 @@ def compute_curve(metric: Metric, series: Series, num_frames: int, fps: float) -
         raise SettingError(
             f"{metric.info.name} describes a whole video. Its values over time are those of degradation."
         )
-    points = next((points for points in _list_candidates(metric, series, num_frames) if _has_value(points)), {})
+    points: Mapping[int, float | None] = {}
+    for candidate in _list_candidates(metric, series, num_frames):
+        points = max(points, candidate, key=_count_values)
+        if _count_values(points) > 1:
+            break
     frames = np.array(list(points), np.int64)
     return pd.DataFrame({"frame": frames, "seconds": frames / fps, "value": np.array(list(points.values()), float)})
 
 
 def _list_candidates(metric: Metric, series: Series, num_frames: int) -> Iterator[Mapping[int, float | None]]:
-    """Yield the values by first frame at each resolution that the metric may support, the finest first."""
+    """Yield the values by frame at each resolution that the metric may support, the finest first."""
     if not series:
         return
     if isinstance(metric, SeriesMean):
@@ -47,12 +51,14 @@ def _list_candidates(metric: Metric, series: Series, num_frames: int) -> Iterato
         starts = range(num_frames - metric.compares + 1)
         yield {start: float(metric.windows(columns, start, start + metric.compares)[0]) for start in starts}
     sampled = [int(frame) for frame in series.get("frame", ()) if frame is not None]
-    for edges in ([*sampled, num_frames], range(0, num_frames + 1, WINDOW_FRAMES)):
-        yield {start: metric.window(series, start, stop) for start, stop in pairwise(edges)}
+    yield {start: metric.window(series, start, stop) for start, stop in pairwise([*sampled, num_frames])}
+    windows = list(pairwise(range(0, num_frames + 1, WINDOW_FRAMES)))
+    yield {start: metric.window(series, start, stop) for start, stop in windows}
+    yield {stop - 1: metric.window(series, 0, stop) for _, stop in windows}  # for comparisons with the first frame
 
 
-def _has_value(points: Mapping[int, float | None]) -> bool:
-    return bool(np.isfinite(np.array(list(points.values()), float)).any())
+def _count_values(points: Mapping[int, float | None]) -> int:
+    return int(np.isfinite(np.array(list(points.values()), float)).sum())
 
 
 def plot_curves(curves: Mapping[str, Sequence[pd.DataFrame]], info: MetricInfo, ax: Axes | None) -> Axes:
@@ -68,5 +74,5 @@ def plot_curves(curves: Mapping[str, Sequence[pd.DataFrame]], info: MetricInfo, 
     ax.set_xlabel("time (s)")
     ax.set_ylabel(f"{info.title}{ARROWS[info.better]} ({info.unit})")
     if any(curves):
-        ax.legend()
+        ax.legend(loc="upper left", bbox_to_anchor=(1, 1), frameon=False)
     return ax

@@ -87,8 +87,8 @@ class SeriesMean(WindowedMetric):
         series = to_json_list(values)
         value = float(self.scaled(row_means(np.array([series], dtype=np.float64)))[0])
         if np.isfinite(value):
-            return Score(value, parts, {self.column: series})
-        return Score(None, parts, {self.column: series}, self.undefined if series else self.too_short)
+            return Score(value, dict(parts), {self.column: series})
+        return Score(None, dict(parts), {self.column: series}, self.undefined if series else self.too_short)
 
 
 @dataclass

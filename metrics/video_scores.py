@@ -60,7 +60,8 @@ class VideoScores(dict[str, Score]):
         """Return a metric's values over time, in its own unit, with the columns frame, seconds and value.
 
         There is one row per frame, frame pair or sampled frame, depending on what the metric measures. Other metrics,
-        such as cut counts, get one row per 16 frames. `frame` and `seconds` give the start of each row's interval.
+        such as cut counts, get one row per 16 frames. `frame` and `seconds` give the start of a row's interval,
+        or its end for a metric that is defined only from the start of the video.
 
         Raises:
             SettingError: The metric was not scored, or it has no values over time.

@@ -60,7 +60,8 @@ class Monitor:
         prompt count once, so a padded sampler does not shift the mean. A resumed training run replaces the videos that
         an earlier, ended process of the same rank logged for the same step and prompt.
 
-        A metric that is undefined for all videos is left out of the result.
+        A metric that is undefined for all videos is left out of the result. If videos are blank, noise or unrelated
+        frames from their start, a warning names them, and the key "broken" holds their fraction.
 
         Args:
             step: the training step, which becomes the model's name in the results.

@@ -1,0 +1,80 @@
+"""The values of a metric over time for the rows of `bench.load`: one curve per video, and a plot per model."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import pandas as pd
+
+from bench.analysis.broken import fail_if_broken
+from bench.analysis.temporal.windows import restore_metric
+from bench.analysis.variants import with_common_variant
+from bench.config.catalog import find_plugins, is_trusted_plugin
+from bench.errors import ConfigError
+from bench.store.records import read_record
+from bench.store.store import Store
+from metrics.api import MetricInfo
+from metrics.curves import compute_curve, plot_curves
+from metrics.errors import SettingError
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+VIDEO_COLUMNS = ("method", "title", "prompt_id", "seed")
+"""The columns that identify a video."""
+
+
+def tabulate_curves(rows: pd.DataFrame, stores: Sequence[Store]) -> pd.DataFrame:
+    """Return the curves of the rows of one metric. See `bench.analysis.scores.Scores.over_time`."""
+    curves = _compute_curves(rows, _find_metric_class(rows, stores))
+    return pd.concat(curves, ignore_index=True)[[*VIDEO_COLUMNS, "frame", "seconds", "value"]]
+
+
+def plot_model_curves(rows: pd.DataFrame, stores: Sequence[Store], ax: Axes | None) -> Axes:
+    """Plot the mean curve of each model in the rows of one metric, under the title that the report uses."""
+    from bench.analysis.leaderboard.columns import display_title  # The leaderboard imports this module's caller.
+
+    metric_class = _find_metric_class(rows, stores)
+    by_title: dict[str, list[pd.DataFrame]] = {}
+    for curve in _compute_curves(rows, metric_class):
+        by_title.setdefault(curve["title"].iloc[0], []).append(curve)
+    return plot_curves(by_title, replace(metric_class.info, title=display_title(metric_class.info)), ax)
+
+
+def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]:
+    name = rows["metric"].iloc[0]
+    plugins = [file for store in stores for file in store.info().plugins if is_trusted_plugin(file)]
+    if (plugin := find_plugins([*dict.fromkeys(plugins)]).metrics.get(name)) is None:
+        raise ConfigError(f"the metric {name!r} is not installed. `series({name!r})` returns its stored series.")
+    return plugin.cls
+
+
+def _compute_curves(rows: pd.DataFrame, metric_class: type[Any]) -> list[pd.DataFrame]:
+    """Return the curve of each video that has one, with the columns `VIDEO_COLUMNS` added."""
+    try:
+        curves = [curve for curve in _read_curves(rows, metric_class) if len(curve)]
+    except SettingError as error:
+        raise ConfigError(str(error)) from None
+    if not curves:
+        reason = next(filter(None, rows["reason"]), "it describes only whole videos")
+        raise ConfigError(f"the metric {metric_class.info.name!r} has no values over time: {reason}")
+    return curves
+
+
+def _read_curves(rows: pd.DataFrame, metric_class: type[Any]) -> Iterator[pd.DataFrame]:
+    info: MetricInfo = metric_class.info
+    _, records, _ = with_common_variant([], [read_record(Path(path)) for path in rows["record"]])
+    for record, video in zip(records, rows[[*VIDEO_COLUMNS]].to_dict("records"), strict=True):
+        score = fail_if_broken(record).scores.get(info.name)
+        if score is None or not score.series:
+            continue
+        if score.version.partition("+")[0] not in (info.version, *info.same_series):
+            raise ConfigError(
+                f"version {info.version} of {info.name} cannot read the series of version {score.version}. Score "
+                f"{record.title} again, or use `series({info.name!r})`."
+            )
+        metric = restore_metric(score, metric_class)
+        yield compute_curve(metric, score.series, record.num_frames, record.fps).assign(**video)
