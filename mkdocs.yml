@@ -106,6 +106,7 @@ nav:
       - studies/toy-benchmark.md
       - studies/ablations.md
   - Development:
+      - changelog.md
       - contributing.md
       - architecture.md
       - golden-data.md

@@ -25,6 +25,7 @@ CARDS = {name: card for name, card in load_cards().items() if card.validation or
 """The cards that have results, and therefore a page. The other metrics are defined on the metrics page."""
 
 EXTERNAL_PAGES = {
+    "CHANGELOG.md": "changelog.md",
     "CONTRIBUTING.md": "contributing.md",
     "prompts/README.md": "reference/prompt-sets.md",
     "tests/golden/README.md": "golden-data.md",

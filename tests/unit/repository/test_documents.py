@@ -4,16 +4,19 @@ import ast
 import importlib.util
 import re
 import shlex
+import tomllib
 from pathlib import Path
 
 import click
 import pytest
 
 from bench.cli import cli
+from metrics import BUILT_IN
 from tests.conftest import REPOSITORY
 
 PAGES = [
     REPOSITORY / "README.md",
+    REPOSITORY / "CHANGELOG.md",
     REPOSITORY / "CONTRIBUTING.md",
     REPOSITORY / "prompts/README.md",
     *sorted(REPOSITORY.glob("docs/**/*.md")),
@@ -83,3 +86,16 @@ def test_page_has_valid_links_files_and_commands(page: Path) -> None:
 def test_readme_has_one_line_that_runs_the_tests() -> None:
     text = (REPOSITORY / "README.md").read_text(encoding="utf-8")
     assert len(re.findall(r"^python3 -m venv .*bin/tox$", text, re.MULTILINE)) == 1  # .ci/run runs it
+
+
+def test_metrics_page_has_a_row_for_every_built_in_metric() -> None:
+    text = (REPOSITORY / "docs/reference/metrics.md").read_text(encoding="utf-8")
+    assert sorted(re.findall(r"^\| \[`(\w+)`\]", text, re.MULTILINE)) == sorted(BUILT_IN)
+
+
+def test_changelog_and_citation_state_the_current_version() -> None:
+    version = tomllib.loads((REPOSITORY / "pyproject.toml").read_text(encoding="utf-8"))["project"]["version"]
+    assert (
+        re.findall(r"^## (\S+)", (REPOSITORY / "CHANGELOG.md").read_text(encoding="utf-8"), re.MULTILINE)[0] == version
+    )
+    assert f"version = {{{version}}}" in (REPOSITORY / "README.md").read_text(encoding="utf-8")

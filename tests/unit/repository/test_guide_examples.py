@@ -127,7 +127,6 @@ def test_match_prompts() -> None:
 
 def test_compare_with_reference() -> None:
     write_models("videos/int4", "videos/cached", "videos/bf16")
-    write_models("original", "h264_crf18", "h264_crf32", "drifts_after_3s")
     output = follow("docs/guides/compare-with-reference.md", fails="--margin psnr=30")
     assert "FAILS" in output
 

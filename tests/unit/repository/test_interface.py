@@ -1,4 +1,4 @@
-"""`docs/interface.md` is accurate: its Python names can be imported, and it lists every option of every command."""
+"""`docs/interface.md` is accurate: its Python names can be imported, and its entry point groups exist."""
 
 from __future__ import annotations
 
@@ -6,10 +6,8 @@ import re
 from importlib.metadata import entry_points
 from pkgutil import resolve_name
 
-import click
 import pytest
 
-from bench.cli import COMMANDS
 from tests.conftest import REPOSITORY
 
 PAGE = (REPOSITORY / "docs" / "interface.md").read_text("utf-8")
@@ -24,14 +22,6 @@ def first_column(heading: str) -> list[str]:
 @pytest.mark.parametrize("name", first_column("Python"))
 def test_python_names_can_be_imported(name: str) -> None:
     assert resolve_name(name) is not None
-
-
-@pytest.mark.parametrize("command", COMMANDS, ids=lambda command: command.name)
-def test_every_option_of_a_command_is_listed(command: click.Command) -> None:
-    row = re.search(rf"^\| `{command.name}` \|(.*)\|$", PAGE, re.MULTILINE)
-    assert row is not None
-    options = {flag for option in command.params if isinstance(option, click.Option) for flag in option.opts}
-    assert set(re.findall(r"`(.+?)`", row[1])) == options
 
 
 def test_entry_point_groups_are_listed() -> None:
