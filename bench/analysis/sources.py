@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Generator, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeVar
@@ -36,6 +37,7 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
 from bench.execution.reference_scoring import drop_outdated_scores
 from bench.inputs.known_lists import identify_known_list
+from bench.store.external_videos import truncation_flag
 from bench.store.files import path_exists
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, column_order, external_method_info, generated_methods, settings_of_runs
@@ -60,9 +62,9 @@ FORMERLY_RANKED_METRICS = frozenset({"collapse"})
 def preview_file(record: Record) -> str:
     """Return the path of a video's preview within the report folder. It depends on the content, so it can be reused.
 
-    The preview of an external video shows only the frames that were scored.
+    The preview of an external or shortened video shows only the frames that were scored.
     """
-    suffix = f"-{record.num_frames}" if record.source else ""
+    suffix = f"-{record.num_frames}" if record.source or truncation_flag(record.num_frames) in record.flags else ""
     if record.wanted is not None:
         suffix += f"-{record.wanted.identity}"
     return f"videos/{record.video_sha256[:24] or record.key}{suffix}-{PREVIEW_ENCODING_VERSION}.mp4"
@@ -137,7 +139,13 @@ class Sources:
             StoreError: The video is missing, unreadable, or has changed since it was scored.
         """
         store, stored = self.places[record.key]
-        yield from store.frames(stored)
+        remaining = record.num_frames  # fewer than were stored, after `--frames`
+        with closing(store.frames(stored)) as batches:
+            for batch in batches:
+                yield batch[:remaining]
+                remaining -= len(batch)
+                if remaining <= 0 and record.num_frames < stored.num_frames:
+                    return
 
 
 def gather(

@@ -150,7 +150,7 @@ def test_external_model_of_another_length_is_not_ranked(workdir: Path, capsys: p
     assert call("report", "--out", "out") == 0
     output = capsys.readouterr().out
     lengths = "15 frames (Long) or 12 frames (Ours)"
-    assert f"Long and Ours cannot be compared: the videos have {lengths}; score them with --frames 12." in output
+    assert f"Long and Ours cannot be compared: the videos have {lengths}; pass --frames 12 to `report`" in output
     assert Path(output.partition("For a paper: ")[2].splitlines()[0]).read_text().count("Long") > 0
     with Path("out/report/table1.csv").open() as file:
         flags = {row["title"]: (row["flags"], row["ranked"]) for row in csv.DictReader(file)}

@@ -593,5 +593,7 @@ def _suggest_commands(finished: Sequence[Record]) -> list[str]:
     generated = [VideoSpec.of(r) for r in finished if not r.source]
     options = suggest_format_options(external, generated)
     frames = common_spec(external, generated).frames
+    if suggest_format_options([*external, *generated]) == f"--frames {frames}":  # Only the lengths differ.
+        return [f"pass --frames {frames} to `report` to compare their first frames"]
     commands = [f"score them with {options}"] if options else []
     return commands + ([f"run with --frames {frames}"] if any(spec.frames != frames for spec in generated) else [])

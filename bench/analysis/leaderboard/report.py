@@ -18,6 +18,7 @@ import pandas as pd
 from bench._system.console import join_words, log_message
 from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.comparisons import compare_pairs
+from bench.analysis.first_frames import keep_first_frames
 from bench.analysis.leaderboard import fidelity, ranking
 from bench.analysis.leaderboard.columns import ONSET_METRICS, STABILITY_METRICS, STABLE_TIME, table_columns
 from bench.analysis.leaderboard.footnotes import Note, NoteKind, write_footnotes
@@ -70,6 +71,7 @@ class ReportOptions:
     title: str = ""
     highlight: str = ""
     filmstrip: str = ""
+    frames: int | None = None
 
 
 @dataclass(frozen=True, eq=False)
@@ -295,6 +297,19 @@ def _has_own_main_table(results: Results, rows: Sequence[TableRow]) -> bool:
 
 def _as_notes(sentences: Sequence[str]) -> tuple[Note, ...]:
     return tuple(Note(NoteKind.OTHER, sentence) for sentence in sentences)
+
+
+def select_frames(sources: Sources, options: ReportOptions) -> Sources:
+    """Apply `--frames`. All files of a report are then written from the returned sources."""
+    if options.frames is None:
+        return sources
+    if options.bundle is not None:
+        raise ConfigError(
+            "--frames cannot be combined with --bundle, which stores the scores of whole videos. "
+            "Write the bundle without --frames; `report BUNDLE --frames N` then gives this report."
+        )
+    catalog, _ = _load_catalog(sources.info, options.plugins)
+    return keep_first_frames(sources, options.frames, {name: plugin.cls for name, plugin in catalog.metrics.items()})
 
 
 def build_full_report(sources: Sources, options: ReportOptions) -> Report:

@@ -1,0 +1,109 @@
+"""`report --frames N` gives the results that scoring only the first N frames gives."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from bench.analysis.leaderboard.report import ReportOptions, build_full_report, select_frames
+from bench.config.catalog import find_plugins
+from bench.errors import ConfigError
+from bench.store.records import StoredScore
+from metrics.api import MetricInfo
+from tests.report.stable_runs import stability_run, stability_scores
+from tests.support.reports import make_sources
+
+FPS, LENGTH, KEPT = 8.0, 96, 64
+EXACT = ("scuts", "stillness", "exposure", "flickering", "mawe", "stable_time")
+
+
+def report_on(info, records, frames):
+    options = ReportOptions(frames=frames)
+    return build_full_report(select_frames(make_sources(info, records), options), options)
+
+
+def make_video(cut):
+    """Return a pan that cuts to another scene at frame `cut`, and is frozen from frame 70 on."""
+    rng = np.random.default_rng(0)
+    scenes = rng.integers(30, 220, (2, 8, 40, 3), np.uint8).repeat(8, axis=1).repeat(8, axis=2)
+    return np.stack([scenes[int(t >= cut), :, min(t, 70) : min(t, 70) + 64] for t in range(LENGTH)])
+
+
+def score_frames(frames, names):
+    scores = {}
+    for name in names:
+        cls = find_plugins().metrics[name].cls
+        settings = {"flow": "dis", "size": 64} if name == "mawe" else {}
+        accumulator = cls(**settings).begin("", FPS)
+        accumulator.update(frames)
+        scores[name] = StoredScore(None, version=cls.info.version, settings=settings).with_score(accumulator.compute())
+    return scores
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cut", [30, 66])
+def test_scores_flags_and_breaks_equal_those_of_a_video_that_was_cut_before_scoring(cut):
+    video = make_video(cut)
+    names = (*EXACT, "repetition")
+    info, records = stability_run({"long": [score_frames(video, names)], "short": [score_frames(video[:KEPT], names)]})
+    info = replace(info, metrics=tuple(find_plugins().metrics[name].info for name in names))
+    records = [replace(r, fps=FPS, seams=(), num_frames=n) for r, n in zip(records, (LENGTH, KEPT), strict=True)]
+    report = report_on(info, records, KEPT)
+    long, short = report.results.records
+    for name in EXACT:
+        assert long.scores[name].value == pytest.approx(short.scores[name].value), name
+    for name, part in (("stillness", "flag"), ("stable_time", "onset_frame")):
+        assert long.scores[name].parts[part] == short.scores[name].parts[part]
+    breaks = report.results.breaks
+    assert [*breaks[breaks["method"] == "long"]["frame"]] == [*breaks[breaks["method"] == "short"]["frame"]]
+    assert ("cut" in {*breaks["kind"]}) == (cut < KEPT)
+    assert long.scores["repetition"].value is None
+    assert "For Repeats, score the videos again with `--frames 64`." in report.notes
+
+
+def mixed_lengths():
+    late, early = (stability_scores(onset, num_frames=80) for onset in (30.0, 4.0))
+    info, records = stability_run({"late": [late] * 7, "early": [early] * 7, "short": [stability_scores()] * 7})
+    return info, [record if record.method == "short" else replace(record, num_frames=80) for record in records]
+
+
+def test_models_of_different_lengths_become_comparable_and_later_failures_do_not_count():
+    info, records = mixed_lengths()
+    assert "--frames 24" in report_on(info, records, None).caveats[0]
+    report = report_on(info, records, 24)
+    assert not report.caveats
+    assert report.headline[:2] == ("Late and Short hold up for all 12 s.", "Early degrades after 4.0 s (median).")
+    assert report.headline[2] == "With 7 prompts, Late is significantly better than Early in stable time."
+    assert report.results.scores["stop"].max() == 24
+
+
+def test_a_metric_without_a_class_keeps_no_score_of_the_whole_video():
+    info, records = mixed_lengths()
+    info = replace(info, metrics=(*info.metrics, MetricInfo("imported", "Imported", "", "higher", "1")))
+    records = [replace(r, scores={**r.scores, "imported": StoredScore(1.0, version="1")}) for r in records]
+    means = {row.method: row.scores["imported"].mean for row in report_on(info, records, 24).rows}
+    assert means == {"late": None, "early": None, "short": 1.0}
+
+
+def test_a_video_that_only_moves_later_is_not_dynamic():
+    series = {"frame": [*range(79)], "top5": [0.0] * 40 + [9.0] * 39, "step": [1.0], "threshold": [1.0]}
+    dynamic = find_plugins().metrics["dynamic_degree"].info
+    info, records = stability_run({"a": [{dynamic.name: StoredScore(4.4, {"dynamic": True}, series, dynamic.version)}]})
+    sources = make_sources(replace(info, metrics=(dynamic,)), [replace(records[0], num_frames=80)])
+    for frames, is_dynamic in ((40, False), (70, True)):
+        (record,) = select_frames(sources, ReportOptions(frames=frames)).records
+        assert record.scores[dynamic.name].parts["dynamic"] is is_dynamic
+        assert (record.scores["dynamic_degree_long"].value > 0) is is_dynamic
+
+
+def test_a_limit_beyond_every_video_changes_nothing():
+    sources = make_sources(*mixed_lengths())
+    assert select_frames(sources, ReportOptions(frames=80)) is sources
+
+
+@pytest.mark.parametrize("options", [ReportOptions(frames=1), ReportOptions(frames=24, bundle="a.zip")])
+def test_invalid_options_are_rejected(options):
+    with pytest.raises(ConfigError, match="--frames"):
+        select_frames(make_sources(*mixed_lengths()), options)
