@@ -1,4 +1,15 @@
-"""Pair videos with prompts in order, if the names only define an order: `a`, `output (1)`, `20250301_100722`."""
+"""Pair videos with prompts in order. This is the last rule, for names that identify no prompt.
+
+It applies only if the names show the order of generation, because a wrong order would go unnoticed.
+
+Example:
+    >>> def is_paired(*names):
+    ...     return any(pair_by_order(VideoNames("ours", names), PromptList("p.txt", ["a fox", "a kite"])))
+    >>> is_paired("a", "b"), is_paired("output", "output (1)"), is_paired("20250301_100722", "20250301_101538")
+    (True, True, True)
+    >>> is_paired("wan2", "wan3"), is_paired("7_0", "7_1"), is_paired("first", "second")
+    (False, False, False)
+"""
 
 from __future__ import annotations
 
@@ -25,18 +36,24 @@ def pair_by_order(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]:
     names = [tokenize_name(_TIMESTAMP.sub(_join_digits, name)) for name in videos.names]
     if len(names) != len(listing.texts) or len(set(names)) < len(names):
         return
-    template = max(map(_make_template, names), key=len)
-    regular = [index for index, name in enumerate(names) if _make_template(name) == template]
-    irregular = [_make_template(name) for name in names if _make_template(name) != template]
+    # `take_3_b` has the template ["take", "#", "letter"]. Numbers are compared among names with the longest template.
+    templates = list(map(_make_template, names))
+    longest = max(templates, key=len)
+    regular = [index for index, template in enumerate(templates) if template == longest]
+    other_templates = [template for template in templates if template != longest]
     fields = find_number_fields([names[index] for index in regular], videos.names[regular[0]])
     varying = [field for field in fields if field.varies]
-    if varying and not _is_timestamp(varying[0]) and follows_shared_number(varying[0], fields):
-        return  # All videos may be samples of one prompt.
-    if varying and any(column.certain for column in find_id_columns(listing)):
-        return  # The numbers in the names may be ids from another list.
-    are_copies = irregular == [template[:-1]]  # `output`, `output (1)`, `output (2)`
-    if are_copies or (not irregular and _define_order(varying)):
+    if varying and _may_not_count_prompts(varying[0], fields, listing):
+        return
+    are_numbered_copies = other_templates == [longest[:-1]]  # Only the first of `output`, `output (1)` has no number.
+    if are_numbered_copies or (not other_templates and _define_order(varying)):
         yield pair_in_list_order(videos, listing)
+
+
+def _may_not_count_prompts(counter: NumberField, fields: Sequence[NumberField], listing: PromptList) -> bool:
+    """Return whether a number may count one prompt's samples (`7_0`, `7_1`), or be an id that the list lacks."""
+    may_count_samples = not _is_timestamp(counter) and follows_shared_number(counter, fields)
+    return may_count_samples or any(column.certain for column in find_id_columns(listing))
 
 
 def pair_in_list_order(videos: VideoNames, listing: PromptList, requested: bool = False) -> Pairing:
