@@ -54,6 +54,7 @@ from bench.inputs.switch_frames import SVI_MAX_CLIPS, find_svi_frames
 from bench.inputs.tables.columns import CATEGORY_COLUMNS, normalize_column_name
 from bench.inputs.tables.reader import TABLE_EXTENSIONS
 from bench.inputs.unknown_columns import describe_merged_models
+from bench.inputs.wrapped_prompts import check_wrapped_prompts, describe_wrapped_prompt
 from metrics.decoding.headers import read_header
 from metrics.decoding.sources import absolute_path, stored_file
 from metrics.errors import VideoError
@@ -338,7 +339,7 @@ def _pair_with_list(
             pairing = pair_videos(model, listing, name_pattern)
         else:
             embedded = [videos[index].embedded_prompt for index in indices]
-            pairing = pair_by_embedded_prompts(embedded, model, listing) or _pair_within_category(model, listing)
+            pairing = pair_by_embedded_prompts(embedded, model, listing) or _infer_pairing(model, listing, prompts)
         pairings.append((model, pairing))
         lines = [first_line_by_text[text] for text in pairing.texts]
         for line, index, seed in sorted(zip(lines, indices, pairing.seeds or [""] * len(lines), strict=True)):
@@ -348,7 +349,20 @@ def _pair_with_list(
     if not name_pattern and any(pairing.rule != BY_METADATA for _, pairing in pairings):
         check_batches(pairings, listing)
         _check_concatenated_list(pairings, listing)
+        if any(pairing.by_line for _, pairing in pairings):
+            used = {text for _, pairing in pairings for text in pairing.texts}
+            check_wrapped_prompts(prompts, [line for line, text in enumerate(texts) if text in used])
     return paired
+
+
+def _infer_pairing(videos: VideoNames, listing: PromptList, prompts: Sequence[ListedPrompt]) -> Pairing:
+    """Pair one folder's videos. If that fails, the error also names any prompt that seems to run over two lines."""
+    try:
+        return _pair_within_category(videos, listing)
+    except ConfigError as error:
+        if len(videos.names) % len(prompts) and (hint := describe_wrapped_prompt(prompts)):
+            raise ConfigError(f"{hint}. Otherwise: {error}") from error
+        raise
 
 
 def _check_concatenated_list(pairings: Sequence[tuple[VideoNames, Pairing]], listing: PromptList) -> None:

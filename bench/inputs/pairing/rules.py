@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from itertools import chain
 
 from bench._system.console import escape_text
@@ -32,10 +33,11 @@ def pair_videos(videos: VideoNames, listing: PromptList, pattern: str = "") -> P
         return pair_by_pattern(videos, listing, pattern)
     listed = pair_by_list(videos, listing)
     partial = [pairing for pairing in (*listed["own"], *listed["other"]) if not all(pairing.texts)]
+    by_number = (replace(pairing, by_line=True) for pairing in pair_by_number(videos, listing))
     rules = (
         _select_complete(listed["own"]),
         pair_by_text(videos, listing),
-        chain(_select_complete(listed["other"]), pair_by_number(videos, listing), pair_by_keywords(videos, listing)),
+        chain(_select_complete(listed["other"]), by_number, pair_by_keywords(videos, listing)),
         _select_complete(listed["input"]),
         pair_by_order(videos, listing),
     )

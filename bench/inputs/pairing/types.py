@@ -61,6 +61,7 @@ class Pairing:
         is_balanced: whether every prompt has the same number of videos.
         by_position: whether a lost video could shift the prompts of the others.
         batched: whether the names were read as a batch and an index in it.
+        by_line: whether the names contain line numbers, so that an extra line in the list would shift the prompts.
     """
 
     texts: tuple[str, ...]
@@ -69,3 +70,4 @@ class Pairing:
     is_balanced: bool = field(default=True, compare=False)
     by_position: bool = field(default=False, compare=False)
     batched: bool = field(default=False, compare=False)
+    by_line: bool = field(default=False, compare=False)

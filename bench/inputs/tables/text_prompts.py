@@ -58,7 +58,7 @@ _NON_PROMPT_LINES = {
 _MID_SENTENCE = re.compile(r"[a-z(]")
 """The start of a line that continues a sentence."""
 
-_MID_PARAGRAPH = re.compile(r"(?:It|Its|He|She|They|His|Her|Their|Then|The (?:camera|scene|shot|background|light))\b")
+MID_PARAGRAPH = re.compile(r"(?:It|Its|He|She|They|His|Her|Their|Then|The (?:camera|scene|shot|background|light))\b")
 """The start of a sentence that continues a paragraph, such as `It barks.`"""
 
 _FILE_NAME = _compile(r"\S.*\.(?:[a-z]\w|3g)\w{0,3}")
@@ -173,7 +173,7 @@ def _unwrap_paragraphs(lines: Lines, name: str) -> Lines:
     if mid_sentence and len(paragraphs) > 1 and follow_full_lines(inner_lines):
         return {paragraph[0]: " ".join(lines[number] for number in paragraph) for paragraph in paragraphs}
 
-    mid_paragraph = [next((n for n in paragraph if _MID_PARAGRAPH.match(lines[n])), 0) for paragraph in paragraphs]
+    mid_paragraph = [next((n for n in paragraph if MID_PARAGRAPH.match(lines[n])), 0) for paragraph in paragraphs]
     if 1 < len(mid_sentence) == len(after_open_sentence) < len(inner_lines) and follow_full_lines(mid_sentence):
         suspect = mid_sentence[0]
     elif len(paragraphs) > 1 and set(mid_paragraph) <= set(inner_lines):
