@@ -9,6 +9,9 @@ Example:
 
 from __future__ import annotations
 
+import math
+import shlex
+from collections import defaultdict
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -18,6 +21,12 @@ from metrics.decoding.rates import FrameSelector, common_rate, frame_stride, sam
 
 ASPECT_TOLERANCE = 0.5
 """Pixels by which the crops of two videos may differ at the border and still count as aligned."""
+
+MIN_KEPT_AREA = 0.5
+"""If the smallest resolution would keep less of some video's picture, an aspect ratio in between is suggested."""
+
+NOTABLE_KEPT_AREA = 0.8
+"""The advice mentions cropping if it keeps less than this fraction of some video's picture."""
 
 JUDDER_NOTE = (
     " (the frame rates have no usable common divisor, so some videos will judder, which raises motion metrics)"
@@ -46,6 +55,11 @@ class VideoSpec(NamedTuple):
         """Return the format in which a video was scored."""
         return cls(record.width, record.height, stated_rate(record), record.num_frames)
 
+    def kept_area(self, width: int, height: int) -> float:
+        """Return the fraction of the picture that remains after `--size` has cropped it to another aspect ratio."""
+        ratio = (self.width * height) / (self.height * width) if self.width and width else 1.0
+        return min(ratio, 1 / ratio)
+
     def frames_at(self, rate: float) -> int:
         """Return the number of frames after resampling to `rate`. A higher frame rate adds no frames."""
         if not 0 < rate < self.rate:
@@ -62,13 +76,22 @@ def common_spec(external: Sequence[VideoSpec], generated: Sequence[VideoSpec] = 
     """
     candidates = generated or external
     smallest = min(candidates, key=lambda spec: spec.width * spec.height)
+    width, height = smallest.width, smallest.height
+    if not generated and any(spec.kept_area(width, height) < MIN_KEPT_AREA for spec in external):
+        width, height = _find_compromise_size(external)
     rates = [spec.rate for spec in candidates if spec.rate]
     rate = min(rates, default=0.0)
     if rates and not generated:
         rate = common_rate(rates) or rate
-    return VideoSpec(
-        smallest.width, smallest.height, rate, min(spec.frames_at(rate) for spec in (*external, *generated))
-    )
+    return VideoSpec(width, height, rate, min(spec.frames_at(rate) for spec in (*external, *generated)))
+
+
+def _find_compromise_size(specs: Sequence[VideoSpec]) -> tuple[int, int]:
+    """Return the largest resolution that crops the widest and the tallest video equally, and enlarges none."""
+    aspects = [spec.width / spec.height for spec in specs]
+    aspect = math.sqrt(min(aspects) * max(aspects))
+    height = min(min(spec.height, spec.width / aspect) for spec in specs)
+    return round(height * aspect), round(height)
 
 
 def suggest_format_options(external: Sequence[VideoSpec], generated: Sequence[VideoSpec] = ()) -> str:
@@ -82,11 +105,60 @@ def suggest_format_options(external: Sequence[VideoSpec], generated: Sequence[Vi
         f"--frames {frames}": any(spec.frames_at(rate) != frames for spec in external),
     }
     options = " ".join(option for option, needed in differs.items() if needed)
-    if "--rate" in options and not all(spec.rate for spec in external):
+    needs_rate = "--rate" in options
+    if needs_rate and not all(spec.rate for spec in external):
         options += UNKNOWN_RATE_NOTE
     if rate and any(spec.rate > rate and frame_stride(spec.rate, rate) is None for spec in external):
         options += JUDDER_NOTE
+    if needs_rate and (rates := _find_suspect_rates(external, generated)):
+        corrections = " or ".join(f"--fps {rate:.6g}" for rate in rates)
+        options += (
+            " (the frame counts are equal, so some files may state a wrong frame rate; in that case give the true one "
+            f"with {corrections} instead of resampling)"
+        )
+    most_cropped = min(external, key=lambda spec: spec.kept_area(width, height))
+    if (kept := most_cropped.kept_area(width, height)) < NOTABLE_KEPT_AREA:
+        options += (
+            f" (the aspect ratios differ, so --size crops the {most_cropped.width}x{most_cropped.height} videos to "
+            f"{kept:.0%} of their picture)"
+        )
     return options
+
+
+def _find_suspect_rates(external: Sequence[VideoSpec], generated: Sequence[VideoSpec]) -> list[float]:
+    """Return the candidates for the true frame rate, if videos with different rates have equally many frames."""
+    rates_by_length: dict[int, set[float]] = defaultdict(set)
+    for spec in (*external, *generated):
+        if spec.rate:
+            rates_by_length[spec.frames].add(spec.rate)
+    suspects = {
+        rate for rates in rates_by_length.values() if not nearly_equal(min(rates), max(rates)) for rate in rates
+    }
+    return sorted(suspects & {spec.rate for spec in generated} if generated else suspects)
+
+
+def advise_on_formats(records: Sequence[Record], folder: str) -> str:
+    """Return the command that makes the models in a results folder comparable, or "" if their formats match.
+
+    Lengths alone need no second scoring pass, because `report --frames` reads the stored series.
+    """
+    finished = [record for record in records if record.status == "ok"]
+    by_prompt: dict[str, dict[str, VideoSpec]] = defaultdict(dict)
+    for record in finished:
+        by_prompt[record.prompt_key].setdefault(record.method, VideoSpec.of(record))
+    distinct = {frozenset(by_method.values()) for by_method in by_prompt.values()}
+    if not any(suggest_format_options(list(specs)) for specs in distinct):
+        return ""
+    external = [VideoSpec.of(record) for record in finished if record.source]
+    generated = [VideoSpec.of(record) for record in finished if not record.source]
+    options = suggest_format_options(external, generated)
+    if options and not options.startswith("--frames"):
+        return f"The models' videos differ in resolution or frame rate. To compare them, score again with {options}"
+    frames = common_spec(external, generated).frames
+    return (
+        f"The models' videos differ in length. To compare their first {frames} frames without scoring again: "
+        f"python -m bench report --out {shlex.quote(folder)} --frames {frames}"
+    )
 
 
 def crop_warning(video: Record, reference: Record) -> str:

@@ -139,7 +139,7 @@ def plan_external(
         feature_cache=cache_folder() if options.cache else "",
     )
     format_note = _note_format_differences(cells, store)
-    return grid, [note for note in (*notes, *duplicate_notes, format_note) if note]
+    return grid, [note for note in (*notes, *duplicate_notes, _note_pairing_by_name(cells), format_note) if note]
 
 
 def _stored_titles(run: RunInfo | None) -> dict[str, str]:
@@ -235,6 +235,18 @@ def _target_format(video: VideoEntry, options: ScoreOptions) -> FrameFormat | No
     return FrameFormat(options.width, options.height, options.rate, stated)
 
 
+def _note_pairing_by_name(cells: Sequence[Cell]) -> str:
+    """Return a note if several models have videos without a prompt, which are paired by name."""
+    unprompted = [cell for cell in cells if not cell.prompt.text]
+    if len({cell.method for cell in unprompted}) < 2:
+        return ""
+    models_per_name = Counter(cell.prompt.id for cell in unprompted)
+    num_paired = sum(count for count in models_per_name.values() if count > 1)
+    if not num_paired:
+        return "the videos have no prompts and different file names, so the models cannot be compared. Pass --prompts"
+    return f"videos without a prompt are paired by file name ({num_paired} of {len(unprompted)} have a partner)"
+
+
 def _note_format_differences(cells: Sequence[Cell], store: Store) -> str:
     """Return a note with the options that give all models one format, if the models' first videos differ."""
     cells_by_method: dict[str, list[Cell]] = {}
@@ -258,6 +270,8 @@ def _note_format_differences(cells: Sequence[Cell], store: Store) -> str:
         else "them"
     )
     note = f"the models' videos differ in resolution, frame rate or length. To make {scope} match, pass {options}"
+    if options.startswith("--frames"):
+        note += " (here, or later to `report`)"
     if not all(exact for _, exact in formats):
         shortest = min(spec.frames for spec, _ in formats)
         note += f" (lengths are estimated from the headers; the shortest video has about {shortest} frames)"

@@ -215,8 +215,8 @@ class Record:
 
     @property
     def prompt_key(self) -> str:
-        """The key that pairs videos with the same prompt. A video without a known prompt has a unique one."""
-        return self.prompt.text_hash if self.prompt.text else self.key
+        """The key that pairs videos with the same prompt, or with the same file name if the prompt is unknown."""
+        return self.prompt.text_hash if self.prompt.text else f"name:{self.prompt.id or self.key}"
 
 
 def read_record(path: Path, *, series: bool = True) -> Record:
