@@ -26,7 +26,7 @@ def match_seeds(seeds: Collection[int], reference: Collection[int]) -> dict[int,
 
 
 def with_paired_seeds(records: Sequence[Record]) -> tuple[tuple[Record, ...], tuple[str, ...]]:
-    """Renumber the seeds of external videos so that they pair up. Return the records and a note per changed model.
+    """Renumber the seeds of external videos so that they pair up. Return the records and notes on the pairing.
 
     Many programs pick a new seed for every video, so each prompt is matched separately. The reference seeds are those
     of a generated model if there is one, and otherwise those of the first model that has the prompt.
@@ -45,6 +45,8 @@ def with_paired_seeds(records: Sequence[Record]) -> tuple[tuple[Record, ...], tu
     notes = [
         _describe_pairing(title, [*mappings[method].values()]) for method, title in titles.items() if method in mappings
     ]
+    if any(len(seeds[record.prompt_key]) > 1 for record in records if not record.prompt.text):
+        notes.append("Videos without a prompt are paired by file name.")
     paired = (replace(r, seed=mappings.get(r.method, {}).get(r.prompt_key, {}).get(r.seed, r.seed)) for r in records)
     return tuple(paired), tuple(notes)
 
