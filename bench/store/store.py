@@ -156,7 +156,7 @@ class Store:
         therefore looked up in run.json by the prompt's text.
         """
         info = self.info()
-        current_prompts = {prompt.text_hash: prompt for prompt in info.prompts}
+        current_prompts = {prompt.text_hash: prompt for prompt in info.prompts if prompt.text}
         records, errors = [], []
         for name in info.cells:
             path = self.path / "cells" / f"{name}.json"
