@@ -257,6 +257,7 @@ def _print_results(records: Sequence[Record], metrics: Sequence[MetricInfo], sto
 def _finish(grid: Grid, store: Store, summary: RunSummary, json_path: Path | None) -> NoReturn:
     """Print the scores, write them as JSON if requested, and exit."""
     from bench.analysis.temporal.stability import describe_detector
+    from bench.planning.common_format import advise_on_formats
     from bench.reporting.terminal import scores_table
 
     for line in summary.remarks():
@@ -271,6 +272,8 @@ def _finish(grid: Grid, store: Store, summary: RunSummary, json_path: Path | Non
     if detector := describe_detector(records):
         log_message(detector)
     _print_results(records, metrics, store, summary)
+    if advice := advise_on_formats(store.records_without_series(), str(store)):
+        print_output(advice)
     # The JSON files come last, so that the table is printed even if the disk is full.
     json_paths = [] if json_path is None else [json_path]
     legacy_path = Path(store.location, "scores.json")  # Release 0.1.0 wrote this file. It must not keep stale scores.

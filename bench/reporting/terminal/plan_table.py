@@ -106,7 +106,8 @@ def format_pairs(grid: Grid, pairs: ReferencePairs | None = None) -> str:
     is_long = len(grid.cells) > 2 * VIDEOS_AT_EACH_END
     for cell in (*grid.cells[:VIDEOS_AT_EACH_END], *grid.cells[-VIDEOS_AT_EACH_END:]) if is_long else grid.cells:
         prompt = cell.prompt
-        text = " ".join([prompt.text or "-", *(f"[{change.at}] {change.text}" for change in prompt.changes)])
+        switches = (f"[{frame}{' cut' if frame in prompt.cuts else ''}]" for frame in prompt.switch_frames)
+        text = " ".join([prompt.text or "-", *map("{} {}".format, switches, prompt.texts[1:])])
         scored_by = strip_control_characters(prompt.score_prompt)
         partner = _format_video_label(partners[cell.key]) if cell.key in partners else ""
         lines.append(
