@@ -23,7 +23,7 @@ from generators.weights import (
     resolve_weights,
 )
 from generators.weights.locations import check_repository_name
-from metrics.features.hub_models import HUB_PREFIX, explain_unsupported, select_model_files
+from metrics.features.hub_models import HUB_PREFIX, PINNED_REVISIONS, explain_unsupported, select_model_files
 
 CLIP_PREFIXES = ("", "clip_")
 """The prefixes that a metric may put before its CLIP settings `model`, `pretrained` and `weights`."""
@@ -97,7 +97,7 @@ def fetch_model(location: str, metric: str, weights_dir: str) -> Path:
     def describe_files(*files: str) -> Weights:
         return Weights(
             repository=repository,
-            revision=revision or "main",
+            revision=revision or PINNED_REVISIONS.get(repository, "main"),
             system="image-text model",
             methods=(metric,),
             files=files,

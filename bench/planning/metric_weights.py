@@ -63,9 +63,8 @@ def explain_missing_models(
     if to_fetch := _choose_fetch_arguments(downloads):
         commands.append(fetch_command(to_fetch, weights_dir))
     cause = "pretrained weights are missing" if has_torch else NO_TORCH
-    where = "" if has_torch else " in a clone"
     return (
-        f"skipped {join_words(videos + skipped_covered + parts)}: {cause}. Run `{' && '.join(commands)}`{where}.",
+        f"skipped {join_words(videos + skipped_covered + parts)}: {cause}. Run `{' && '.join(commands)}`.",
         skipped_covered,
     )
 
