@@ -50,7 +50,7 @@ MAX_BLANK_RANGE = 8
 """A frame is blank if no color channel of its thumbnail varies by more gray levels than this."""
 
 MAX_LAYOUT_FRACTION = 0.08
-"""A frame is noise if an 8 x 8 grid explains less of its variance. The minimum on 157 real openings is 0.19."""
+"""A frame is noise if an 8 x 8 grid explains less of its variance. The minimum on 159 real openings is 0.19."""
 
 MAX_COLOR_NOISE_LAYOUT_FRACTION = 0.35
 MAX_CHANNEL_CORRELATION = 0.4
