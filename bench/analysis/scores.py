@@ -14,7 +14,7 @@ Example:
     >>> from bench import load
     >>> scores = load("results/table1")  # doctest: +SKIP
     >>> scores.groupby(["metric", "title"]).value.mean()  # doctest: +SKIP
-    >>> scores[scores.method == "streaming_t2v"].series("mawe")  # doctest: +SKIP
+    >>> scores.select_models("streaming_t2v").over_time("mawe")  # doctest: +SKIP
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import lru_cache, partial
 from pathlib import Path
-from typing import Any, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 import msgspec
 import numpy as np
@@ -31,6 +31,7 @@ from numpy.typing import NDArray
 
 from bench._system.garbage_collection import gc_disabled
 from bench.analysis.broken import fail_if_broken, penalize_broken
+from bench.analysis.curves import plot_model_curves, tabulate_curves
 from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.videos import EXTRA_PREFIX, build_videos_table, seed_type
 from bench.analysis.leaderboard.inline_code import without_backticks
@@ -53,12 +54,16 @@ from bench.analysis.temporal.windows import (
 )
 from bench.config.training_steps import parse_step_name
 from bench.errors import ConfigError, PluginError, wrap_errors
+from bench.inputs.method_names import make_method_name
 from bench.planning.grid import content_key
 from bench.store.bundles import open_records
 from bench.store.records import Record, StoredScore, read_record
 from metrics.api import MetricInfo
 from metrics.reference.fidelity import IDENTICAL_PSNR
 from metrics.vbench.scale import RANGES, final_scale
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = ["Scores"]
 
@@ -258,7 +263,8 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
     """A tidy DataFrame with one row per video and metric.
 
     Columns:
-        method, title, prompt_id, prompt, seed: Identify the video.
+        method, title, prompt_id, prompt, seed: Identify the video. `title` is the model's name as you gave it, and
+            `method` is that name in lowercase with underscores.
         metric, value: The score. NaN if it is undefined.
         status, reason: Explain a missing value.
         frames, fps: Length and frame rate. Missing for a failed video.
@@ -295,10 +301,7 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
             UnknownMetricError: The table has no rows of this metric. This is both a `BenchError` and a `KeyError`.
             StoreError: A record has become unreadable.
         """
-        selected = self[self["metric"] == metric]
-        if selected.empty:
-            available = ", ".join(sorted(set(self["metric"]))) or "none"
-            raise UnknownMetricError(f"this table has no scores of the metric {metric!r}. Available: {available}")
+        selected = self._select_metric(metric)
         rows = [
             (*names, series, index, value)
             for path, *names in selected[["record", "method", "title", "prompt_id", "seed"]].itertuples(index=False)
@@ -308,6 +311,40 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         columns = ["method", "title", "prompt_id", "seed", "series", "index", "value"]
         table = pd.DataFrame(rows, columns=columns)
         return table.astype({"value": "float64", "seed": seed_type(table["seed"]), "index": "int64"})
+
+    def over_time(self, metric: str) -> pd.DataFrame:
+        """Return a metric's values over time for the videos in this table, with one row per video and sample.
+
+        The columns are method, title, prompt_id, seed, and frame, seconds and value as in `VideoScores.over_time`.
+
+        Raises:
+            BenchError: The table has no rows of this metric, or the metric has no values over time.
+        """
+        return tabulate_curves(self._select_metric(metric), getattr(self, "_stores", ()))
+
+    def plot_over_time(self, metric: str, ax: Axes | None = None) -> Axes:
+        """Plot each model's mean of `over_time(metric)` on a Matplotlib axis, by default in a new figure."""
+        return plot_model_curves(self._select_metric(metric), getattr(self, "_stores", ()), ax)
+
+    def select_models(self, *names: str) -> Scores:
+        """Return the rows of some models, each given as you named it ("Self-Forcing"), by title or by `method`.
+
+        Raises:
+            ConfigError: A model is not in this table.
+        """
+        methods = dict(zip(self["title"], self["method"], strict=True)) | {name: name for name in self["method"]}
+        chosen = {name: methods.get(name) or methods.get(make_method_name(name)) for name in names}
+        if unknown := [name for name, method in chosen.items() if method is None]:
+            raise ConfigError(f"unknown model {unknown[0]!r}. Available: {', '.join(self['title'].unique())}")
+        selected: Scores = self[self["method"].isin(chosen.values())]
+        return selected
+
+    def _select_metric(self, metric: str) -> pd.DataFrame:
+        selected = self[self["metric"] == metric]
+        if selected.empty:
+            available = ", ".join(sorted(set(self["metric"]))) or "none"
+            raise UnknownMetricError(f"this table has no scores of the metric {metric!r}. Available: {available}")
+        return selected
 
 
 def load_scores(folders: Sequence[str | Path], methods: str = "") -> Scores:
