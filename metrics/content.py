@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
-from itertools import pairwise
+from itertools import combinations, pairwise
 from types import MappingProxyType
 from typing import Literal
 
@@ -49,10 +49,10 @@ MARGIN = 4
 MAX_BLANK_RANGE = 8
 """A frame is blank if no color channel of its thumbnail varies by more gray levels than this."""
 
-MAX_LAYOUT_FRACTION = 0.08
+MAX_LAYOUT_FRACTION = 0.12
 """A frame is noise if an 8 x 8 grid explains less of its variance. The minimum on 159 real openings is 0.19."""
 
-MAX_COLOR_NOISE_LAYOUT_FRACTION = 0.35
+MAX_COLOR_NOISE_LAYOUT_FRACTION = 0.45
 MAX_CHANNEL_CORRELATION = 0.4
 """Coarser noise is recognized by its independent color channels, which natural images do not have."""
 
@@ -65,9 +65,12 @@ MAX_SHIFT = 10
 MIN_MOVING_MATCH = 0.5
 """A texture is content, such as gravel under a moving camera, if a shifted frame matches at least this well."""
 
-MAX_UNRELATED_MATCH = 0.3
-MAX_UNRELATED_CORRELATION = 0.75
-"""Two frames are unrelated if neither their details nor their pixels correlate more. Grain changes only the details."""
+UNRELATED_LIMITS = ((0.75, 0.3), (0.25, 0.5))
+"""Two frames are unrelated if the correlations of their pixels and of their details are below one of these pairs.
+
+Motion lowers only the first correlation, and grain only the second. Blurry frames need the second pair of limits,
+because their few details often match by chance.
+"""
 
 MIN_UNRELATED_PAIRS = 3
 """A flash in a short clip gives two unrelated pairs of frames, and does not make the clip broken."""
@@ -169,8 +172,8 @@ def _is_noise(frame: Image) -> bool:
     if not variance or np.mean(np.square(gray**2)) > MAX_NOISE_KURTOSIS * variance**2:
         return False
     layout_fraction = gray.reshape(8, SIZE // 8, 8, SIZE // 8).mean(axis=(1, 3)).var() / variance
-    red, green, blue = (np.diff(frame[..., channel]) for channel in range(3))
-    is_color_noise = max(_correlate(red, green), _correlate(green, blue)) < MAX_CHANNEL_CORRELATION
+    edges = [np.diff(frame[..., channel]) for channel in range(3)]
+    is_color_noise = all(abs(_correlate(*pair)) < MAX_CHANNEL_CORRELATION for pair in combinations(edges, 2))
     return bool(layout_fraction < (MAX_COLOR_NOISE_LAYOUT_FRACTION if is_color_noise else MAX_LAYOUT_FRACTION))
 
 
@@ -181,10 +184,14 @@ def _is_moving_texture(frames: Image) -> bool:
 
 
 def _count_unrelated_pairs(frames: Image) -> int:
-    return sum(
-        _correlate(_to_centered_gray(first), _to_centered_gray(second)) < MAX_UNRELATED_CORRELATION
-        and bool(_match_details(first, second).max() < MAX_UNRELATED_MATCH)
-        for first, second in pairwise(frames)
+    return sum(_are_unrelated(first, second) for first, second in pairwise(frames))
+
+
+def _are_unrelated(first: Image, second: Image) -> bool:
+    correlation = _correlate(_to_centered_gray(first), _to_centered_gray(second))
+    return any(
+        correlation < max_correlation and _match_details(first, second).max() < max_match
+        for max_correlation, max_match in UNRELATED_LIMITS
     )
 
 

@@ -11,6 +11,7 @@ from tests.conftest import shared_data
 from tests.support.synthetic_scenes import FPS, SIZE, draw_scene, make_pan, make_still
 
 FRAMES = round(3 * FPS)
+RED_AND_GREEN = np.array([[220, 60, 80], [40, 140, 40]], np.uint8)
 
 
 def to_frames(values):
@@ -65,6 +66,7 @@ BROKEN = {
     "frozen noise": (freeze(noise(channels=1)), "noise"),
     "frozen blurred noise": (freeze(noise(cells=24)), "noise"),
     "noise between bars": (letterbox(noise()), "noise"),
+    "very coarse noise": (noise(cells=8), "unrelated"),
     "coarse gray noise": (noise(cells=16, channels=1), "unrelated"),
     "a new picture in every frame": (stills(1), "unrelated"),
     "a new picture in every latent frame": (stills(4), "unrelated"),
@@ -78,6 +80,7 @@ INTACT = {
     "night with grain": to_frames(make_pan(0, 3) * 0.08 + noise(mean=10, std=2) - 10),
     "fog with grain": to_frames(make_pan(0, 3) * 0.1 + noise(mean=190, std=3)),
     "stars": stars(),
+    "red berries on a still hedge": freeze(np.where(noise(cells=16, channels=1) > 130, *RED_AND_GREEN)),
     "gravel under a slow camera": moving_gravel(0.5),
     "gravel under a fast camera": moving_gravel(12),
     "fade-in after a second of black": to_frames(
