@@ -1,4 +1,4 @@
-"""Estimate how many prompts a paired test needs. Every command takes its answer from here.
+"""Estimate from a measured difference how many prompts a paired test needs, and how rough that estimate is.
 
 Example:
     >>> describe_prompts_needed(difference=0.5, std=1.0, prompts=12, tests=1)
@@ -13,7 +13,7 @@ import math
 from statistics import NormalDist
 from typing import NamedTuple
 
-from bench.analysis.stats.significance import POWER, SIGNIFICANCE_LEVEL, fewest_prompts
+from bench.analysis.stats.significance import prompts_needed
 
 RANGE_CONFIDENCE = 0.8
 """The confidence level of the range around an estimate."""
@@ -30,25 +30,6 @@ class PromptEstimate(NamedTuple):
     high: int | None
 
 
-def count_prompts_needed(difference: float, std: float, tests: int) -> int | None:
-    """Return the number of prompts with which the sign-flip test detects a known difference with probability `POWER`.
-
-    With the effect size d = difference / std, this is ((z_{1 - a/2} sqrt(1 + d²) + z_{power}) / d)². The root accounts
-    for the sign-flip distribution, whose variance includes the squared mean. The level a is Bonferroni-corrected, as
-    Holm's procedure requires for the smallest p-value. The result is None if the difference is 0.
-
-    Args:
-        difference: The mean difference to detect.
-        std: The standard deviation of the per-prompt differences.
-        tests: The size of the Holm family, at least 1.
-    """
-    if not difference:
-        return None
-    critical_z = NormalDist().inv_cdf(1 - SIGNIFICANCE_LEVEL / tests / 2)
-    root = (critical_z * math.hypot(std, difference) + NormalDist().inv_cdf(POWER) * std) / difference
-    return max(fewest_prompts(tests), math.ceil(root**2))
-
-
 def estimate_prompts_needed(
     difference: float | None, std: float | None, prompts: int, tests: int
 ) -> PromptEstimate | None:
@@ -59,14 +40,14 @@ def estimate_prompts_needed(
     """
     if difference is None or std is None or not math.isfinite(difference + std) or prompts < MIN_PILOT_PROMPTS:
         return None
-    needed = count_prompts_needed(difference, std, tests)
+    needed = prompts_needed(difference, std, tests)
     if needed is None:
         return None
     size = abs(difference)
     standard_error = math.sqrt(std**2 / prompts + size**2 / (2 * (prompts - 1)))
     radius = NormalDist().inv_cdf((1 + RANGE_CONFIDENCE) / 2) * standard_error
-    low = count_prompts_needed(size + radius, std, tests) or needed
-    high = count_prompts_needed(max(0.0, size - radius), std, tests)
+    low = prompts_needed(size + radius, std, tests) or needed
+    high = prompts_needed(max(0.0, size - radius), std, tests)
     more = prompts + 1  # The present prompts were not enough.
     return PromptEstimate(max(needed, more), max(low, more), high and max(high, more))
 

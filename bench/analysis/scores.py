@@ -152,7 +152,7 @@ def _window_blocks(
     groups: dict[tuple[str, Layout, float, tuple[int, ...], bool], list[int]] = {}
     for number, record in enumerate(records):
         score = record.scores.get(metric)
-        if record.status == "ok" and score is not None and score.series and _can_read_series(cls.info, score):
+        if record.status == "ok" and score is not None and score.series and can_read_series(cls.info, score):
             lengths = tuple(map(len, score.series.values()))
             layout = video_layout(record, shared(record))
             key = (repr(score.settings), layout, record.fps, lengths, is_complete(score.series))
@@ -175,7 +175,7 @@ def _window_blocks(
             yield _Block(metric, reading, videos, windows, values)
 
 
-def _can_read_series(info: MetricInfo, score: StoredScore) -> bool:
+def can_read_series(info: MetricInfo, score: StoredScore) -> bool:
     """Return whether a score's series come from a compatible version of the metric.
 
     The hash that a plugin file appends to its version is ignored.
@@ -183,10 +183,13 @@ def _can_read_series(info: MetricInfo, score: StoredScore) -> bool:
     return score.version.split("+")[0] in (info.version, *info.same_series)
 
 
+_can_read_series = can_read_series
+
+
 def _describe_unreadable_series(records: Sequence[Record], info: MetricInfo) -> list[str]:
     """Return a note that names the models whose series come from an incompatible version, if there are any."""
     scores = [(record.title, record.scores[info.name]) for record in records if info.name in record.scores]
-    unread = [(title, score.version) for title, score in scores if score.series and not _can_read_series(info, score)]
+    unread = [(title, score.version) for title, score in scores if score.series and not can_read_series(info, score)]
     if not unread:
         return []
     models = ", ".join(dict.fromkeys(without_backticks(title) for title, _ in unread))

@@ -33,7 +33,7 @@ from bench.analysis.regression.broken_videos import compare_broken_videos
 from bench.analysis.regression.metric_comparison import Change, Margin, MarginTest, MetricComparison, Verdict
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.results import Results
-from bench.analysis.sample_size import count_prompts_needed, estimate_prompts_needed, format_estimate
+from bench.analysis.sample_size import estimate_prompts_needed, format_estimate
 from bench.analysis.sources import Sources
 from bench.analysis.stats.intervals import (
     DECIBELS,
@@ -52,11 +52,13 @@ from bench.analysis.stats.significance import (
     fewest_prompts,
     mean_per_prompt,
     paired_tests,
+    prompts_needed,
 )
 from bench.analysis.temporal.derived_scores import BLUR, EXPOSURE, NOISE
-from bench.analysis.temporal.switch_scores import find_excused_metrics
+from bench.analysis.temporal.switch_scores import JUMP, find_excused_metrics
 from bench.errors import ConfigError
 from metrics.api import MetricInfo
+from metrics.cards import load_cards
 
 __all__ = [
     "Change",
@@ -76,7 +78,9 @@ MIN_VISIBLE_LOSS = {EXPOSURE: 0.4, NOISE.name: 0.25, BLUR.name: 0.1}
 Smaller losses are invisible, and re-encoding alone can cause them.
 """
 
-MIN_RESOLVABLE_LOSS = {"degradation": 0.2, "stagnation": 5.0, "stable_time": 0.5, "switch_jump": 0.1}
+MIN_RESOLVABLE_LOSS = {name: card.resolution for name, card in load_cards().items() if card.resolution} | {
+    JUMP.name: 0.1
+}
 """The smallest loss that these built-in metrics can resolve. Does not apply to plugins of the same names."""
 
 NO_GAIN_METRICS = frozenset({NOISE.name, BLUR.name})
@@ -265,8 +269,11 @@ def _compare_metric(
 ) -> MetricComparison:
     """Complete the paired test of one metric with means, verdict and margin test."""
     values = paired_values(results.scores, metric.name, runs.SIDES)
+    horizon = np.full(values.shape[1], np.inf)
     if is_stable_time(metric):
-        values = censor_stable_times(values, paired_durations(results.scores, runs.SIDES, results.durations))
+        durations = paired_durations(results.scores, runs.SIDES, results.durations)
+        values = censor_stable_times(values, durations)
+        horizon = durations.min(axis=0)
     prompts = prompt_codes(results.scores)
     old, new = np.where(np.isfinite(values).all(axis=0) & (test.n > 0), values, np.nan)
     comparison = MetricComparison(
@@ -279,6 +286,7 @@ def _compare_metric(
         smallest=_detectable_difference(metric, test, num_tests),
         missing=runs.describe_missing_scores(results, metric.name),
         verdict=_decide_verdict(metric, test, no_gain),
+        lower_bounds=(bool(np.any(old >= horizon)), bool(np.any(new >= horizon))),
     )
     if comparison.verdict == "no difference shown":
         comparison = replace(
@@ -291,8 +299,8 @@ def _compare_metric(
         return replace(comparison, failures=(comparison.worse_by,))
     if _has_too_few_prompts(comparison, num_tests):
         failure = (
-            f"{test.n} prompts are too few to detect any loss: at least {fewest_prompts(num_tests)} are needed for a "
-            "significant result, and usually many more for 80% power"
+            f"{test.n} {'prompt is' if test.n == 1 else 'prompts are'} too few to detect any loss: at least "
+            f"{fewest_prompts(num_tests)} are needed for a significant result, and usually many more for 80% power"
         )
         return replace(comparison, failures=(failure,))
     return comparison
@@ -426,7 +434,7 @@ def _test_margin(
     if excess.difference >= 0:
         failure = f"worse by {excess.difference + limit:.3g}, and the margin allows less than {allowed}"
         return MarginTest(margin, limit, shown=False, prompts=None), failure
-    needed = None if excess.std is None else count_prompts_needed(excess.difference, excess.std, 1)
+    needed = prompts_needed(excess.difference, excess.std, 1)
     if excess.p < SIGNIFICANCE_LEVEL:
         return MarginTest(margin, limit, shown=True, prompts=needed), ""
     failure = f"a loss of {allowed} or more is not ruled out"

@@ -72,6 +72,7 @@ class Change(NamedTuple):
         lacks: Why scores are missing or cannot be compared.
         prompts_needed: The estimated number of prompts that would detect the difference with 80 % power. None unless
             the verdict is "no difference shown".
+        old_is_lower_bound, new_is_lower_bound: Whether a mean stable time includes videos that never degrade.
         interval: How `low` and `high` were computed. "sign-flip" is the interval that agrees with `p_holm`. Where that
             interval is unbounded or a single point, "bootstrap" is the uncorrected 95 % bootstrap interval, which is
             too narrow with fewer than ten prompts and does not affect the verdict. An empty string means no interval.
@@ -98,6 +99,8 @@ class Change(NamedTuple):
     better: str = ""
     interval: str = ""
     prompts_needed: int | None = None
+    old_is_lower_bound: bool = False
+    new_is_lower_bound: bool = False
 
 
 @dataclass(frozen=True)
@@ -118,6 +121,7 @@ class MetricComparison:
         failures: Why the gate fails on this metric. Empty if it passes.
         verdict: The result in words.
         prompts_needed: The prompts that would detect the difference with 80 % power, if it is not significant.
+        lower_bounds: Whether the old and the new mean are only lower bounds.
     """
 
     metric: MetricInfo
@@ -133,6 +137,7 @@ class MetricComparison:
     failures: tuple[str, ...] = ()
     verdict: Verdict = "not compared"
     prompts_needed: PromptEstimate | None = None
+    lower_bounds: tuple[bool, bool] = (False, False)
 
     @property
     def loss(self) -> float | None:
@@ -181,4 +186,6 @@ class MetricComparison:
             better=self.metric.better,
             interval="" if test.low is None else interval,
             prompts_needed=self.prompts_needed.prompts if self.prompts_needed else None,
+            old_is_lower_bound=self.lower_bounds[0],
+            new_is_lower_bound=self.lower_bounds[1],
         )

@@ -12,9 +12,9 @@ import pandas as pd
 from bench.analysis.regression.gate import CompareOptions, Margin, choose_metrics
 from bench.analysis.regression.runs import add_derived_metrics
 from bench.analysis.results import Results
-from bench.analysis.sample_size import count_prompts_needed
 from bench.analysis.sources import Sources
 from bench.analysis.stats.intervals import DECIBELS, DECIBELS_PER_RELATIVE_ERROR, db_to_mse
+from bench.analysis.stats.significance import prompts_needed
 from bench.analysis.temporal.windows import VIDEO
 from metrics.api import MetricInfo
 
@@ -78,6 +78,6 @@ def analyze_power(old: Sources, options: CompareOptions) -> list[PowerAnalysis]:
             std = DECIBELS_PER_RELATIVE_ERROR * std / mean
             mean = float(-10 * np.log10(mean))
         losses = [options.margins[metric.name]] if options.margins else DEFAULT_LOSSES
-        prompts = {loss: count_prompts_needed(loss.of(mean), std, len(metrics)) for loss in losses}
+        prompts = {loss: prompts_needed(loss.of(mean), std, len(metrics)) for loss in losses}
         analyses.append(PowerAnalysis(metric, mean, prompts, len(seed_variances) > 0))
     return analyses

@@ -15,6 +15,7 @@ from xml.etree import ElementTree
 
 from bench._system.console import escape_text, join_words
 from bench.analysis.leaderboard.columns import DEGRADATION, STABILITY_METRICS, display_title
+from bench.analysis.leaderboard.footnotes import LOWER_BOUND
 from bench.analysis.regression.gate import Verdict, VersionComparison
 from bench.analysis.regression.power import PowerAnalysis
 from bench.analysis.sample_size import format_estimate
@@ -106,8 +107,8 @@ def format_comparison_row(row: Any) -> tuple[str, ...]:
     """Return the table cells of one metric, in the order of `COLUMN_HEADERS`."""
     return (
         f"{row.title} {ARROWS[row.better]}",
-        format_value(row.old, row.unit),
-        format_value(row.new, row.unit),
+        f"{LOWER_BOUND} " * row.old_is_lower_bound + format_value(row.old, row.unit),
+        f"{LOWER_BOUND} " * row.new_is_lower_bound + format_value(row.new, row.unit),
         format_difference(row.difference, row.unit),
         f"[{format_difference(row.low, row.unit)}, {format_difference(row.high, row.unit)}]"
         if row.interval == "sign-flip"

@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from bench.analysis.sample_size import count_prompts_needed, describe_prompts_needed, estimate_prompts_needed
-from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, fewest_prompts, sign_flip_p
+from bench.analysis.sample_size import describe_prompts_needed, estimate_prompts_needed
+from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, fewest_prompts, prompts_needed, sign_flip_p
 
 DIFFERENCES = {
     "normal, small effect": (lambda rng, shape: rng.normal(0.35, 1, shape), 0.35, 1.0),
@@ -19,7 +19,7 @@ DIFFERENCES = {
 @pytest.mark.parametrize("name", DIFFERENCES)
 def test_the_number_of_prompts_gives_about_80_percent_power(name, tests):
     draw, mean, std = DIFFERENCES[name]
-    prompts = count_prompts_needed(mean, std, tests)
+    prompts = prompts_needed(mean, std, tests)
     p_values, _ = sign_flip_p(draw(np.random.default_rng(0), (400, prompts)), tests)
     power = np.mean(np.array(p_values) < SIGNIFICANCE_LEVEL / tests)
     print(f"{name}, {tests} tests: {prompts} prompts have the power {power:.2f}")
@@ -28,7 +28,7 @@ def test_the_number_of_prompts_gives_about_80_percent_power(name, tests):
 
 @pytest.mark.parametrize("prompts", [4, 12, 30])
 def test_the_range_from_a_pilot_study_usually_contains_the_true_number(prompts):
-    needed = count_prompts_needed(0.35, 1.0, 1)
+    needed = prompts_needed(0.35, 1.0, 1)
     pilots = np.random.default_rng(0).normal(0.35, 1, (1000, prompts))
     estimates = [estimate_prompts_needed(pilot.mean(), pilot.std(ddof=1), prompts, 1) for pilot in pilots]
     coverage = np.mean([low <= needed <= (high or np.inf) for _, low, high in estimates])
