@@ -36,6 +36,9 @@ POSITION_SERIES = ("frame", "cuts", "seam", "clip_start")
 KEPT_PARTS = ("variant", "notes", PROMPT_TRUNCATED_KEY)
 """Details that do not depend on the length of the video."""
 
+MIN_FRACTION_FOR_KINDS = 0.9
+"""The stored kinds of degradation describe the whole video. They are named only if this much of it is kept."""
+
 DERIVED_METRICS = frozenset({DYNAMIC_DEGREE_LONG.name, *(column.info.name for column in switch_scores.COLUMNS)})
 """Columns that are derived again from the shortened scores."""
 
@@ -108,7 +111,7 @@ def _shorten_score(score: StoredScore, cls: type[Any] | None, record: Record, fr
     update = UPDATES.get(cls.info.name) if series and cls.__module__.startswith("metrics.") else None
     if update is None:
         return replace(shortened, parts=parts)
-    updated = update(shortened, frames, stated_rate(record))
+    updated = update(shortened, record, frames)
     return replace(updated, parts={**parts, **updated.parts})
 
 
@@ -125,24 +128,28 @@ def _cut_series(series: Series, length: int, frames: int) -> Series:
     return {name: values[: kept.get(len(values))] for name, values in series.items()}
 
 
-def _describe_onset(onset: int | None, fps: float) -> dict[str, Number]:
+def _describe_onset(onset: int | None, record: Record) -> dict[str, Number]:
+    fps = stated_rate(record)
     return {"onset_frame": onset, "onset_seconds": onset / fps if onset is not None and fps else None}
 
 
-def _update_onset(score: StoredScore, frames: int, fps: float) -> StoredScore:
-    """Find the onset again. The stored kinds of degradation may describe a later part of the video."""
-    return replace(score, parts={**_describe_onset(find_onset(score.series, 0, frames), fps), "kinds": ""})
+def _update_onset(score: StoredScore, record: Record, frames: int) -> StoredScore:
+    onset = find_onset(score.series, 0, frames)
+    has_kinds = onset is not None and frames >= MIN_FRACTION_FOR_KINDS * record.num_frames
+    return replace(
+        score, parts={**_describe_onset(onset, record), "kinds": score.parts.get("kinds") if has_kinds else ""}
+    )
 
 
-def _update_stagnation(score: StoredScore, frames: int, fps: float) -> StoredScore:
-    if frames < stagnation.HORIZON_SECONDS * fps:
+def _update_stagnation(score: StoredScore, record: Record, frames: int) -> StoredScore:
+    if frames < stagnation.HORIZON_SECONDS * record.fps:
         return replace(score, value=None, parts={}, series={}, reason=stagnation.TOO_SHORT)
     samples = [int(frame or 0) for frame in score.series["frame"]]
     onset = stagnation.find_stagnation_onset(samples, np.array(score.series["stagnant"], dtype=float), frames)
-    return replace(score, parts=_describe_onset(onset, fps))
+    return replace(score, parts=_describe_onset(onset, record))
 
 
-def _update_stillness(score: StoredScore, frames: int, fps: float) -> StoredScore:
+def _update_stillness(score: StoredScore, record: Record, frames: int) -> StoredScore:
     """Decide again whether the video is frozen. It still counts as a loop if the period fits twice."""
     period = int(score.parts.get("period") or 0)
     loop = {name: score.parts.get(name) for name in ("period", "repeated_share") if 0 < 2 * period <= frames}
@@ -150,14 +157,14 @@ def _update_stillness(score: StoredScore, frames: int, fps: float) -> StoredScor
     return replace(score, parts={**loop, "flag": "frozen" if is_frozen else "loop" if loop else ""})
 
 
-def _update_dynamic(score: StoredScore, frames: int, fps: float) -> StoredScore:
+def _update_dynamic(score: StoredScore, record: Record, frames: int) -> StoredScore:
     step, limit = (score.series[name][0] or 0.0 for name in ("step", "threshold"))
     pairs = zip(score.series["frame"], score.series["top5"], strict=True)
     tops = [top or 0.0 for frame, top in pairs if (frame or 0) + step < frames]
     return replace(score, parts={"dynamic": is_dynamic(tops, len(tops) + 1, limit)})
 
 
-UPDATES: Mapping[str, Callable[[StoredScore, int, float], StoredScore]] = {
+UPDATES: Mapping[str, Callable[[StoredScore, Record, int], StoredScore]] = {
     DEGRADATION: _update_onset,
     STABLE_TIME: _update_onset,
     STAGNATION: _update_stagnation,

@@ -46,10 +46,7 @@ def with_stillness(videos, values, stability=True):
 def test_the_headline_gives_the_finding_first_and_its_certainty_last():
     holds, fails, certainty = stability_report(VIDEOS).headline
     assert holds == "Steady holds up for all 12 s, though half of its videos hardly change."
-    assert fails == (
-        "Blurry blurs after 3.0 s (median); Garish oversaturates after 7.0 s (median; 3 of 4 videos); "
-        "Shaky darkens in 1 of 4 videos after 10.0 s."
-    )
+    assert fails == ("Blurry blurs after 3.0 s (median); Garish (3 of 4) and Shaky (1 of 4) also degrade.")
     assert certainty.startswith(
         "With 4 prompts, these differences are not statistically significant. "
         "For Steady and Shaky on Stable time, 80% power takes about "
@@ -84,11 +81,9 @@ def test_headlines_of_ties_of_failures_and_of_a_single_model(videos, expected):
     assert list(stability_report(videos).headline) == expected
 
 
-def test_the_headline_of_many_models_describes_the_earliest_failure_and_names_the_rest():
-    videos = {f"m{index}": [stability_scores(9.0 - index)] * 2 for index in range(4)}
-    assert stability_report(videos).headline[1] == (
-        "M3 blurs after 6.0 s (median); videos of M2 (2 of 2), M1 (2 of 2) and M0 (2 of 2) also degrade."
-    )
+def test_a_model_that_fails_in_a_minority_of_its_videos_is_named():
+    report = stability_report({"base": [HOLDS] * 5, "ours": [stability_scores(4.0, "darkening")] * 2 + [HOLDS] * 3})
+    assert report.headline[:2] == ("Base holds up for all 12 s.", "Ours darkens in 2 of 5 videos after 4.0 s.")
 
 
 def test_a_kind_is_counted_only_in_the_videos_that_show_it_and_stagnation_is_not_left_out():

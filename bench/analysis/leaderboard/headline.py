@@ -31,7 +31,7 @@ from metrics.api import MetricInfo
 MAX_NAMED = 4
 """Maximum number of models that a clause lists by name. Failing models are always all named."""
 
-MAX_DESCRIBED = 3
+MAX_DESCRIBED = 2
 """Maximum number of degrading models that each get a clause. With more, only the first to fail gets one."""
 
 
@@ -70,7 +70,7 @@ def describe_failures(rows: Sequence[TableRow], models: Sequence[ModelStability]
     clauses += map(describe_degradation, described)
     if others := degrading[len(described) :]:
         counts = [f"{model.row.title} ({len(model.degraded)} of {len(model.videos)})" for model in others]
-        clauses.append(f"videos of {join_words(counts)} also degrade")
+        clauses.append(f"{join_words(counts)} also degrade")
     failures = [f"{'; '.join(clauses)}."] if clauses else []
     return " ".join([*failures, *describe_unranked(rows)])
 

@@ -83,7 +83,7 @@ def summarize_outcome(model: ModelStability) -> OutcomeText:
 
 def _list_reservations(model: ModelStability) -> Iterator[Detail]:
     if model.borderline:
-        yield Detail(count_borderline(model), is_warning=True)
+        yield Detail(f"{model.borderline} borderline" if model.row.ok > 1 else "borderline", is_warning=True)
     if model.stagnant:
         yield Detail(
             _count_videos(model.stagnant, model.checked_for_stagnation, "stagnate", model.row), model.mostly_stagnates
@@ -107,7 +107,7 @@ def describe_degradation(model: ModelStability) -> str:
         finding = f"{verb} after {format_time_range([model.median_seconds])}"
         details = ["median", f"{count} of {videos} videos" if count < videos else ""]
     stagnation = f" and stagnates{_format_extent(model.stagnant, model.checked_for_stagnation, model.row)}"
-    details.append(count_borderline(model))
+    details.append("borderline" if model.is_borderline else "")
     return f"{model.row.title} {finding}{parenthesize(details)}{stagnation if model.mostly_stagnates else ''}"
 
 
@@ -126,13 +126,6 @@ def _count_kinds(counts: Mapping[str, int], videos: int, names: Mapping[str, str
     return ", ".join(
         names.get(kind, kind) + (f" in {count}" if count < videos else "") for kind, count in counts.items()
     )
-
-
-def count_borderline(model: ModelStability) -> str:
-    """Return a phrase such as "2 borderline", or "" if no verdict on the model's videos is borderline."""
-    if not model.borderline:
-        return ""
-    return f"{model.borderline} borderline" if len(model.videos) > 1 else "borderline"
 
 
 def _count_videos(count: int, videos: int, verb: str, row: TableRow) -> str:
