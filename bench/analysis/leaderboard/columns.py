@@ -8,9 +8,11 @@ from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.results import Results
 from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.analysis.temporal.windows import VBENCH, VIDEO, column_metric, column_name
+from bench.analysis.variants import LABELS
 from bench.errors import ConfigError
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
+from metrics.cards import load_cards, metrics_with_trait
 from metrics.vbench.scale import RANGES
 
 STABLE_TIME, DEGRADATION, STAGNATION = "stable_time", "degradation", "stagnation"
@@ -18,34 +20,13 @@ STABLE_TIME, DEGRADATION, STAGNATION = "stable_time", "degradation", "stagnation
 ONSET_METRICS = (STABLE_TIME, DEGRADATION)
 """The metrics that find the onset of degradation, in the order in which the headline looks for a difference."""
 
-STABILITY_METRICS = (*ONSET_METRICS, STAGNATION)
+STABILITY_METRICS = metrics_with_trait("stability")
 """The metrics that measure how long a model's videos stay stable, in the order in which tables show them."""
 
-GUARD_METRICS = frozenset({"stillness", STAGNATION, "motion_drift"})
+GUARD_METRICS = frozenset(metrics_with_trait("guard"))
 """Metrics that only expose a failure. A video that dissolves into noise scores perfectly, so no winner is named."""
 
-DISPLAY_TITLES = {
-    (STABLE_TIME, "Stable time (pixels)"): "Stable time",  # The variant is named once, below the table.
-    (STABLE_TIME, "Stable time (SigLIP)"): "Stable time",
-    (DEGRADATION, "Degradation (pixels)"): "Degradation",
-    (DEGRADATION, "Degradation (SigLIP)"): "Degradation",
-    ("collapse", "Collapse"): "Return to start",
-    ("stillness", "Still"): "Frozen frames",
-    ("exposure", "Exposure"): "Exposure change",
-    ("repetition", "Repeats"): "Repetition",
-    ("seams", "Seams"): "Jump at seams",
-    ("color_drift", "Colours kept"): "Colors kept",
-    ("dynamic_degree", "Dynamic"): "Dynamic degree",
-    ("flickering", "Flickering"): "Flicker-free",
-    ("aesthetic_quality", "Aesthetic"): "Aesthetic quality",
-    ("imaging_quality", "Imaging"): "Imaging quality",
-    ("subject_consistency", "Subject"): "Subject consistency",
-    ("subject_consistency_long", "Subject (long)"): "Subject consistency (long)",
-    ("background_consistency", "Background"): "Background consistency",
-    ("background_consistency_long", "Background (long)"): "Background consistency (long)",
-    ("overall_consistency", "Overall"): "Overall consistency",
-}
-"""Descriptive column titles, by metric name and stored title. Titles that the user chose are never replaced."""
+CARDS = load_cards()
 
 
 def is_stable_time(column: MetricInfo) -> bool:
@@ -56,12 +37,17 @@ def is_stable_time(column: MetricInfo) -> bool:
 def display_title(column: MetricInfo) -> str:
     """Return a column's title for the page and the terminal. Data files keep the stored title.
 
+    A title that the user or a plugin chose is kept. The variant is left out, because a note names it once.
+
     Example:
         >>> display_title(MetricInfo("stillness@std_2s", "Still, std_2s", "%", "lower", "1"))
         'Frozen frames, std_2s'
     """
     title, comma, reading = column.title.partition(", ")
-    return DISPLAY_TITLES.get((column_metric(column.name), title), title) + comma + reading
+    card = CARDS.get(column_metric(column.name))
+    if card is None or title not in (card.stored_title, *(f"{card.stored_title} ({v})" for v in LABELS.values())):
+        return column.title
+    return (card.column_title or card.stored_title) + comma + reading
 
 
 def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:

@@ -27,6 +27,7 @@ from bench.store.external_videos import ASSUMED_RATE_FLAG, stated_rate, truncati
 from bench.store.records import UNNAMED_RELEASES, Record, StoredScore
 from bench.store.run_info import EXTERNAL
 from generators.api import MethodInfo
+from metrics.cards import metrics_with_trait
 from metrics.decoding import END_UNKNOWN, UNEVEN_FPS_PREFIX
 from metrics.decoding.sources import IRREGULAR_STEPS
 
@@ -49,7 +50,7 @@ PROMPT_TRUNCATED_KEY = "prompt_truncated"
 FLOW = "flow"
 """The setting that names a metric's optical flow estimator."""
 
-ADJACENT_FRAME_METRICS = frozenset({"flickering", "motion_smoothness"})
+ADJACENT_FRAME_METRICS = frozenset(metrics_with_trait("adjacent_frames"))
 """Metrics that compare adjacent frames without optical flow. They improve with the frame rate."""
 
 

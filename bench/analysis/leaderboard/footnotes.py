@@ -11,7 +11,7 @@ import pandas as pd
 from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import holm_family_size
 from bench.analysis.leaderboard.columns import display_title
-from bench.analysis.leaderboard.flags import settings_labels
+from bench.analysis.leaderboard.flags import STILLNESS, settings_labels
 from bench.analysis.leaderboard.inline_code import without_backticks
 from bench.analysis.leaderboard.ranking import (
     MOTION_METRICS,
@@ -179,9 +179,7 @@ def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[str]:
         for c in columns
         if column_metric(c.name) in MOTION_METRICS and c not in drifts
     ]
-    motion_titles = (
-        join_words(motion) or f"`{MOTION_METRICS[0]}` or `{MOTION_METRICS[1]}`, which this table does not show"
-    )
+    motion_titles = join_words(motion) or f"`{STILLNESS}`, which this table does not show"
     if affected:
         pronoun = "it" if len(affected) == 1 else "them"
         yield f"A frozen video scores best on {join_words(affected)}: read {pronoun} beside {motion_titles}."

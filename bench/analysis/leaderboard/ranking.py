@@ -18,10 +18,7 @@ from bench._system.console import join_words
 from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos
 from bench.analysis.dataframes.comparisons import holm_family_size, significant_pairs
 from bench.analysis.leaderboard.columns import (
-    DEGRADATION,
     GUARD_METRICS,
-    STABLE_TIME,
-    STAGNATION,
     display_title,
     is_stable_time,
 )
@@ -41,6 +38,7 @@ from bench.planning.common_format import VideoSpec, common_spec, nearly_equal, s
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.api import MetricInfo
+from metrics.cards import metrics_with_trait
 from metrics.features.hub_models import HUB_PREFIX
 
 MAX_TIED_FRACTION = 0.5
@@ -53,21 +51,16 @@ MAX_NAMED_METRICS = 4
 MAX_LEADERS = 2
 """With more distinct leaders than this, the headline says that no model leads on every metric."""
 
-WON_BY_FROZEN_VIDEOS = frozenset(
-    {
-        *("subject_consistency", "subject_consistency_long", "background_consistency", "background_consistency_long"),
-        *("flickering", "motion_smoothness", "exposure", "collapse", DEGRADATION, STABLE_TIME),
-    }
-)
+WON_BY_FROZEN_VIDEOS = frozenset(metrics_with_trait("won_by_frozen"))
 """Metrics on which a frozen video scores best, on any scale. A frozen video also has almost no drift."""
 
-MOTION_METRICS = ("dynamic_degree", "stillness", STAGNATION)
+MOTION_METRICS = metrics_with_trait("shows_motion")
 """Metrics that expose a frozen video; the notes name those that the run has scored."""
 
 RAFT = "raft_large"
 """The optical flow model behind published scores."""
 
-RAFT_METRICS = ("mawe", "dynamic_degree")
+RAFT_METRICS = metrics_with_trait("published_with_raft")
 """The metrics that papers compute with `RAFT`."""
 
 FORMAT_FLAGS = {
