@@ -23,8 +23,8 @@ TESTS = Path(__file__).resolve().parent
 REPOSITORY = TESTS.parent
 SHARED_DATA = REPOSITORY.parent / "shared"
 
-FETCH_MARKER = pytest.StashKey[Path]()
-"""The file that `fetch degradation` writes during a test."""
+BENCHMARK_CACHE = pytest.StashKey[Path]()
+"""The benchmark's folder in the isolated cache, where `fetch degradation` writes its marker."""
 
 # Use the same examples in every run, and do not fail because the machine is busy.
 hypothesis.settings.register_profile(
@@ -61,7 +61,7 @@ def _isolate_user_cache(config: pytest.Config) -> None:
     patch = pytest.MonkeyPatch()
     config.add_cleanup(patch.undo)
     patch.setenv("XDG_CACHE_HOME", folder.name)
-    config.stash[FETCH_MARKER] = Path(folder.name, "longvideo-bench", "degradation-siglip")
+    config.stash[BENCHMARK_CACHE] = Path(folder.name, "longvideo-bench")
 
 
 def pytest_unconfigure() -> None:
@@ -79,7 +79,8 @@ def _quick_collections() -> None:
 @pytest.fixture(autouse=True)
 def _forget_earlier_fetch(pytestconfig: pytest.Config) -> None:
     """Keep a test that runs `fetch degradation` from changing the default variant of later tests."""
-    pytestconfig.stash[FETCH_MARKER].unlink(missing_ok=True)
+    for marker in pytestconfig.stash[BENCHMARK_CACHE].glob("degradation-*"):
+        marker.unlink()
 
 
 @pytest.fixture

@@ -23,6 +23,7 @@ SECTION, PROGRAM = (
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
 
 
+@pytest.mark.usefixtures("blank_figures")
 def test_tutorial_section_generates_videos_and_a_report(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -86,8 +86,8 @@ def test_script_sees_one_warning_with_its_own_line(tmp_path):
 
 
 def test_running_an_old_module_warns():
-    done = run_python("-m", "generators.mini.figures", "--help")
-    assert "DeprecationWarning: generators.mini.figures is deprecated" in done.stderr
+    done = run_python("-m", "bench.validate.breaks", "--help")
+    assert "DeprecationWarning: bench.validate.breaks is deprecated" in done.stderr
     assert done.stdout.startswith("usage:")
 
 

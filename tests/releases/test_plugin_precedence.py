@@ -56,6 +56,7 @@ def test_installed_metric_wins_over_a_later_name_only(monkeypatch):
     assert found["mawe"].value == metrics.BUILT_IN["mawe"]
 
 
+@pytest.mark.usefixtures("blank_figures")
 def test_plugins_with_later_names_are_scored_reported_and_compared(tmp_path, monkeypatch):
     names = ["fidelity", "degradation", "stagnation", "stable_time"]
     shutil.copytree(SAMPLE, tmp_path / "sample")
@@ -72,6 +73,7 @@ def test_plugins_with_later_names_are_scored_reported_and_compared(tmp_path, mon
     bench("compare", "mine:mine", "mine:other")
 
 
+@pytest.mark.usefixtures("blank_figures")
 def test_report_prints_that_it_omits_the_curves_of_a_plugin_with_a_later_name(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     np.save("a.npy", np.zeros((4, 32, 32, 3), np.uint8))
@@ -81,6 +83,7 @@ def test_report_prints_that_it_omits_the_curves_of_a_plugin_with_a_later_name(tm
     assert "No curves for Brightness" in " ".join(bench("report", "mine").output.split())
 
 
+@pytest.mark.usefixtures("blank_figures")
 @pytest.mark.parametrize("options", [[], ["--quiet"]])
 def test_report_prints_that_it_omits_the_curves_of_a_plugin(tmp_path, options):
     shutil.copytree(SAMPLE / "run", tmp_path / "run")

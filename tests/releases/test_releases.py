@@ -115,12 +115,14 @@ def test_scores_json_keeps_its_keys(sample: Path) -> None:
         assert {**old, "mean": 0} == {**{key: new[key] for key in old}, "mean": 0}
 
 
+@pytest.mark.usefixtures("blank_figures")
 def test_a_report_is_kept_beside_old_scores(sample: Path) -> None:
     assert "Open scores/report/index.html" in bench("report", "--out", "scores").output
     assert (sample / "scores/report/index.html").is_file()
     assert not load("scores").empty
 
 
+@pytest.mark.usefixtures("blank_figures")
 @pytest.mark.parametrize("sample", [path for path in RELEASES if (path / "bundle.zip").is_file()], indirect=True)
 def test_a_bundle_and_judgements_open(sample: Path) -> None:
     bench("report", "bundle.zip", "--out", "page")

@@ -330,6 +330,7 @@ def test_a_new_version_of_a_metric_is_scored_again_on_the_same_videos(here: Path
     assert videos("out") == before
 
 
+@pytest.mark.usefixtures("blank_figures")
 def test_another_list_of_prompts_in_the_same_folder_keeps_the_means(here: Path) -> None:
     for texts in ("A\nB\nC\nD\n", "B\nC\nD\nE\n"):
         Path("p.txt").write_text(texts)

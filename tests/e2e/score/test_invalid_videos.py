@@ -61,6 +61,7 @@ def test_metric_exception_does_not_stop_the_command(here: Path) -> None:
     assert "OverflowError: too long for me" in content["videos"][0]["scores"]["brightness"]["reason"]
 
 
+@pytest.mark.usefixtures("blank_figures")
 def test_folder_with_missing_images_is_reported(here: Path) -> None:
     score("pictures")
     shutil.rmtree("pictures")

@@ -300,6 +300,7 @@ def test_empty_shard_succeeds(here: Path) -> None:
     score("a.mkv", "b.mkv", "--shard", "3/3")
 
 
+@pytest.mark.usefixtures("blank_figures")
 def test_report_states_and_shows_only_the_frames_that_were_read(here: Path) -> None:
     with av.open("raw.h264", "w", format="h264") as raw:  # a raw stream has no duration metadata
         stream = raw.add_stream("libx264", rate=8, options={"bf": "0"})

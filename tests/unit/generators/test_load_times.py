@@ -12,8 +12,9 @@ import pytest
 from generators.load_times import load_times, timed_imports
 
 FIRST_CHUNK = """
-import sys, time, types
+import multiprocessing, sys, types
 import numpy as np
+import torch, torch._dynamo, torchvision, transformers.modeling_utils
 import generators.load_times as times
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
@@ -21,14 +22,24 @@ from bench.planning.grid import plan
 from generators.api import Request, InitialChunk
 
 times.time = types.SimpleNamespace(perf_counter=lambda: float("diffusers.models" in sys.modules))
-catalog, name, loading = find_plugins(), sys.argv[1], []
-method = catalog.methods[name].cls(**plan(catalog, load_profile("mini"), methods=name).methods[name])
-frames = np.zeros((16, 64, 64, 3), np.uint8)
-with times.load_times(loading):
-    next(method.generate(Request("a red circle", 0, 17, 64, 64, 10.0), InitialChunk(frames, frames)))
-print(sum(loading))
+
+def print_loading_time(name):
+    catalog, loading = find_plugins(), []
+    method = catalog.methods[name].cls(**plan(catalog, load_profile("mini"), methods=name).methods[name])
+    frames = np.zeros((16, 64, 64, 3), np.uint8)
+    with times.load_times(loading):
+        next(method.generate(Request("a red circle", 0, 17, 64, 64, 10.0), InitialChunk(frames, frames)))
+    print(name, sum(loading))
+
+for name in sys.argv[1:]:
+    process = multiprocessing.get_context("fork").Process(target=print_loading_time, args=(name,))
+    process.start()
+    process.join()
 """
-"""Script that prints the loading time, with a fake clock on which only importing diffusers' models takes a second."""
+"""Script that prints the loading times, with a fake clock on which only importing diffusers' models takes a second.
+
+Each method runs in a forked process, so that the other libraries are imported only once.
+"""
 
 
 def test_only_the_first_import_counts_as_loading(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -43,7 +54,7 @@ def test_only_the_first_import_counts_as_loading(tmp_path: Path, monkeypatch: py
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["freenoise", "freenoise_animatediff", "opensora", "opensora_plan", "seine", "svd"])
-def test_importing_diffusers_counts_as_loading(name: str) -> None:
-    result = subprocess.run([sys.executable, "-c", FIRST_CHUNK, name], capture_output=True, text=True, check=True)
-    assert float(result.stdout) == 1
+def test_importing_diffusers_counts_as_loading() -> None:
+    names = ["freenoise", "freenoise_animatediff", "opensora", "opensora_plan", "seine", "svd"]
+    result = subprocess.run([sys.executable, "-c", FIRST_CHUNK, *names], capture_output=True, text=True, check=True)
+    assert result.stdout.splitlines() == [f"{name} 1.0" for name in names], result.stderr

@@ -60,6 +60,7 @@ def test_validation_names_are_unique_and_reuse_only_scores_of_the_same_metric():
         assert {spec.score_from or spec.name for spec in card.validation} == computed
 
 
+@pytest.mark.slow
 def test_one_new_card_registers_describes_and_validates_a_metric(tmp_path):
     package = shutil.copytree(REPOSITORY / "metrics", tmp_path / "metrics")
     (package / "sharpness.py").write_text(NEW_METRIC)

@@ -31,7 +31,7 @@ SLOW = re.compile(r"bench (fetch|run|doctor)\b|results/(toy|table1|published)")
 
 PROMPTS = [prompt.text for prompt in load_prompts("mini").prompts[:12]]
 
-pytestmark = pytest.mark.usefixtures("blank_figures")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("blank_figures")]
 
 
 @pytest.fixture(autouse=True)

@@ -7,6 +7,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.conftest import REPOSITORY
 
 INNER_TESTS = """
@@ -30,6 +32,7 @@ def test_the_next_test_does_not_see_that_fetch():
 """
 
 
+@pytest.mark.slow
 def test_the_developers_marker_is_neither_read_nor_changed(tmp_path: Path) -> None:
     marker = tmp_path / "cache" / "longvideo-bench" / "degradation-siglip"
     weights = tmp_path / "cache" / "torch" / "weights.pth"

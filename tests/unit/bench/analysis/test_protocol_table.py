@@ -205,6 +205,7 @@ rows = [["Theirs", 80.0, ""]]
 """
 
 
+@pytest.mark.usefixtures("blank_figures")
 def test_a_custom_protocol_without_deviations(tmp_path: Path) -> None:
     settings = tomllib.loads(OWN.format(fingerprint=prompts_fingerprint(prompt.text for prompt in PROMPTS)))
     store = write_scored_run(tmp_path / "a", settings=settings, rows=("svd", "ours"))
@@ -370,6 +371,7 @@ def test_real_result_files_are_parsed() -> None:
             assert any(load_results(path).means.values())
 
 
+@pytest.mark.usefixtures("blank_figures")
 def test_exported_results_can_be_imported(tmp_path: Path) -> None:
     store = write_scored_run(tmp_path / "a")
     write_report(store, options=ReportOptions(export="vbench"))

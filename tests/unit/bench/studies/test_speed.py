@@ -22,6 +22,7 @@ def test_step_timings_are_printed(monkeypatch, capsys):
         assert name in printed
 
 
+@pytest.mark.slow
 def test_whole_programs_are_compared_on_video_files(tmp_path):
     write_h264(tmp_path / "video.mp4", speed.moving_texture(8, 48, 64))
     ratios = speed.compare_programs([tmp_path / "video.mp4"], rounds=1)["× PyAV's reading"]
@@ -29,6 +30,7 @@ def test_whole_programs_are_compared_on_video_files(tmp_path):
     assert len(ratios) == (3 if shutil.which("ffmpeg") else 2)
 
 
+@pytest.mark.slow
 def test_a_program_that_fails_is_not_timed():
     with pytest.raises(SystemExit, match="exited with code 1:\nno video"):
         speed.measure_cpu_seconds([sys.executable, "-c", "raise SystemExit('no video')"])

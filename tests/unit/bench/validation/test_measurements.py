@@ -71,6 +71,7 @@ def test_cut_videos_are_deterministic():
     assert measure_cuts("place", 3)[0]["true"] == 3
 
 
+@pytest.mark.slow
 def test_sweep_measures_every_severity():
     metrics = {"stillness": Stillness(flow=""), "scuts": SceneCuts()}
     result = pd.DataFrame(sweep_severities(metrics, 1, kinds=("freeze",))).set_index("reading")
@@ -80,6 +81,7 @@ def test_sweep_measures_every_severity():
     assert result.value["scuts"].tolist() == [0.0] * 6
 
 
+@pytest.mark.slow
 def test_stop_freezes_the_requested_number_of_frames():
     rows = pd.DataFrame(sweep_severities({"stillness": Stillness(flow="")}, 1, kinds=("stop",))).set_index("reading")
     frozen = rows.value["stillness"].to_numpy()
@@ -100,6 +102,7 @@ def test_invariance_summary_counts_flips_and_uses_the_median(measurement, pairs,
     assert (result.median, result.flips, result.holds) == (pytest.approx(median, rel=1e-3), flips, holds)
 
 
+@pytest.mark.slow
 def test_upscaling_and_compression_preserve_the_cut_count():
     rows = pd.DataFrame(measure_invariance({"scuts": SceneCuts()}, video=1))
     assert rows.before.tolist() == rows.after.tolist() == [1.0] * 7
@@ -153,6 +156,7 @@ def cards(tmp_path_factory):
     return folder
 
 
+@pytest.mark.slow
 def test_pages_report_undefined_unmeasured_and_out_of_tolerance_results(cards):
     written = {path.name for path in cards.iterdir()}
     assert {f"{name}.md" for name in {*BUILT_IN, "README", "responses", "drift", "flow"}} == {
@@ -173,6 +177,7 @@ def test_pages_report_undefined_unmeasured_and_out_of_tolerance_results(cards):
     assert verdicts["mawe", "freeze"] == "undefined"
 
 
+@pytest.mark.slow
 def test_legend_matches_the_verdict_rules(cards):
     legend = (cards / "responses.md").read_text().partition("## Verdicts")[2].partition("\n## ")[0]
     assert "is between -0.5 and 0.5, or the change is small and not `faint`." in legend
@@ -181,6 +186,7 @@ def test_legend_matches_the_verdict_rules(cards):
     assert (response.rho, response.verdict) == (pytest.approx(0.886, abs=1e-3), "blind")  # small, and worse in 9 of 11
 
 
+@pytest.mark.slow
 def test_every_metric_and_drift_definition_is_documented(cards):
     assert {path.stem for path in cards.glob("*.md")} >= set(BUILT_IN)
     drift = (cards / "drift.md").read_text()
@@ -194,6 +200,7 @@ def test_every_metric_and_drift_definition_is_documented(cards):
         assert (f"[{measurement.title}]({measurement.card}.md)" in index) == (measurement.name in MEASURED)
 
 
+@pytest.mark.slow
 def test_output_is_deterministic(tmp_path):
     for name in ("a", "b"):
         (tmp_path / name).mkdir()
@@ -208,6 +215,7 @@ def test_validate_command_has_quick_option():
     assert "--quick" in result.output
 
 
+@pytest.mark.slow
 def test_rerendering_from_stored_numbers_reproduces_the_pages(cards, tmp_path):
     shutil.copy(cards / "numbers.json", tmp_path)
     rerender_cards(tmp_path)
@@ -215,6 +223,7 @@ def test_rerendering_from_stored_numbers_reproduces_the_pages(cards, tmp_path):
         assert (tmp_path / page.name).read_text() == page.read_text(), page.name
 
 
+@pytest.mark.slow
 def test_rerendering_one_card_writes_no_other_page(cards, tmp_path):
     shutil.copy(cards / "numbers.json", tmp_path)
     rerender_cards(tmp_path, ["mawe"])
