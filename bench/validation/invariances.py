@@ -37,18 +37,7 @@ ENCODING_SCALE = 4
 """The upscaling factor before encoding. At 64 pixels, a codec block would be half the size of an object."""
 
 TOLERANCES = {
-    "scuts": 0.0,
-    "clip": 0.5,
-    "stillness": 2.0,
-    "repeated": 0.05,
-    "degradation": 0.25,
-    "stable_time": 0.5,
-    "stagnation": 5.0,
-    "exposure": 1.0,
-    "flickering": 0.005,
-    "collapse": 5.0,
-    "subject": 0.02,
-    "background": 0.02,
+    measurement.name: measurement.tolerance for measurement in MEASUREMENTS if measurement.tolerance is not None
 }
 """The absolute tolerances of measurements whose value can be near zero."""
 

@@ -48,6 +48,7 @@ class Measurement:
         tool: The key in `create_metrics()` of the metric instance that computes the score.
         least: The smallest change that matters, in the number's unit. If 0, only the spread among clean videos counts.
         drift: A key of `metrics.aggregation.drift.DRIFTS` to apply to the frames' mean luma, or empty.
+        tolerance: The absolute change that a harmless change of the video may cause, or None if it is relative.
     """
 
     name: str
@@ -58,6 +59,7 @@ class Measurement:
     tool: str
     least: float = 0.0
     drift: str = ""
+    tolerance: float | None = None
 
     @property
     def card(self) -> str:
@@ -79,7 +81,11 @@ def _list_measurements() -> tuple[Measurement, ...]:
         for spec in card.validation:
             better = spec.better or resolve_name(card.class_path).info.better
             tool = spec.score_from or spec.name
-            measurements.append(Measurement(spec.name, name, spec.title, better, spec.part, tool, spec.min_change))
+            measurements.append(
+                Measurement(
+                    spec.name, name, spec.title, better, spec.part, tool, spec.min_change, tolerance=spec.tolerance
+                )
+            )
     for drift in DRIFTS:
         title = f"luma by `{drift}`"
         measurements.append(Measurement(f"luma_{drift}", "exposure", title, "lower", "", "exposure", drift=drift))
