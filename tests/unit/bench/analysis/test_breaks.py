@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -16,7 +17,7 @@ from bench.reporting import write_report
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import StoredScore
 from bench.store.store import Store
-from bench.validation.breaks import detect_toy_breaks
+from bench.validation import breaks as validation
 from generators.mini.faults import Fault, FaultyClip, add_noise
 from generators.mini.grammar import parse
 from metrics.api import MetricInfo
@@ -24,6 +25,9 @@ from tests.support.stores import PROMPTS, info, record
 from tests.support.tiny_grid import call
 
 SCENE = parse("a red circle bouncing up and down on grass, the camera pans left")
+
+detect_toy_breaks = partial(validation.detect_toy_breaks, legacy=True)
+"""These tests include the drift rules for records of earlier releases."""
 
 
 def frames_of(fault: Fault, frames: int = 64) -> np.ndarray:
