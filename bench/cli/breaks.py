@@ -30,11 +30,13 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
 
     This is a quick look at one file, without a results folder.
     """
-    from bench.analysis.leaderboard.headline import describe_video
+    from bench.analysis.leaderboard.outcomes import describe_video
+    from bench.analysis.temporal.onset_breaks import describe_detector_notes
     from bench.analysis.temporal.single_video import has_cut_network, score_and_find_breaks
     from bench.analysis.temporal.stability import read_stability
     from bench.planning.scoring_settings import parse_seams
     from bench.reporting.tables.breaks import describe_skipped_checks, describe_slight_degradation, format_breaks
+    from metrics.content import KINDS
 
     seam_frames = parse_seams(seams, None, None)
     if has_cut_network() and video.exists():
@@ -42,6 +44,11 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     scored, events = score_and_find_breaks(video, prompt, seam_frames, profile)
     for flag in scored.condition.flags():
         log_message(f"warning: {escape_text(str(video))}: {flag}")
+    if scored.broken:
+        print_output(f"The video is broken from the start ({KINDS[scored.broken]}), and counts as failed at 0 s.")
+        return
+    for note in describe_detector_notes(scored.scores):
+        log_message(f"note: {note}")
     fps = scored.probe.fps if scored.probe.fps_known else 0.0
     if stability := read_stability(scored.scores, scored.num_frames, fps):
         sentences = filter(None, [describe_video(stability), describe_slight_degradation(stability)])

@@ -64,6 +64,7 @@ KINDS: Mapping[Kind, str] = MappingProxyType(
         "flash": "contrast or brightness jumps within the same scene",
         "structure": "objects lose their shape",
         "stagnation": "the video stops making progress",
+        "broken": "the video is broken from the start",
     }
 )
 """A description of each kind of break."""

@@ -18,6 +18,7 @@ from bench.analysis.temporal.breaks import CUT_DETECTORS, DRIFTS, Break, find_br
 from bench.analysis.temporal.switches import Switches
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
+from metrics.content import KINDS as BROKEN_KINDS
 
 FIELDS = [field.name for field in fields(Break) if field.name != "label"]
 """The columns that describe a break in `breaks.csv`. The newer column `label` comes last in that file."""
@@ -40,9 +41,13 @@ def build_breaks_table(records: Sequence[Record], shared: Callable[[Record], int
 def _breaks_after_first_chunk(record: Record, shared: int) -> list[Break]:
     """Return the breaks that the model caused.
 
-    Jumps within the shared first chunk are dropped. Drifts that start there are moved to its end.
+    Jumps within the shared first chunk are dropped. Drifts that start there are moved to its end. A broken video
+    has a single break, because nothing else that is measured in it is meaningful.
     """
     fps = stated_rate(record)
+    if record.broken:
+        label = f"broken ({BROKEN_KINDS[record.broken]})"
+        return [Break(0, 0.0 if fps else None, "broken", 1.0, "content", 1.0, "video", label)]
     found = find_breaks(record.scores, fps, record.seams, Switches.of(record), legacy=is_legacy_record(record))
     breaks = [
         event if event.frame >= shared else replace(event, frame=shared, seconds=shared / fps if fps else None)
@@ -64,19 +69,19 @@ def _find_repetition(record: Record, breaks: Sequence[Break]) -> Iterator[Break]
     yield Break(int(period), seconds, "loop", certainty, STILLNESS, 100 * fraction, "% of its frames repeat", "loop")
 
 
-def first_breaks(breaks: pd.DataFrame) -> pd.DataFrame:
-    """Return the first break of each kind in every video."""
-    return breaks.sort_values(["video", "frame"], kind="stable").drop_duplicates(["video", "kind"])
+def first_breaks(breaks: pd.DataFrame, by: str = "kind") -> pd.DataFrame:
+    """Return the first break of each kind, or of each value of the column `by`, in every video."""
+    return breaks.sort_values(["video", "frame"], kind="stable").drop_duplicates(["video", by])
 
 
 def summarize_break_kinds(breaks: pd.DataFrame) -> pd.DataFrame:
-    """Return the most certain break of each method and kind, with the most frequent kinds first.
+    """Return the most certain break of each method and label, with the most frequent labels first.
 
     Two columns are added: videos (the number of affected videos) and first (their median onset in seconds).
     """
-    names = ["method", "kind"]
+    names = ["method", "label"]
     most_certain = breaks.loc[breaks.groupby(names, sort=False)["certainty"].idxmax()] if len(breaks) else breaks
-    counts = first_breaks(breaks).groupby(names)["seconds"].agg(videos="size", first="median")
+    counts = first_breaks(breaks, "label").groupby(names)["seconds"].agg(videos="size", first="median")
     return most_certain.join(counts, on=names).sort_values("videos", ascending=False, kind="stable")
 
 

@@ -107,7 +107,7 @@ def _add_moving_fraction(record: Record) -> Record:
     if clips < 2:
         return record
     fraction = StoredScore(
-        moving / clips, {"moving": moving, "clips": clips}, {}, DYNAMIC_DEGREE_LONG.version, settings=score.settings
+        moving / clips, {"moving": moving, "clips": clips}, {}, score.version, settings=score.settings
     )
     return replace(record, scores={**record.scores, DYNAMIC_DEGREE_LONG.name: fraction})
 
@@ -170,7 +170,7 @@ def with_noise_and_blur(record: Record) -> Record:
         return record
     means = {
         metric.name: StoredScore(
-            mean_or_none(score.series[name]), version=metric.version, settings=score.settings, profile=score.profile
+            mean_or_none(score.series[name]), version=score.version, settings=score.settings, profile=score.profile
         )
         for metric, name in EXPOSURE_SERIES.items()
     }

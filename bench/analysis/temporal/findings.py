@@ -24,6 +24,7 @@ Kind = Literal[
     "flash",
     "structure",
     "stagnation",
+    "broken",
 ]
 
 SeriesByMetric = Mapping[str, Mapping[str, Sequence[float | None]]]

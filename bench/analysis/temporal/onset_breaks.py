@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from itertools import chain
 from types import MappingProxyType
+
+import numpy as np
 
 from bench.analysis.temporal.findings import Finding, Kind
 from metrics.stability.kinds import KINDS, parse_kinds
+from metrics.stability.notes import describe_notes
 from metrics.stability.severity import CLEAR
 from metrics.stability.variants import ScoreLike
 
@@ -47,6 +51,33 @@ def find_degradation(score: ScoreLike) -> Iterator[Finding]:
     for kind, names in labels.items():
         label = ", ".join(names)
         yield Finding(int(onset), kind, score.value / CLEAR, DEGRADATION, score.value, "on a scale of 0 to 3", label)
+
+
+def find_degraded_spans(score: ScoreLike, num_frames: int) -> list[tuple[int, int]]:
+    """Return the frame ranges (start, stop) in which a video is degraded. A range ends where the video recovers.
+
+    Scores of earlier releases do not record recoveries, so their only range lasts from the onset to the end.
+
+    Example:
+        >>> from metrics.api import Score
+        >>> series = {"frame": [0, 8, 16, 24, 32], "degraded": [0, 1, 1, 0, 1]}
+        >>> find_degraded_spans(Score(2.0, {"onset_frame": 8}, series), 40)
+        [(8, 24), (32, 40)]
+    """
+    onset = score.parts.get("onset_frame")
+    if onset is None:
+        return []
+    if not any(score.series.get("degraded", ())):
+        return [(int(onset), num_frames)]
+    frames = [*(int(frame or 0) for frame in score.series["frame"]), num_frames]
+    edges = np.flatnonzero(np.diff(np.array(score.series["degraded"], dtype=bool), prepend=False, append=False))
+    return [(frames[start], frames[stop]) for start, stop in edges.reshape(-1, 2)]
+
+
+def describe_detector_notes(scores: Mapping[str, ScoreLike]) -> tuple[str, ...]:
+    """Return the remarks of `degradation` and `stagnation` on a video, such as that black bars were left out."""
+    notes = (describe_notes(scores[name].parts.get("notes")) for name in (DEGRADATION, STAGNATION) if name in scores)
+    return tuple(dict.fromkeys(chain.from_iterable(notes)))
 
 
 def find_stagnation(score: ScoreLike | None) -> Iterator[Finding]:

@@ -14,7 +14,7 @@ from statistics import fmean
 import numpy as np
 
 from bench._system.console import join_words
-from bench.analysis.temporal.breaks import CUT_DETECTORS, find_jump_frames
+from bench.analysis.temporal.breaks import find_jump_frames
 from bench.analysis.temporal.findings import read_series
 from bench.analysis.temporal.switches import TRANSITION_FRAMES, Switches
 from bench.analysis.temporal.windows import restore_metric
@@ -23,19 +23,10 @@ from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
 from metrics.alignment.clip import SWITCH_RESPONSE
 from metrics.api import Metric, MetricInfo
+from metrics.cards import metrics_with_trait
 from metrics.continuity.seams import LUMA_WEIGHTS, Seams, seam_contrasts
+from metrics.features import frame_statistics
 from metrics.motion.mawe import Mawe
-
-COMPARED_WITH_START = frozenset(
-    {
-        *("exposure", "color_drift", "motion_drift"),
-        *("subject_consistency", "subject_consistency_long", "background_consistency", "background_consistency_long"),
-    }
-)
-"""Metrics that compare a video with its beginning. A model that ignores every later prompt scores best on them."""
-
-RAISED_BY_CUTS = frozenset({*CUT_DETECTORS, "mawe", "seams", "chunk_discontinuity", "flickering", "motion_smoothness"})
-"""Metrics that compare adjacent frames, and that therefore count a requested cut as a fault."""
 
 
 @dataclass(frozen=True)
@@ -95,12 +86,13 @@ def _measure_jump(record: Record, score: StoredScore, switches: Switches) -> flo
     luma, warmth, tint = (read_series(series, "exposure", name) for name in ("luma", "mean_warmth", "mean_tint"))
     if difference is None or luma is None or warmth is None or tint is None:
         return None
-    color = np.stack([warmth / 2, tint, -warmth / 2], axis=1)  # the mean RGB color, up to a shade of gray
-    chroma = color - (color @ LUMA_WEIGHTS)[:, None]
+    hue = np.stack([warmth / 2, tint, -warmth / 2], axis=1)  # the mean RGB color, up to a shade of gray
+    color = 255 * (hue + (luma - hue @ frame_statistics.LUMA_WEIGHTS)[:, None])
+    luminance = color @ LUMA_WEIGHTS
     signals = {
         "difference": difference,
-        "luminance": 255 * np.abs(np.diff(luma)),
-        "colour": 255 * np.linalg.norm(np.diff(chroma, axis=0), axis=1),
+        "luminance": np.abs(np.diff(luminance)),
+        "colour": np.linalg.norm(np.diff(color - luminance[:, None], axis=0), axis=1),
     }
     contrasts = seam_contrasts(signals, switches.frames, record.num_frames)["contrast"]
     by_frame = zip(switches.frames, contrasts, strict=True)
@@ -182,7 +174,7 @@ def _add_score(column: SwitchColumn, record: Record, switches: Switches) -> Reco
         return record
     value = column.compute(record, source, switches) if source.series else None
     reason = "" if value is not None else source.reason or "the video has no such prompt switch"
-    score = replace(source, value=value, parts={}, series={}, version=column.info.version, reason=reason)
+    score = replace(source, value=value, parts={}, series={}, reason=reason)  # keeps the version and settings
     return replace(record, scores={**record.scores, column.info.name: score})
 
 
@@ -194,10 +186,12 @@ def _select_built_in(metrics: Sequence[MetricInfo]) -> set[str]:
 def find_excused_metrics(metrics: Sequence[MetricInfo], records: Sequence[Record]) -> frozenset[str]:
     """Return the names of the metrics that must not rank these videos, because the prompts request what they punish."""
     switches = [Switches.of(record) for record in records]
-    excused = COMPARED_WITH_START if any(video.frames for video in switches) else frozenset()
+    excused: list[str] = []
+    if any(video.frames for video in switches):
+        excused += metrics_with_trait("compares_with_start")
     if any(video.cuts for video in switches):
-        excused |= RAISED_BY_CUTS
-    return excused & _select_built_in(metrics)
+        excused += metrics_with_trait("counts_cuts")
+    return frozenset(_select_built_in(metrics).intersection(excused))
 
 
 def describe_excused_metrics(metrics: Sequence[MetricInfo], records: Sequence[Record]) -> tuple[str, ...]:

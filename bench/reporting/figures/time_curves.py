@@ -8,6 +8,7 @@ import numpy as np
 
 from bench.analysis.leaderboard.columns import DEGRADATION, STAGNATION
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.temporal.segments import find_common_switches
 from bench.analysis.temporal.timelines import list_durations
 from bench.reporting.figures.plots import (
     FIGURE_WIDTH,
@@ -31,6 +32,7 @@ from metrics.api import MetricInfo
 
 if TYPE_CHECKING:
     import pandas as pd
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 DATA_FILE = "windows.csv"
@@ -77,6 +79,7 @@ def _draw_lines(report: Report, metric: MetricInfo, lines: ModelCurves) -> Figur
             axes.plot(seconds, line["mean"], linewidth=1.2, linestyle=":", color=color)
         if len(lines) <= MAX_BANDS:
             axes.fill_between(seconds, line["low"], line["high"], color=color, alpha=0.1, linewidth=0)
+    _mark_switches(axes, report)
     axes.set_xlim(left=0)
     cut_long_videos(axes, list_durations(report.results))
     if metric.name == DEGRADATION:
@@ -90,6 +93,15 @@ def _draw_lines(report: Report, metric: MetricInfo, lines: ModelCurves) -> Figur
     else:
         use_log_scale_if_wide(axes, lines)
     return figure
+
+
+def _mark_switches(axes: Axes, report: Report) -> None:
+    """Draw a dashed line at each prompt switch that most videos share."""
+    switches = find_common_switches(report.results.records)
+    for seconds in switches:
+        axes.axvline(seconds, color="0.45", linewidth=0.7, linestyle=(0, (4, 3)))
+    if switches:
+        axes.set_xlabel("time (s); dashed: prompt switches")
 
 
 def _draw_heat_map(report: Report, metric: MetricInfo, lines: ModelCurves) -> Figure:
@@ -113,6 +125,7 @@ def _draw_heat_map(report: Report, metric: MetricInfo, lines: ModelCurves) -> Fi
     axes.tick_params(axis="y", length=0)
     axes.set_title(escape_label(format_header(metric)))
     axes.set_xlabel("time (s)")
+    _mark_switches(axes, report)
     cut_long_videos(axes, list_durations(report.results))
     figure.colorbar(image, ax=axes, pad=0.03, aspect=40).outline.set_visible(False)
     return figure

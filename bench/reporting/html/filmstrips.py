@@ -1,4 +1,4 @@
-"""The filmstrips of the page: for each prompt, one row of frames per model, with onsets and jumps marked."""
+"""The filmstrips of the page: for each prompt, one row of frames per model, with onsets, jumps and switches."""
 
 from __future__ import annotations
 
@@ -6,7 +6,9 @@ from dataclasses import dataclass
 
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import TableRow
+from bench.analysis.temporal.onset_breaks import DEGRADATION, describe_detector_notes, find_degraded_spans
 from bench.analysis.temporal.stability import VideoStability, read_record_stability
+from bench.analysis.temporal.switches import Switches
 from bench.config.prompt import Prompt
 from bench.reporting.html.previews import Preview, Previews, choose_strip_frames
 from bench.store.records import Record
@@ -58,6 +60,37 @@ class Filmstrip:
     def onset(self) -> Moment | None:
         """The moment from which the video is clearly degraded."""
         return self._locate_seconds(self.stability.onset if self.stability else None)
+
+    @property
+    def degraded(self) -> list[tuple[Moment, Moment]]:
+        """The start and end of each span in which the video is degraded. A broken video is degraded throughout."""
+        score = self.record.scores.get(DEGRADATION)
+        if self.record.broken:
+            spans = [(0, self.record.num_frames)]
+        elif score is not None and score.value is not None:
+            spans = find_degraded_spans(score, self.record.num_frames)
+        else:
+            spans = [(self.onset.frame, self.record.num_frames)] if self.onset else []
+        return [(locate_frame(self.record, start), locate_frame(self.record, stop)) for start, stop in spans]
+
+    @property
+    def recovery(self) -> Moment | None:
+        """The moment from which a degraded video is intact until its end."""
+        spans = self.degraded
+        return spans[-1][1] if spans and spans[-1][1].frame < self.record.num_frames else None
+
+    @property
+    def switches(self) -> tuple[Moment, ...]:
+        """The moments at which the prompt changes. Their kind is "requested cut" or empty."""
+        switches = Switches.of(self.record)
+        return tuple(
+            locate_frame(self.record, at, "requested cut" if at in switches.cuts else "") for at in switches.frames
+        )
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """The remarks of the stability metrics on this video."""
+        return describe_detector_notes(self.record.scores)
 
     @property
     def stagnation(self) -> Moment | None:

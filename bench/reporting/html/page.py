@@ -17,23 +17,22 @@ from markupsafe import Markup, escape
 from bench.analysis.dataframes.comparisons import significant_pairs
 from bench.analysis.dataframes.problems import list_missing_results
 from bench.analysis.human_eval.agreement import summarize_judgements
-from bench.analysis.leaderboard.columns import STABLE_TIME
 from bench.analysis.leaderboard.footnotes import MEDIAN_NOTE, NOT_COMPARED, OWN_START, TIED, describe_intervals
-from bench.analysis.leaderboard.headline import count_videos, describe_outcome, format_length, name_kinds
 from bench.analysis.leaderboard.inline_code import split_code
+from bench.analysis.leaderboard.outcomes import format_length, name_kinds
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.temporal.breaks import KINDS
 from bench.analysis.temporal.breaks_table import summarize_break_kinds
+from bench.analysis.temporal.segments import build_segment_tables
 from bench.reporting.figures.plots import SavedFigure, get_method_style
 from bench.reporting.figures.survival_chart import choose_survival_axis, choose_ticks, trace_survival
 from bench.reporting.figures.time_curves import MAX_LINES
 from bench.reporting.html.filmstrips import FilmstripGroup, build_filmstrips
-from bench.reporting.html.page_data import build_viewer_data, to_script_json
+from bench.reporting.html.page_data import build_viewer_data, describe_broken, to_script_json
 from bench.reporting.html.previews import Previews
 from bench.reporting.tables import formatting, protocol
 from bench.reporting.tables.breaks import describe_evidence
 from bench.reporting.tables.display import (
-    find_lower_bounds,
     find_shared_flags,
     order_survival_curves,
     select_scored_columns,
@@ -62,6 +61,7 @@ def render_page(
     previews: Previews,
     sample: tuple[Collection[str], str],
     links: Mapping[str, str],
+    paper_files: Mapping[str, str] | None = None,
 ) -> str:
     """Return the HTML of the page.
 
@@ -71,10 +71,10 @@ def render_page(
         previews: The previews of the videos on the page.
         sample: The keys of these videos, and a sentence that explains how they were selected.
         links: The URL of each full-size video by record key. Unavailable videos are omitted.
+        paper_files: The descriptions of the files that a paper needs, by name.
     """
     results = report.results
     sampled_keys, sampling_note = sample
-    ties = find_ties_with_best(report)
     records = results.sources.records
     templates = create_environment(autoescape=True)
     templates.filters["inline_code"] = format_inline_code
@@ -84,11 +84,9 @@ def render_page(
         report=report,
         info=report.info,
         figures=group_figures(figures),
-        partly_tied_columns={name for name, outcomes in ties.items() if outcomes == {True, False}},
         scored_columns=select_scored_columns(report),
         first_seconds=build_first_seconds_table(report),
         first_seconds_caption=FIRST_SECONDS_CAPTION,
-        decided_columns={name for name, outcomes in ties.items() if False in outcomes},
         num_prompts=len({record.prompt_key for record in records if record.prompt.text}),
         has_incomparable_scores=any(
             formatting.format_score(row, column).sign == NOT_COMPARED
@@ -98,19 +96,20 @@ def render_page(
         titles={row.method: formatting.format_model_name(row) for row in report.rows},
         previews=previews,
         links=links,
+        paper_files=paper_files or {},
         filmstrips=filmstrips,
         first_filmstrips=max(filmstrips, key=lambda group: len(group.strips), default=None),
         survival=describe_survival_chart(report, filmstrips),
-        lower_bounds={STABLE_TIME: find_lower_bounds(report)},
         shared_flags=find_shared_flags(report.rows),
         name_kinds=name_kinds,
-        count_videos=count_videos,
         lengths=_describe_lengths(report),
         videos_by_model={
             row.method: [record for record in records if record.method == row.method and record.key in sampled_keys]
             for row in report.rows
         },
         sampling_note=sampling_note,
+        segment_tables=build_segment_tables(results),
+        format_mean=formatting.format_mean,
         judged=summarize_judgements(report),
         problems=[*list_missing_results(report).items()],
         differences=[*significant_pairs(report.comparisons).sort_values("p_holm", kind="stable").itertuples()],
@@ -124,6 +123,7 @@ def render_page(
         scripts=[_read_asset(script) for script in SCRIPTS],
         start_time=_format_timestamp(report.info.created),
         describe_evidence=describe_evidence,
+        describe_broken=describe_broken,
         kinds=KINDS,
         max_lines=MAX_LINES,
         max_table_rows=MAX_TABLE_ROWS,
@@ -148,7 +148,6 @@ def describe_survival_chart(report: Report, filmstrips: Sequence[FilmstripGroup]
         {
             "model": model,
             "paths": trace_survival(model, axis_seconds),
-            "outcome": describe_outcome(model),
             "length": format_length(model.lengths),
             "longest": format_length([max(model.lengths)]) if max(model.lengths) > axis_seconds else "",
             "example": strips.get(model.pick_typical_video(strips) or ""),
@@ -175,19 +174,6 @@ def group_figures(figures: Mapping[str, SavedFigure]) -> dict[str, list[SavedFig
         part = "over time" if name in visible else name.partition("-")[0]
         parts[part if part in parts else "more"].append(figure)
     return parts
-
-
-def find_ties_with_best(report: Report) -> dict[str, set[bool]]:
-    """Return, for each metric with a best model, the set of "tied with the best" values among the other models.
-
-    {True} means that no model wins, so the page highlights none. {True, False} means that only some models are tied,
-    so the page marks those.
-    """
-    ties = {}
-    for column in (column for column in report.columns if any(column.name in row.marks for row in report.rows)):
-        ranked = [row for row in report.rows if row.ranked and row.scores[column.name].mean is not None]
-        ties[column.name] = {column.name in row.tied for row in ranked if row.marks.get(column.name) != "best"}
-    return ties
 
 
 def format_inline_code(sentence: str) -> Markup:

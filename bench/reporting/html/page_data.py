@@ -14,6 +14,7 @@ from typing import Any
 
 from bench.analysis.leaderboard.columns import STABLE_TIME
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.temporal.switches import Switches
 from bench.analysis.temporal.windows import SLIDING_FRAMES
 from bench.config.prompt import Prompt
 from bench.reporting.figures.plots import get_method_style
@@ -21,6 +22,7 @@ from bench.reporting.html.filmstrips import index_prompts
 from bench.reporting.html.previews import Previews
 from bench.reporting.tables.formatting import format_model_name, is_identical
 from bench.store.records import Record
+from metrics.content import KINDS as BROKEN_KINDS
 
 MAX_CURVE_POINTS = 120
 """Maximum number of points in the curve below a player, which is about 200 pixels wide."""
@@ -33,11 +35,12 @@ def build_viewer_data(report: Report, previews: Previews) -> dict[str, Any]:
     """Return the data for the video players, with models, metrics and prompts in table order.
 
     Each video refers to its model and prompt by index. Its `lines` map a metric to (middle frame, score) pairs of
-    sliding windows, and its `breaks` are (frame, kind) pairs. `drawn` lists the metrics that have a curve.
+    sliding windows, and its `breaks` are (frame, label) pairs. `drawn` lists the metrics that have a curve.
+    A video's `switches` are the first frames of its prompt's `texts`, except the first text.
     """
     breaks: dict[str, list[tuple[int, str]]] = {}
     for event in report.results.breaks.itertuples():
-        breaks.setdefault(report.results.records[event.video].key, []).append((event.frame, event.kind))
+        breaks.setdefault(report.results.records[event.video].key, []).append((event.frame, event.label))
     records = [record for record in report.results.records if record.key in previews.by_key]
     methods = {row.method: index for index, row in enumerate(report.rows)}
     prompts = {record.prompt_key: record.prompt for record in records}
@@ -67,7 +70,10 @@ def build_viewer_data(report: Report, previews: Previews) -> dict[str, Any]:
                 if any(value is not None for _, value in points)
             }
         ),
-        "prompts": [{"id": prompt.id, "text": _describe_prompt(prompt)} for prompt in prompts.values()],
+        "prompts": [
+            {"id": prompt.id, "text": _describe_prompt(prompt), "texts": prompt.texts if prompt.changes else ()}
+            for prompt in prompts.values()
+        ],
         "videos": [
             {
                 "method": methods[record.method],
@@ -124,8 +130,15 @@ def _describe_video(record: Record, report: Report, previews: Previews) -> dict[
         "fps": record.fps,
         "shared": report.results.shared_frames(record),
         "seams": list(record.seams),
+        "switches": Switches.of(record).frames,
+        "broken": describe_broken(record),
         "scores": {column: _round_significant(value) for column, value in report.values[record.key].items()},
     }
+
+
+def describe_broken(record: Record) -> str:
+    """Return the label of a broken video, or "" for any other video."""
+    return f"broken from the start ({BROKEN_KINDS[record.broken]})" if record.broken else ""
 
 
 def _round_significant(value: float | None) -> float | None:

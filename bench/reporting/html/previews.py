@@ -144,7 +144,7 @@ def _write_preview(sources: Sources, record: Record, preview: Preview, folder: R
                 shutil.copyfile(existing, temporary)
                 thumbnails = {index: _make_thumbnail(frame) for index, frame in pick_frames(temporary, indices).items()}
             else:
-                frames = _collect_thumbnails(_decode_for_preview(sources, record), indices, thumbnails)
+                frames = _collect_thumbnails(decode_scored_frames(sources, record), indices, thumbnails)
                 encode_preview(frames, temporary, (preview.height, preview.width), record.fps)
         with folder.replacing(preview.strip) as strip:
             _draw_strip([thumbnails[index] for index in indices if index in thumbnails], strip)
@@ -152,7 +152,7 @@ def _write_preview(sources: Sources, record: Record, preview: Preview, folder: R
         raise StoreError(f"{preview.file}: cannot create this preview ({cause}). The page omits it.") from cause
 
 
-def _decode_for_preview(sources: Sources, record: Record) -> Iterator[VideoFrame]:
+def decode_scored_frames(sources: Sources, record: Record) -> Iterator[VideoFrame]:
     """Yield the frames that were scored, using the fastest decoding that the video supports."""
     store, stored = sources.places[record.key]
     if not stored.source or (stored.wanted and stored.wanted.width):
@@ -161,11 +161,11 @@ def _decode_for_preview(sources: Sources, record: Record) -> Iterator[VideoFrame
     path = store.verified_video(stored)
     is_resampled = stored.wanted is not None and stored.wanted.rate > 0
     if not is_resampled and not stored.damaged and is_plain_video(path, stored.height, stored.width):
-        yield from decode_plain_video(path, stored.num_frames)
+        yield from decode_plain_video(path, record.num_frames)
         return
     try:
         reader = VideoReader(path, draft_side=PREVIEW_SIDE)
-        yield from wrap_rgb_frames(reader.frames(num_frames=stored.num_frames, wanted=stored.wanted))
+        yield from wrap_rgb_frames(reader.frames(num_frames=record.num_frames, wanted=stored.wanted))
     except VideoError as error:
         raise StoreError(f"{escape_text(str(path))}: {error}") from error
 

@@ -43,7 +43,8 @@ if (pageData) {
     $("curve").value = state.metric;
     $("said").textContent = pageData.prompts[state.promptIndex].text;
     for (const group of groups) group.open = group.dataset.prompt === $("prompt").value;
-    $("said").hidden = $("said").textContent === $("prompt").selectedOptions[0]?.textContent;
+    const hasSwitches = pageData.prompts[state.promptIndex].texts.length > 0;
+    $("said").hidden = hasSwitches || $("said").textContent === $("prompt").selectedOptions[0]?.textContent;
     for (const strip of document.querySelectorAll(".filmstrips[open] .filmstrip")) strip.hidden = !state.methods.has(strip.dataset.method);
     for (const box of document.querySelectorAll("#methods input")) box.checked = state.methods.has(box.value);
     const existingItems = new Map(items.map((item) => [item.video.key, item]));
@@ -65,7 +66,7 @@ if (pageData) {
     const head = createElement("h3", {}, createElement("span", { class: "dot", style: `background:${method.color}` }), createElement("b", { title: method.title }, method.title));
     const identical = metric && metric.unit === "dB" && value === 200;
     const score = createElement("span", {}, value == null ? "" : `${metric.title} ${identical ? "identical" : Number(value.toPrecision(3))}`);
-    return createElement("div", { class: "player", "data-method": method.name }, head, element, createCurve(video, toY), createElement("p", {}, score));
+    return createElement("div", { class: "player", "data-method": method.name }, head, element, createCurve(video, toY), createElement("p", {}, score, createElement("span", { class: "more bad" }, video.broken)));
   }
 
   // Return the y scale that all curves share. It is logarithmic if the values span more than a factor of 20.
@@ -81,6 +82,7 @@ if (pageData) {
     const svg = createElement("svg", { class: "curve", viewBox: `0 0 ${video.frames} 40`, preserveAspectRatio: "none", role: "img", "aria-label": `${pageData.methods[video.method].title} over time; click to seek` });
     if (video.shared) svg.append(createElement("rect", { class: "shared", x: 0, y: 0, width: video.shared, height: 40 }));
     for (const seam of video.seams) svg.append(createElement("line", { class: "seam", x1: seam, x2: seam, y1: 34, y2: 40 }));
+    for (const frame of video.switches) svg.append(createElement("line", { class: "switch", x1: frame, x2: frame, y1: 0, y2: 40 }));
     for (const [frame, kind] of video.breaks) svg.append(createElement("line", { class: "cut", x1: frame, x2: frame, y1: 0, y2: 12 }, createElement("title", {}, kind)));
     let path = "";
     let open = false;
@@ -95,7 +97,7 @@ if (pageData) {
     svg.addEventListener("pointerdown", (event) => {
       const box = svg.getBoundingClientRect();
       const frame = ((event.clientX - box.left) / box.width) * video.frames;
-      const nearbyMark = [...video.seams, ...video.breaks.map(([moment]) => moment)].find((tick) => Math.abs(tick - frame) * (box.width / video.frames) <= 4);
+      const nearbyMark = [...video.seams, ...video.switches, ...video.breaks.map(([moment]) => moment)].find((tick) => Math.abs(tick - frame) * (box.width / video.frames) <= 4);
       clock.pause();
       clock.seek(toClockFrame(video, nearbyMark === undefined ? Math.floor(frame) : nearbyMark));
       saveToUrl();
@@ -105,6 +107,19 @@ if (pageData) {
 
   // Convert a frame index of one video to the clock's frame index. The two can have different frame rates.
   const toClockFrame = (video, frame) => Math.floor(((frame + 0.5) * clock.fps) / video.fps);
+  const toVideoFrame = (video, frame) => Math.min(Math.floor(((frame + 0.5) * video.fps) / (clock.fps || 1)), video.frames - 1);
+
+  // Show the prompt that applies to the current frame of the longest video, and highlight it in the list of prompts.
+  function showActivePrompt(frame) {
+    const { texts } = pageData.prompts[state.promptIndex];
+    const [video] = items.map((item) => item.video).sort((a, b) => b.switches.length - a.switches.length);
+    $("active").hidden = !texts.length || !video;
+    if ($("active").hidden) return;
+    const index = video.switches.filter((at) => at <= toVideoFrame(video, frame)).length;
+    const label = `Prompt ${index + 1} of ${texts.length}`;
+    if ($("active").textContent !== `${label} ${texts[index]}`) $("active").replaceChildren(createElement("b", {}, label), " ", createElement("bdi", {}, texts[index]));
+    document.querySelectorAll(".filmstrips[open] .schedule li").forEach((item, number) => item.classList.toggle("active", number === index));
+  }
 
   function drawSlider() {
     const names = $("wipe-box").open ? [$("wipe-b").value, $("wipe-a").value] : [];
@@ -129,10 +144,11 @@ if (pageData) {
     $("scrub").value = frame;
     $("time").textContent = `${(frame / (clock.fps || 1)).toFixed(1)} s`;
     for (const [line, video] of playheads) {
-      const videoFrame = Math.min(Math.floor(((frame + 0.5) * video.fps) / (clock.fps || 1)), video.frames - 1) + 0.5;
+      const videoFrame = toVideoFrame(video, frame) + 0.5;
       line.setAttribute("x1", videoFrame);
       line.setAttribute("x2", videoFrame);
     }
+    showActivePrompt(frame);
     $("play").textContent = clock.playing ? "⏸" : "▶";
     $("play").setAttribute("aria-label", clock.playing ? "Pause" : "Play");
   }
@@ -232,17 +248,18 @@ if (pageData) {
     action();
     saveToUrl();
   });
-  // Without scripts, a frame or a mark links to that moment of its videoFrame video. With scripts, it seeks all players.
+  // Without scripts, a frame or a mark links to that moment of its preview. With scripts, it seeks all players.
   $("filmstrips").addEventListener("click", (event) => {
     const link = event.target.closest("a[data-frame]");
     if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return;
     event.preventDefault();
-    const { video, element } = items.find((item) => item.video.key === link.closest(".filmstrip").dataset.key);
+    const { key } = link.closest("[data-key]").dataset;
+    const video = pageData.videos.find((candidate) => candidate.key === key);
     userInteracted = true;
     clock.pause();
     clock.seek(toClockFrame(video, Number(link.dataset.frame)));
     saveToUrl();
-    element.parentElement.scrollIntoView({ block: "nearest" });
+    items.find((item) => item.video === video)?.element.parentElement.scrollIntoView({ block: "nearest" });
   });
   addEventListener("hashchange", restoreFromUrl);
   window.compareClock = clock;

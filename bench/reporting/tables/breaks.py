@@ -11,8 +11,9 @@ import math
 from collections.abc import Mapping, Sequence
 
 from bench.analysis.leaderboard.columns import DEGRADATION
-from bench.analysis.temporal.breaks import DRIFTS, GAUGES, JUMP_UNIT, KINDS, Break
+from bench.analysis.temporal.breaks import DRIFTS, JUMP_UNIT, KINDS, Break
 from bench.analysis.temporal.stability import VideoStability
+from bench.analysis.temporal.subject_change import SUBJECT
 from bench.reporting.terminal.text_table import format_text_table
 from metrics.stability.severity import CLEAR
 
@@ -36,7 +37,7 @@ def format_breaks(breaks: Sequence[Break]) -> str:
         (
             "–" if event.seconds is None else f"{event.seconds:.1f} s",
             str(event.frame),
-            event.kind,
+            event.label or event.kind,
             KINDS[event.kind],
             f"{event.certainty:.0%}",
             describe_evidence(event),
@@ -53,12 +54,14 @@ def describe_skipped_checks(reasons: Mapping[str, str]) -> list[str]:
         >>> describe_skipped_checks({"scuts": "the video has one frame"})
         ['Not checked: scuts (the video has one frame).']
     """
-    checks = {drift_rule.metric: f"whether {KINDS[drift_rule.kind]}" for drift_rule in GAUGES}
+    checks = {"clip": f"whether {KINDS['text']}", SUBJECT: f"whether {KINDS['identity']}"}
     return [f"Not checked: {checks.get(name, name)} ({reason})." for name, reason in reasons.items()]
 
 
 def describe_evidence(event: Break) -> str:
     """Return the evidence for a break: the metric that shows it, and by how much."""
+    if event.kind == "broken":
+        return "its first seconds show no content"
     if event.unit == JUMP_UNIT:
         return f"this frame changes {event.size:.2g} times as much as usual"
     if event.metric == DEGRADATION:

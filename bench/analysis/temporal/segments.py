@@ -1,0 +1,85 @@
+"""Mean scores per prompt segment, for runs whose prompts change."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from itertools import pairwise, zip_longest
+from statistics import median_low
+
+from bench.analysis.dataframes.summary import index_summaries
+from bench.analysis.results import Results
+from bench.analysis.stats.intervals import NO_SUMMARY, Summary
+from bench.analysis.temporal.onset_breaks import DEGRADATION
+from bench.analysis.temporal.switches import CUT_TOLERANCE_SECONDS, Switches
+from bench.analysis.temporal.windows import column_name, video_layout
+from bench.store.external_videos import stated_rate
+from bench.store.records import Record
+from metrics.api import MetricInfo
+
+SEGMENT_METRICS = ("clip", DEGRADATION)
+"""The metrics that get a table per segment. If a run has neither, its first metric with such scores gets one."""
+
+
+@dataclass(frozen=True)
+class SegmentTable:
+    """One metric's mean in each segment.
+
+    Attributes:
+        metric: The metric.
+        headers: The time range of each segment, or its number if the videos switch at different times.
+        means: The summary of each segment, by method.
+    """
+
+    metric: MetricInfo
+    headers: tuple[str, ...]
+    means: Mapping[str, tuple[Summary, ...]]
+
+
+def build_segment_tables(results: Results) -> list[SegmentTable]:
+    """Return the tables per segment, or an empty list if no video has a prompt switch."""
+    finished = [record for record in results.records if record.status == "ok"]
+    if not any(Switches.of(record).frames for record in finished):
+        return []
+    means = index_summaries(results.summary, ["segment"])
+    scored = {column for (column, _, _), summary in means.items() if summary.n}
+    metrics = {metric.name: metric for metric in results.info.metrics if column_name(metric.name, "segment") in scored}
+    headers = _name_segments(finished)
+    tables = []
+    for name in [name for name in SEGMENT_METRICS if name in metrics] or [*metrics][:1]:
+        column = column_name(name, "segment")
+        by_method = {
+            method: tuple(means.get((column, method, number), NO_SUMMARY) for number in range(len(headers)))
+            for method in results.info.methods
+        }
+        tables.append(SegmentTable(metrics[name], headers, by_method))
+    return tables
+
+
+def _name_segments(records: Sequence[Record]) -> tuple[str, ...]:
+    edges = {_list_segment_seconds(record) for record in records}
+    if len({seconds[:-1] for seconds in edges}) > 1 or not all(map(stated_rate, records)):
+        return tuple(f"Segment {number}" for number in range(1, max(map(len, edges))))
+    longest = max(edges)
+    return tuple(f"{start:g}–{stop:g} s" for start, stop in pairwise(longest))
+
+
+def _list_segment_seconds(record: Record) -> tuple[float, ...]:
+    """Return the start of each segment and the end of the video, rounded to a tenth of a second."""
+    return tuple(round(frame / record.fps, 1) for frame in (*video_layout(record, 0).segments, record.num_frames))
+
+
+def find_common_switches(records: Sequence[Record]) -> list[float]:
+    """Return the times in seconds at which the prompt changes in more than half of the finished videos.
+
+    Generators round the same schedule to different frames, so nearby switches count as one, at their median time.
+    """
+    finished = [record for record in records if record.status == "ok"]
+    times = [[frame / record.fps for frame in Switches.of(record).frames] for record in finished]
+    common = []
+    for nth_switches in zip_longest(*times):
+        seconds = [time for time in nth_switches if time is not None]
+        middle = median_low(seconds)
+        if 2 * sum(abs(time - middle) <= CUT_TOLERANCE_SECONDS for time in seconds) > len(finished):
+            common.append(middle)
+    return common
