@@ -16,7 +16,7 @@ from bench._system.console import join_words
 from bench.analysis.leaderboard.columns import DEGRADATION, STABLE_TIME, STAGNATION
 from bench.analysis.leaderboard.flags import PROMPT_TRUNCATED_KEY, STILLNESS
 from bench.analysis.leaderboard.inline_code import without_backticks
-from bench.analysis.scores import _can_read_series as can_read_series
+from bench.analysis.scores import can_read_series
 from bench.analysis.sources import Sources
 from bench.analysis.temporal import switch_scores
 from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE, DYNAMIC_DEGREE_LONG

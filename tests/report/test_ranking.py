@@ -16,8 +16,9 @@ import pytest
 from bench.analysis.dataframes.comparisons import holm_family_size
 from bench.analysis.human_eval.agreement import summarize_judgements
 from bench.analysis.human_eval.judgements import FOLDER, JUDGEMENT_FORMAT
+from bench.analysis.leaderboard.caveats import write_caveats
 from bench.analysis.leaderboard.footnotes import NOT_COMPARED
-from bench.analysis.leaderboard.ranking import describe_ranking, rank_models, write_caveats
+from bench.analysis.leaderboard.ranking import describe_ranking, rank_models
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.regression.gate import CompareOptions, compare_versions

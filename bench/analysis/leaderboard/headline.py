@@ -54,7 +54,9 @@ def write_headline(
     # A model that is unranked for frozen videos would hold up trivially. `describe_failures` names it.
     flawless = [m for m in models if m.outcome is Outcome.HOLDS and not m.is_static and not m.row.broken]
     lines = [
-        _describe_flawless(flawless, len(models)) if flawless else _describe_longest(models),
+        _describe_flawless(flawless, sum(row.block == "systems" for row in rows))
+        if flawless
+        else _describe_longest(models),
         describe_failures(rows, models),
         _describe_certainty(models, columns, comparisons),
     ]

@@ -20,9 +20,11 @@ from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.first_frames import keep_first_frames
 from bench.analysis.leaderboard import fidelity, ranking
+from bench.analysis.leaderboard.caveats import write_caveats
 from bench.analysis.leaderboard.columns import ONSET_METRICS, STABILITY_METRICS, STABLE_TIME, table_columns
 from bench.analysis.leaderboard.footnotes import Note, NoteKind, write_footnotes
 from bench.analysis.leaderboard.headline import describe_failures, write_headline
+from bench.analysis.leaderboard.names import format_metric_list
 from bench.analysis.leaderboard.outcomes import OutcomeText, summarize_outcome
 from bench.analysis.leaderboard.outdated_scores import describe_outdated_scores
 from bench.analysis.leaderboard.rows import BLOCKS, TableRow, ranked_methods, table_rows
@@ -154,7 +156,7 @@ class Report:
             reasons = {score.reason for score in scores if score and score.status == "ok"}
             columns_by_reason.setdefault(reasons.pop() if len(reasons) == 1 else "", []).append(column)
         return [
-            f"No model has a score for {ranking.format_metric_list(columns)}{f': {reason}' if reason else ''}."
+            f"No model has a score for {format_metric_list(columns)}{f': {reason}' if reason else ''}."
             for reason, columns in columns_by_reason.items()
         ]
 
@@ -265,7 +267,7 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
         columns=columns,
         rows=tuple(rows),
         comparisons=comparisons,
-        caveats=tuple(ranking.write_caveats(rows, columns, results.records)),
+        caveats=tuple(write_caveats(rows, columns, results.records)),
         headline=headline,
         footnotes=(*write_footnotes(rows, columns, comparisons, results.records), *_as_notes(remarks)),
         findings=findings,

@@ -1,0 +1,26 @@
+"""List models and metrics in a sentence, and shorten a long list."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from bench._system.console import join_words
+from bench.analysis.leaderboard.columns import display_title
+from metrics.api import MetricInfo
+
+MAX_NAMED_MODELS = 3
+MAX_NAMED_METRICS = 4
+"""A sentence lists at most this many models or metrics by name, and counts the rest."""
+
+
+def format_model_list(titles: Sequence[str]) -> str:
+    """Join the titles of a few models, or count many."""
+    return join_words(titles) if len(titles) <= MAX_NAMED_MODELS else f"{len(titles)} models"
+
+
+def format_metric_list(columns: Sequence[MetricInfo]) -> str:
+    """Join the titles of metrics for a sentence. A long list ends with the number of omitted metrics."""
+    titles = [display_title(column) for column in columns]
+    if len(titles) > MAX_NAMED_METRICS + 1:
+        titles = [*titles[:MAX_NAMED_METRICS], f"{len(titles) - MAX_NAMED_METRICS} more metrics"]
+    return join_words(titles)
