@@ -1,16 +1,18 @@
-"""Streaming RAFT inference, which reproduces torchvision's results with about two thirds of the computation.
+"""Streaming RAFT inference, which reproduces torchvision's results with about half of the multiplications.
 
 RAFT accounts for over 98% of the cost of MAWE. Called pair by pair, it encodes every frame twice, upsamples twelve
 flows only to discard eleven, and convolves the constant context in each iteration. This module skips that redundant
-work. Batches start at fixed frame indices and are always full, so a pair's flow depends neither on how the frames are
-chunked nor on the video's length.
+work. On a CPU, the large convolutions of the iterations use `metrics.flow.winograd`. Batches start at fixed frame
+indices and are always full, so a pair's flow depends neither on how the frames are chunked nor on the video's length.
 
 Source: Teed and Deng, RAFT (arXiv:2003.12039), section 3 and appendix B; torchvision `models/optical_flow/raft.py`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import copy
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
@@ -20,6 +22,7 @@ from torch.nn import functional
 
 from metrics.errors import SettingError
 from metrics.flow.api import FlowPairs
+from metrics.flow.winograd import WinogradConv2d, pays_off, replace_convolutions
 from metrics.runtime.precision import full_float32
 
 if TYPE_CHECKING:
@@ -62,10 +65,17 @@ class RaftFlow:
         grus = [block.recurrent_block.convgru1]
         if isinstance(block.recurrent_block.convgru2, nn.Module):
             grus.append(block.recurrent_block.convgru2)
-        self._grus = [_ContextFreeGru(gru, block.hidden_state_size, context) for gru in grus]
+        winograd = PRECISIONS[precision] is None  # its transforms are too inexact in half precision
+        self._grus = [_ContextFreeGru(gru, block.hidden_state_size, context, winograd) for gru in grus]
+        self._motion_encoder = copy.deepcopy(block.motion_encoder)
+        self._flow_head = copy.deepcopy(block.flow_head)
+        if winograd:
+            replace_convolutions(self._motion_encoder)
+            replace_convolutions(self._flow_head)
 
-    def stream(self) -> _RaftStream:
-        return _RaftStream(self, self._precision)
+    def stream(self, pairs_per_batch: int = 0) -> _RaftStream:
+        """Return a fresh stream for one video. By default, the batch size follows from the device and frame size."""
+        return _RaftStream(self, self._precision, pairs_per_batch)
 
     def encode(self, frames: Tensor) -> Tensor:
         """Encode frames [N, 3, H, W] in -1..1 to the features [N, C, H/8, W/8] for the correlation volume."""
@@ -83,10 +93,10 @@ class RaftFlow:
         window = make_window_offsets(model.corr_block.radius, frames.device)
         for _ in range(self._updates):
             correlations = look_up_correlations(model.corr_block.corr_pyramid, coordinates, window)
-            motion = model.update_block.motion_encoder(coordinates - start, correlations)
+            motion = self._motion_encoder(coordinates - start, correlations)
             for gru, terms in zip(self._grus, context_terms, strict=True):
                 hidden = gru.step(hidden, motion, terms)
-            coordinates = coordinates + model.update_block.flow_head(hidden)
+            coordinates = coordinates + self._flow_head(hidden)
         model.corr_block.corr_pyramid = []  # free it: about 0.3 GB at 720 x 720
         mask = None if model.mask_predictor is None else model.mask_predictor(hidden)
         with torch.autocast(frames.device.type, enabled=False):  # only the network runs in half precision
@@ -116,33 +126,34 @@ class _ContextFreeGru:
     every iteration. The update and reset gates have the same input, so they are fused into one convolution.
     """
 
-    def __init__(self, gru: Any, hidden: int, context: int) -> None:
+    def __init__(self, gru: Any, hidden: int, context: int, winograd: bool) -> None:
         context_channels = slice(hidden, hidden + context)
         motion_channels = slice(hidden + context, None)
-        self._padding = gru.convz.padding
+
+        def convolve_with(weight: Tensor, bias: Tensor | None = None) -> Callable[[Tensor], Tensor]:
+            if winograd and pays_off(weight):
+                return WinogradConv2d(weight, bias)
+            return partial(functional.conv2d, weight=weight, bias=bias, padding=gru.convz.padding)
+
         convolutions = (gru.convz, gru.convr, gru.convq)
-        self._context_weight = torch.cat([c.weight.detach()[:, context_channels] for c in convolutions])
-        self._bias = torch.cat([c.bias.detach() for c in convolutions])
-        zrq = [
-            torch.cat([c.weight.detach()[:, :hidden], c.weight.detach()[:, motion_channels]], dim=1)
-            for c in convolutions
-        ]
-        self._gates_weight = torch.cat(zrq[:2])
-        self._candidate_weight = zrq[2].contiguous()
+        weights = torch.cat([convolution.weight.detach() for convolution in convolutions])
+        biases = torch.cat([convolution.bias.detach() for convolution in convolutions])
+        recurrent_weights = torch.cat([weights[:, :hidden], weights[:, motion_channels]], dim=1)
+        self._context = convolve_with(weights[:, context_channels].contiguous(), biases)
+        self._gates = convolve_with(recurrent_weights[: 2 * hidden])
+        self._candidate = convolve_with(recurrent_weights[2 * hidden :])
         self._hidden = hidden
 
     def context_terms(self, context: Tensor) -> tuple[Tensor, Tensor]:
         """Return the contribution of the context and the biases to the gates and to the candidate state."""
-        terms = functional.conv2d(context, self._context_weight, self._bias, padding=self._padding)
+        terms = self._context(context)
         return terms[:, : 2 * self._hidden], terms[:, 2 * self._hidden :]
 
     def step(self, hidden: Tensor, motion: Tensor, terms: tuple[Tensor, Tensor]) -> Tensor:
         """Return the next hidden state."""
-        gates_input = torch.cat([hidden, motion], dim=1)
-        gates = functional.conv2d(gates_input, self._gates_weight, padding=self._padding).add_(terms[0]).sigmoid_()
+        gates = self._gates(torch.cat([hidden, motion], dim=1)).add_(terms[0]).sigmoid_()
         update, reset = gates.chunk(2, dim=1)
-        candidate_input = torch.cat([reset * hidden, motion], dim=1)
-        candidate = functional.conv2d(candidate_input, self._candidate_weight, padding=self._padding)
+        candidate = self._candidate(torch.cat([reset * hidden, motion], dim=1))
         return torch.lerp(hidden, candidate.add_(terms[1]).tanh_(), update)
 
 
@@ -211,17 +222,16 @@ def upsample(flow: Tensor, mask: Tensor | None) -> Tensor:
 class _RaftStream:
     """The flow computation for one video. Every frame is encoded once, and pairs are processed in fixed batches."""
 
-    def __init__(self, network: RaftFlow, precision: str) -> None:
+    def __init__(self, network: RaftFlow, precision: str, pairs_per_batch: int) -> None:
         self._network = network
         self._precision = precision
-        self._batch = 0  # pairs per batch; set when the first frame arrives
+        self._batch = pairs_per_batch  # if 0, it is set when the first frame arrives
         self._frames: list[Tensor] = []
         self._features: Tensor | None = None  # features of the last encoded frame
 
     def push(self, frames: Tensor) -> Iterator[FlowPairs]:
-        if not self._batch:
-            _check_size(frames, self._network)
-            self._batch = _pairs_per_batch(frames)
+        _check_size(frames, self._network)
+        self._batch = self._batch or _pairs_per_batch(frames)
         for frame in frames:
             self._frames.append(frame)
             if len(self._frames) == self._batch + 1:
@@ -284,7 +294,7 @@ def _check_size(frames: Tensor, network: RaftFlow) -> None:
     if height % 8 or width % 8 or min(height, width) < network.smallest_side:
         raise SettingError(
             f"this RAFT needs frame sides divisible by 8 and of at least {network.smallest_side} pixels, "
-            f"not {height} x {width}: set `size` accordingly"
+            f"not {height} x {width}: set `size` (for mawe_fast, `flow_size`) accordingly"
         )
 
 
