@@ -163,9 +163,17 @@ VIDEOS = "Videos"
     "--flow",
     default="",
     metavar="NAME",
-    help="The optical flow estimator, such as raft_large, dis (needs no weights) or mini.",
+    help="The optical flow estimator, such as raft_large, mini or dis. DIS needs no weights, but it mistakes flicker "
+    "for motion and can rank models differently.",
 )
-@grouped_option(SETTINGS, "--flow-weights", default="", metavar="FILE", help="Weights for the --flow estimator.")
+@grouped_option(
+    SETTINGS,
+    "--flow-weights",
+    default="",
+    metavar="FILE",
+    help="Weights for the flow estimator, such as the RAFT authors' raft-things.pth. Scores are compared only with "
+    "scores from the same weights.",
+)
 @grouped_option(SETTINGS, "--no-cache", is_flag=True, help="Do not use the cache of flow statistics and features.")
 @import_option
 @shared_options

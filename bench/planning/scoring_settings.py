@@ -35,6 +35,8 @@ from generators.weights import MissingWeightsError
 from metrics.api import Metric
 from metrics.errors import SettingError, WeightsError
 from metrics.features.cache import FeatureCache, default_folder
+from metrics.features.flow_statistics import FlowSettings
+from metrics.flow.raft import identify_custom_weights
 from metrics.registry import GROUPS
 
 MAX_SEAM_FRAME = 1_000_000
@@ -152,23 +154,36 @@ def with_flow(catalog: Catalog, profile: Profile, flow: str, weights: str, overr
     """Return the profile with this optical flow estimator and its weights set for every metric that uses flow.
 
     Some metrics are defined for specific estimators, which their class lists in `flows`. Such a metric changes its
-    estimator only to a listed one, and always keeps its own weights.
+    estimator only to a listed one.
     """
     if not (flow or weights):
         return profile
     sections = dict(profile.metrics)
     for name in catalog.choose_metrics(profile.run.metrics):
         cls = catalog.metrics[name].cls
-        supported = getattr(cls, "flows", None)
-        if "flow" not in {field.name for field in fields(cls)} or (supported is not None and flow not in supported):
+        defaults = {field.name: field.default for field in fields(cls)}
+        if "flow" not in defaults:
             continue
-        for key in merge_overrides(overrides):
-            if key in (f"metrics.{name}.flow", f"metrics.{name}.flow_weights"):
-                raise ConfigError(f"--set {key} conflicts with --flow. Use only --flow NAME --flow-weights FILE.")
         section = dict(sections.get(name, {}))
-        if flow:
-            section |= {"flow": flow, "flow_weights": "mini:raft" if flow == "mini" else ""}
-        if weights and supported is None:
-            section["flow_weights"] = weights
-        sections[name] = section
+        estimator = flow or str(section.get("flow", defaults["flow"]))
+        if estimator not in getattr(cls, "flows", [estimator]):
+            continue
+        changes = {"flow": flow, "flow_weights": "mini:raft" if flow == "mini" else ""} if flow else {}
+        if weights and estimator and _takes_flow_weights(cls, estimator, weights):
+            changes["flow_weights"] = weights
+        for key in (f"metrics.{name}.{setting}" for setting in changes):
+            if key in merge_overrides(overrides):
+                raise ConfigError(f"--set {key} conflicts with --flow. Use only --flow NAME --flow-weights FILE.")
+        if changes:
+            sections[name] = section | changes
     return msgspec.structs.replace(profile, metrics=sections)
+
+
+def _takes_flow_weights(cls: type[Metric], estimator: str, weights: str) -> bool:
+    """Return whether `--flow-weights` applies to a metric.
+
+    VBench's metrics prescribe another checkpoint than MAWE. They keep it if the option only locates MAWE's checkpoint.
+    """
+    if not hasattr(cls, "flows") or issubclass(cls, FlowSettings):
+        return True
+    return estimator == "raft_large" and bool(identify_custom_weights(estimator, weights))

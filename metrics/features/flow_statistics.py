@@ -15,7 +15,7 @@ from metrics.features.base import Arrays, FrameBuffer, Loaded, PreparingPass
 from metrics.features.buffers import DeviceRows, FrameRows
 from metrics.flow import get_library_versions
 from metrics.flow.dis import DenseInverseSearch, Flow, Image, measure_motion, measure_warp_error
-from metrics.flow.raft import RELEASES
+from metrics.flow.raft import RELEASES, identify_custom_weights
 from metrics.flow.resizing import resize_frame_array, resize_frames
 from metrics.runtime.availability import find_torch_checkpoints, is_torch_installed
 
@@ -35,7 +35,8 @@ class FlowSettings:
     Attributes:
         flow: estimator of optical flow; see `metrics.flow.estimators.load_estimator`.
         size: frames are resized to a square with this side in pixels; 0 keeps their resolution.
-        flow_weights: weights file or folder of the estimator, empty for the default.
+        flow_weights: weights file or folder of the estimator, empty for the default. RAFT accepts any checkpoint
+            that `metrics.flow.raft.load_pretrained_raft` can read.
         flow_precision: the precision of the network. Only "float32" reproduces the reference results.
         device: a torch device.
     """
@@ -51,7 +52,7 @@ class FlowSettings:
         return FlowStatistics(**{field.name: getattr(self, field.name) for field in fields(FlowSettings)})
 
     def resolved(self) -> Mapping[str, str]:
-        return get_library_versions(self.flow)
+        return get_library_versions(self.flow) | identify_custom_weights(self.flow, self.flow_weights)
 
 
 @dataclass(unsafe_hash=True)

@@ -76,7 +76,7 @@ def load_estimator(flow: str, weights: str = "", device: str = "cpu", precision:
         return PairwiseFlow(lambda: pair_flow, device)
     if flow not in ESTIMATORS:
         raise SettingError(f"unknown flow estimator {flow!r}: choose one of {', '.join(ESTIMATORS)}")
-    return _load_raft_estimator(flow, weights, device, precision, RAFT_UPDATES)
+    return load_raft_estimator(flow, weights, device, precision, RAFT_UPDATES)
 
 
 def load_vbench_raft(flow: str, weights: str, device: str, precision: str) -> RaftFlow:
@@ -85,12 +85,12 @@ def load_vbench_raft(flow: str, weights: str, device: str, precision: str) -> Ra
         raise SettingError(
             f"the dynamic degree needs the flow estimator {' or '.join(map(repr, VBENCH_ESTIMATORS))}, not {flow!r}"
         )
-    return _load_raft_estimator(
+    return load_raft_estimator(
         "raft_things" if flow == "raft_large" else flow, weights, device, precision, VBENCH_UPDATES
     )
 
 
-def _load_raft_estimator(network: str, weights: str, device: str, precision: str, updates: int) -> RaftFlow:
+def load_raft_estimator(network: str, weights: str, device: str, precision: str, updates: int) -> RaftFlow:
     """Load a torchvision RAFT. A toy model takes its number of iterations from its config, not from `updates`."""
     if network != "mini":
         model = load_pretrained_raft(network, weights)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -11,9 +12,10 @@ from typing import TYPE_CHECKING, Any
 
 from metrics.errors import SettingError, WeightsError
 from metrics.runtime.availability import find_torch_checkpoints
-from metrics.runtime.weights import load_weights, read_tensors, require_torchvision_file
+from metrics.runtime.weights import fingerprint_files, load_tensors, read_tensors, require_torchvision_file
 
 if TYPE_CHECKING:
+    from torch import Tensor
     from torchvision.models import WeightsEnum
     from torchvision.models.optical_flow import RAFT
 
@@ -44,6 +46,9 @@ It runs three iterations, because more do not lower the held-out error in `pytho
 MODEL_FILES = ("config.json", "model.safetensors")
 """The files in a model folder. Both affect the flow."""
 
+HASH_PREFIX = "sha256:"
+"""In the stored settings of a score, `flow_weights` starts with this if the checkpoint is not the published one."""
+
 
 @dataclass(frozen=True)
 class RaftRelease:
@@ -53,11 +58,13 @@ class RaftRelease:
         file_name: Ends with the first digits of the file's SHA-256.
         megabytes: The download size.
         metric: The argument of `fetch` that downloads the file; empty if there is none.
+        original_sha256_prefix: The first digits of the SHA-256 of the RAFT authors' file with the same weights.
     """
 
     file_name: str
     megabytes: float
     metric: str = ""
+    original_sha256_prefix: str = ""
 
     @property
     def url(self) -> str:
@@ -74,10 +81,28 @@ RELEASES = MappingProxyType(
     {
         "raft_large": RaftRelease("raft_large_C_T_SKHT_V2-ff5fadd5.pth", 20.1, "mawe"),
         "raft_small": RaftRelease("raft_small_C_T_V2-01064c6d.pth", 3.8),
-        "raft_things": RaftRelease("raft_large_C_T_V1-22a6c225.pth", 20.1, "dynamic_degree"),
+        "raft_things": RaftRelease("raft_large_C_T_V1-22a6c225.pth", 20.1, "dynamic_degree", "fcfa4125"),
     }
 )
 """The checkpoints of `get_torchvision_weights`, listed here so that they can be located without importing torch."""
+
+AUTHORS_TO_TORCHVISION = (
+    (r"^fnet\.", "feature_encoder."),
+    (r"^cnet\.", "context_encoder."),
+    (r"_encoder\.conv1\.", "_encoder.convnormrelu.0."),
+    (r"_encoder\.norm1\.", "_encoder.convnormrelu.1."),
+    (r"_encoder\.conv2\.", "_encoder.conv."),
+    (r"(layer\d\.\d)\.conv(\d)\.", r"\1.convnormrelu\2.0."),
+    (r"(layer\d\.\d)\.norm([12])\.", r"\1.convnormrelu\2.1."),
+    (r"(layer\d\.\d)\.norm3\.", r"\1.downsample.1."),  # the authors store this layer under both names
+    (r"\.encoder\.convc(\d)\.", r".motion_encoder.convcorr\1.0."),
+    (r"\.encoder\.convf(\d)\.", r".motion_encoder.convflow\1.0."),
+    (r"\.encoder\.conv\.", ".motion_encoder.conv.0."),
+    (r"\.gru\.conv([zrq])(\d)\.", r".recurrent_block.convgru\2.conv\1."),
+    (r"^update_block\.mask\.0\.", "mask_predictor.convrelu.0."),
+    (r"^update_block\.mask\.2\.", "mask_predictor.conv."),
+)
+"""Substitutions that turn the tensor names of princeton-vl/RAFT's full-size model into torchvision's names."""
 
 
 def build_raft(config: Mapping[str, Any]) -> RAFT:
@@ -170,18 +195,52 @@ def get_torchvision_weights(network: str) -> WeightsEnum:
 
 
 def load_pretrained_raft(network: str, weights: str = "") -> RAFT:
-    """Load a pretrained RAFT in evaluation mode. `network` is a key of `RELEASES`; `weights` overrides its file."""
+    """Load a pretrained RAFT in evaluation mode.
+
+    Args:
+        network: A key of `RELEASES`. It selects the architecture and the default file, whose hash is verified.
+        weights: Another checkpoint of this architecture, in torchvision's layout. For the full-size model, it can also
+            have the layout of the RAFT authors, like `raft-things.pth`.
+    """
     release = RELEASES[network]
     fetch = f"run `python -m bench fetch {release.metric}` with internet access, or " if release.metric else ""
     advice = (
         f"{fetch}get {release.file_name} ({release.megabytes} MB, SHA-256 starting {release.sha256_prefix}) from "
         f"{release.url} and put it into {find_torch_checkpoints()}, or set `flow_weights` to the file"
     )
-    file = require_torchvision_file(release.file_name, weights, advice)
+    file = Path(weights)
+    if file.name == release.file_name or not file.is_file():
+        file = require_torchvision_file(release.file_name, weights, advice)
 
     from torchvision.models import optical_flow
 
-    build = optical_flow.raft_small if network == "raft_small" else optical_flow.raft_large
-    model: RAFT = build(weights=None)
-    load_weights(model, file, network)
+    architecture = "raft_small" if network == "raft_small" else "raft_large"
+    model: RAFT = getattr(optical_flow, architecture)(weights=None)
+    load_tensors(model, _rename_to_torchvision(read_tensors(file)), file, architecture)
     return model.eval()
+
+
+def identify_custom_weights(network: str, weights: str) -> dict[str, str]:
+    """Return the settings that identify a checkpoint other than a network's default, to be stored with a score.
+
+    The file's hash replaces its path, so that scores are compared exactly if they come from the same weights. The
+    result is empty for the default weights, and for estimators that are not in `RELEASES`.
+    """
+    release = RELEASES.get(network)
+    if release is None or not Path(weights).is_file():
+        return {}
+    sha256 = fingerprint_files(Path(weights))
+    if sha256[:8] == release.original_sha256_prefix:
+        return {"flow_weights": ""}
+    return {} if sha256[:8] == release.sha256_prefix else {"flow_weights": f"{HASH_PREFIX}{sha256[:16]}"}
+
+
+def _rename_to_torchvision(tensors: Mapping[str, Tensor]) -> dict[str, Tensor]:
+    """Return a state dict with torchvision's tensor names. Names that are already torchvision's do not change."""
+    renamed = {}
+    for stored_name, tensor in tensors.items():
+        name = stored_name.removeprefix("module.")  # added by DataParallel
+        for pattern, replacement in AUTHORS_TO_TORCHVISION:
+            name = re.sub(pattern, replacement, name)
+        renamed[name] = tensor
+    return renamed

@@ -6,6 +6,7 @@ import hashlib
 import json
 import pickle
 import typing
+from collections.abc import Mapping
 from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -81,7 +82,11 @@ def require_torchvision_file(name: str, weights: str, advice: str) -> Path:
 
 def load_weights(network: nn.Module, file: Path, name: str, entry: str = "") -> None:
     """Load a weights file into a model. Tensor names and shapes must match exactly. See `read_tensors`."""
-    tensors = read_tensors(file, entry)
+    load_tensors(network, read_tensors(file, entry), file, name)
+
+
+def load_tensors(network: nn.Module, tensors: Mapping[str, Tensor], file: Path, name: str) -> None:
+    """Load the tensors that were read from `file` into a model. Their names and shapes must match exactly."""
     expected = {key: list(tensor.shape) for key, tensor in network.state_dict().items()}
     actual = {key: list(tensor.shape) for key, tensor in tensors.items()}
     for key in [*expected, *actual]:
@@ -129,6 +134,8 @@ def read_tensors(file: Path, entry: str = "") -> dict[str, Tensor]:
         raise WeightsError(f"{file} cannot be read as weights: {error or 'the file is truncated'}") from error
     if entry and isinstance(contents, dict) and entry in contents:
         contents = contents[entry]
-    if not isinstance(contents, dict) or not all(isinstance(value, torch.Tensor) for value in contents.values()):
+    if not isinstance(contents, dict) or not all(
+        isinstance(name, str) and isinstance(value, torch.Tensor) for name, value in contents.items()
+    ):
         raise WeightsError(f"{file} is not a plain state dict. If it is a training checkpoint, save only its weights.")
     return {name: tensor.float() for name, tensor in contents.items()}

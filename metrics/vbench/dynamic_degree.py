@@ -9,7 +9,7 @@ Example: three frame pairs at a resolution of 256 pixels, where the threshold is
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -22,6 +22,7 @@ from metrics.features.base import Arrays, Loaded, to_json_list
 from metrics.features.buffers import DeviceRows
 from metrics.features.preprocessing import frames_to_tensor, pad_to_multiple
 from metrics.flow import NON_FINITE_FLOW_REASON, VBENCH_ESTIMATORS
+from metrics.flow.raft import identify_custom_weights
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -82,6 +83,9 @@ class VBenchFlow:
         from metrics.flow.estimators import load_vbench_raft
 
         return load_vbench_raft(self.flow, self.flow_weights, self.device, self.flow_precision)
+
+    def resolved(self) -> Mapping[str, str]:
+        return identify_custom_weights("raft_things", self.flow_weights) if self.flow == "raft_large" else {}
 
 
 class FastestFlow:

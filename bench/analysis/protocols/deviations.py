@@ -26,6 +26,7 @@ from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 from metrics.aggregation.helios import THRESHOLDS
+from metrics.flow.raft import HASH_PREFIX
 from metrics.vbench.totals import DIMENSIONS
 
 DURATION_RTOL = 0.02
@@ -196,7 +197,7 @@ def _setting_deviations(protocol: Protocol, records: Sequence[Record]) -> Iterat
         for score in [record.scores[name] for record in records if name in record.scores]:
             for key, value in required.items() if score.value is not None else ():
                 actual = score.settings.get(key, value)
-                if actual != value and (key not in LOCATION_SETTINGS or str(actual).startswith("mini:")):
+                if actual != value and (key not in LOCATION_SETTINGS or str(actual).startswith(("mini:", HASH_PREFIX))):
                     formatted = str(actual).partition("#")[0]  # without the fingerprint of weights
                     differences[f"{key} = {formatted}, not {value or 'the pretrained one'}"] = None
         if differences:

@@ -1,6 +1,7 @@
 """Flow estimators: streaming RAFT matches torchvision, weights are validated, and errors suggest a fix."""
 
 import json
+import os
 import sys
 import types
 
@@ -201,16 +202,42 @@ def test_missing_weights_are_reported_and_never_downloaded(monkeypatch, tmp_path
         assert part in str(caught.value)
 
 
-def test_pretrained_checkpoint_is_verified_and_loaded_safely(monkeypatch, tmp_path):
-    path, model = tmp_path / "small.pth", make_seeded_raft(lambda: raft_small(weights=None))
-    torch.save(model.state_dict(), path)
-    with pytest.raises(WeightsError, match=r"is not the official raft_small_C_T_V2-01064c6d\.pth"):
-        load_estimator("raft_small", str(path))
-    monkeypatch.setattr("metrics.runtime.weights.file_sha256", lambda path: "01064c6d")
-    frames = resize_frames(make_moving_frames(2, 128), 0)
+def test_only_the_default_checkpoint_must_have_the_published_hash(monkeypatch, tmp_path):
+    model = make_seeded_raft(lambda: raft_small(weights=None))
+    default, other = tmp_path / "checkpoints" / "raft_small_C_T_V2-01064c6d.pth", tmp_path / "small.pth"
+    default.parent.mkdir()
+    monkeypatch.setattr(torch.hub, "get_dir", lambda: str(tmp_path))
+    for path in (default, other):
+        torch.save(model.state_dict(), path)
+    for weights in ("", str(default)):
+        with pytest.raises(WeightsError, match=r"is not the official raft_small_C_T_V2-01064c6d\.pth"):
+            load_estimator("raft_small", weights)
+    frames = resize_frames(make_moving_frames(2, 136), 0)
     assert torch.equal(
-        estimate_flow(load_estimator("raft_small", str(path)), frames), estimate_flow(RaftFlow(model), frames)
+        estimate_flow(load_estimator("raft_small", str(other)), frames), estimate_flow(RaftFlow(model), frames)
     )
+
+
+class _CreatesFolder:
+    """An object whose pickle runs code when it is loaded."""
+
+    def __init__(self, path):
+        self.path = path
+
+    def __reduce__(self):
+        return os.mkdir, (str(self.path),)
+
+
+@pytest.mark.parametrize(
+    "make_content",
+    [_CreatesFolder, lambda _: {"fnet.conv1.weight": torch.zeros(1)}, lambda _: {1: torch.zeros(1)}, lambda _: []],
+    ids=["pickled code", "other architecture", "numbers as names", "list"],
+)
+def test_unsuitable_checkpoints_are_rejected_without_running_them(tmp_path, make_content):
+    torch.save(make_content(tmp_path / "created"), tmp_path / "other.pth")
+    with pytest.raises(WeightsError, match=r"other\.pth"):
+        load_estimator("raft_large", str(tmp_path / "other.pth"))
+    assert not (tmp_path / "created").exists()
 
 
 def test_unknown_estimators_and_precisions_are_rejected():
