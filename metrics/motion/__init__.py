@@ -1,1 +1,1 @@
-"""Metrics of motion: MAWE, frozen frames, motion drift and chunk discontinuity."""
+"""Metrics of motion: MAWE and its fast estimate, frozen frames, motion drift and chunk discontinuity."""

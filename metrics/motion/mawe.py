@@ -87,7 +87,7 @@ class Mawe(FlowSettings, WindowedMetric, FeatureReader):
         parts: dict[str, Part] = {"mode": self.mode, "coeff": coeff, "flow": self.flow, "size": self.size}
         parts["flow_pass"] = self.flow_feature().identity(video.prompt)
         parts |= _count_unusual_pairs(pairs) | _summarize_pairs(pairs, self.coeff)
-        return Score(value, parts, series, "" if value is not None else _why_undefined(pairs))
+        return Score(value, parts, series, "" if value is not None else explain_undefined(pairs))
 
 
 def _ratio_of_means(numerators: NDArray[np.float64], denominators: NDArray[np.float64]) -> float | None:
@@ -129,7 +129,8 @@ def _summarize_pairs(pairs: Arrays, coeff: float) -> dict[str, Part]:
     }
 
 
-def _why_undefined(pairs: Arrays) -> str:
+def explain_undefined(pairs: Arrays) -> str:
+    """Return why the flow statistics of a video give no score."""
     counts = _count_unusual_pairs(pairs)
     if not counts["pairs"]:
         return "MAWE compares consecutive frames and needs at least two"
