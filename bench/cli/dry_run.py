@@ -6,7 +6,6 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 from statistics import fmean
-from typing import NamedTuple
 
 from bench._system.console import abbreviate, escape_text
 from bench.cli.progress import format_duration
@@ -16,6 +15,7 @@ from bench.planning.metric_weights import predict_missing_models
 from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import NO_TORCH, Machine, describe_missing_hardware
 from bench.planning.task import find_pending_work
+from bench.planning.time_estimate import TimeEstimate, estimate_time
 from bench.reporting.terminal.plan_table import format_path
 from bench.reporting.terminal.text_table import format_text_table
 from bench.store.store import Store
@@ -25,14 +25,6 @@ MAX_LISTED_VIDEOS = 5
 
 MAX_LISTED_MODELS = 20
 """The maximum number of models to list in one line."""
-
-
-class MeanCost(NamedTuple):
-    """The mean cost of a model's finished videos. `total_seconds` covers generation and scoring."""
-
-    total_seconds: float
-    scoring_seconds: float
-    megabytes: float
 
 
 def describe_dry_run(work: PreparedWork) -> Iterator[str]:
@@ -46,22 +38,25 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
 
     new = Counter(task.cell.method for task in pending.tasks if task.kind == "video")
     rescored = Counter(task.cell.method for task in pending.tasks if task.kind == "scores")
-    costs = _average_costs(store)
-    is_external = all(cell.external is not None for cell in grid.cells)
-    names = grid.titles if is_external else {method: method for method in grid.titles}
-    verb = "score" if is_external else "generate"
-    rows = [("model", "videos", f"to {verb}", "to score again", "s/video", "MB/video")]
-    for method, count in Counter(cell.method for cell in grid.cells).items():
-        cost = costs.get(method)
-        figures = (f"{cost.total_seconds:.1f}", f"{cost.megabytes:.1f}") if cost else ("-", "-")
-        rows.append((names[method], str(count), str(new[method]), str(rescored[method]), *figures))
-    yield format_text_table(rows)
-
     num_tasks = new.total() + rescored.total()
     workers, worker_text = describe_workers(grid.profile.run, num_tasks)
     if work.scale_workers and (budget := plan_workers(grid, store, pending.tasks)):
         workers = budget.count_workers()
         worker_text = f"up to {workers} process{'es' * (workers > 1)} on this machine"
+    estimate = estimate_time(grid, work.catalog, store, pending.tasks, workers)
+    megabytes = _average_megabytes(store)
+
+    is_external = all(cell.external is not None for cell in grid.cells)
+    names = grid.titles if is_external else {method: method for method in grid.titles}
+    verb = "score" if is_external else "generate"
+    rows = [("model", "videos", f"to {verb}", "to score again", "s/video", "MB/video")]
+    for method, count in Counter(cell.method for cell in grid.cells).items():
+        seconds = estimate.seconds.get(method)
+        speed = f"{seconds / (new[method] + rescored[method]):.1f}" if seconds else "-"
+        size = f"{megabytes[method]:.1f}" if method in megabytes else "-"
+        rows.append((names[method], str(count), str(new[method]), str(rescored[method]), speed, size))
+    yield format_text_table(rows)
+
     yield f"{new.total()} videos to {verb}, {rescored.total()} to score again, by {worker_text}"
     if explanation := pending.explain_rescoring():
         yield explanation
@@ -78,11 +73,12 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         yield f"note: {idle_note}"
 
     if num_tasks:
-        estimate = f"expected: {_estimate_total(costs, new, rescored, workers)}"
-        if unmeasured := sorted(names[method] for method in {*new, *rescored} - costs.keys()):
-            estimate += f"; {store} has no timings yet for: "
-            estimate += abbreviate(unmeasured, MAX_LISTED_MODELS)
-        yield estimate
+        total_megabytes = sum(megabytes.get(method, 0.0) * count for method, count in new.items())
+        line = f"expected: {_describe_total(estimate, total_megabytes, workers)}"
+        models = sorted(names[method] for method in estimate.unmeasured_models)
+        if unmeasured := [*models, *sorted(estimate.unmeasured_metrics)]:
+            line += f"; {store} has no timings yet for: {abbreviate(unmeasured, MAX_LISTED_MODELS)}"
+        yield line
     if num_tasks or without_torch:
         yield from predict_missing_models(
             grid.metrics if num_tasks else {}, grid.profile.run.weights_dir, without_torch
@@ -92,25 +88,20 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         yield f"{len(missing)} videos are missing or cannot be read: {paths}; check the paths"
 
 
-def _estimate_total(costs: dict[str, MeanCost], new: Counter[str], rescored: Counter[str], workers: int) -> str:
-    """Describe the time and disk space of the pending videos, for the models whose cost is known."""
-    seconds = 0.0
-    megabytes = 0.0
-    for method, cost in costs.items():
-        seconds += cost.total_seconds * new[method] + cost.scoring_seconds * rescored[method]
-        megabytes += cost.megabytes * new[method]
+def _describe_total(estimate: TimeEstimate, megabytes: float, workers: int) -> str:
+    """Describe the time and disk space of the pending videos. The time is a lower bound if timings are missing."""
+    seconds = sum(estimate.seconds.values())
     if not seconds:
         return "unknown"
-    return f"{format_duration(seconds / workers)} on {workers} worker{'' if workers == 1 else 's'}, {megabytes:.1f} MB"
+    bound = "at least " if estimate.unmeasured_models or estimate.unmeasured_metrics else ""
+    duration = format_duration(seconds / workers)
+    return f"{bound}{duration} on {workers} worker{'' if workers == 1 else 's'}, {megabytes:.1f} MB"
 
 
-def _average_costs(store: Store) -> dict[str, MeanCost]:
-    """Return the mean cost of each model that has finished videos."""
-    samples: dict[str, list[tuple[float, float, float]]] = defaultdict(list)
+def _average_megabytes(store: Store) -> dict[str, float]:
+    """Return the mean size of a stored video, for each model that has finished videos."""
+    sizes: dict[str, list[float]] = defaultdict(list)
     for record in store.records_without_series():
         if record.status == "ok":
-            generation_seconds = record.cost.get("generation_seconds") or 0.0
-            scoring_seconds = record.cost.get("metric_seconds") or 0.0
-            size = 0 if record.source else record.video_bytes  # External videos are not copied.
-            samples[record.method].append((generation_seconds + scoring_seconds, scoring_seconds, size / 1e6))
-    return {method: MeanCost(*map(fmean, zip(*costs, strict=True))) for method, costs in samples.items()}
+            sizes[record.method].append(0 if record.source else record.video_bytes / 1e6)  # External ones stay put.
+    return {method: fmean(values) for method, values in sizes.items()}
