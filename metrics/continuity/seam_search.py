@@ -1,6 +1,7 @@
 """Estimation of chunk boundaries from the video alone, by searching for evenly spaced jumps.
 
-Only visible seams can be found, so the result is a suggestion.
+A jump is a frame pair that changes much more than its neighbors. The guess is the evenly spaced sequence of jumps with
+the most evidence. Only visible seams can be found, so the result is a suggestion.
 
 Example: a jump every 5 frames from frame 7 on.
     >>> jumps = np.ones(30)
@@ -11,7 +12,8 @@ Example: a jump every 5 frames from frame 7 on.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Iterator, Mapping
+from itertools import combinations
 from typing import NamedTuple
 
 import numpy as np
@@ -38,7 +40,7 @@ SEARCHED_SIGNALS = frozenset({"warp_error", "flow_change", "difference", "clip"}
 """The signals used in the search. Luminance and color are excluded, because they change for many other reasons."""
 
 OUTLIER_THRESHOLD = 3.0
-"""Robust z-score above which a frame pair is evidence for a boundary, and below which it is evidence against."""
+"""Robust z-score above which a frame pair is a jump."""
 
 MIN_TOTAL_EXCESS = 6.0
 """Minimum sum of all boundaries' z-scores in excess of `OUTLIER_THRESHOLD`.
@@ -71,69 +73,43 @@ def guess_boundaries(signals: Mapping[str, NDArray[np.float64]], floors: Mapping
     num_frames = 1 + min(len(signal) for signal in signals.values())
     if num_frames < 3 * MIN_CHUNK_FRAMES:
         return None
-    score = _robust_z_scores(relative_jumps(signals, floors)) - OUTLIER_THRESHOLD
-    candidates = score[MIN_CHUNK_FRAMES - 1 : num_frames - MIN_CHUNK_FRAMES]  # pair b - 1 spans boundary b
-    is_outlier = candidates > 0
-    best: tuple[float, BoundaryGuess] | None = None
-    for period in range(MIN_CHUNK_FRAMES, num_frames // 2 + 1):
-        if 2 * period != num_frames and not _ends_with_two_outliers(is_outlier, period):
-            continue
-        patterns = _score_patterns(candidates, period)
-        first_boundaries = MIN_CHUNK_FRAMES + np.arange(len(patterns.total))
-        # One or two jumps are usually cuts. The exception is one jump exactly in the middle, which may join two chunks.
-        halves = (patterns.num_boundaries == 1) & (first_boundaries == period) & (2 * first_boundaries == num_frames)
-        likely = (patterns.weakest > 0) & (
-            halves | ((patterns.num_boundaries >= 3) & (patterns.total >= MIN_TOTAL_EXCESS))
-        )
-        if not likely.any():
-            continue
-        total = np.where(likely, patterns.total, -np.inf)
-        index = int(total.argmax())
-        if best is None or total[index] > best[0]:
-            boundaries = tuple(range(int(first_boundaries[index]), num_frames - MIN_CHUNK_FRAMES + 1, period))
-            best = (
-                float(total[index]),
-                BoundaryGuess(boundaries, period, float(patterns.weakest[index] + OUTLIER_THRESHOLD)),
-            )
-    return None if best is None else best[1]
+    z_scores = _robust_z_scores(relative_jumps(signals, floors))
+    # A boundary is the first frame of a chunk, so pair b - 1 spans boundary b. It leaves a whole chunk on each side.
+    candidates = range(MIN_CHUNK_FRAMES, num_frames - MIN_CHUNK_FRAMES + 1)
+    jumps = {frame: float(z_scores[frame - 1]) for frame in candidates if z_scores[frame - 1] > OUTLIER_THRESHOLD}
+
+    def total_excess(pattern: range) -> float:
+        return sum(jumps[frame] - OUTLIER_THRESHOLD for frame in pattern)
+
+    patterns = [
+        pattern
+        for pattern in _list_periodic_patterns(jumps, candidates.stop)
+        if total_excess(pattern) >= MIN_TOTAL_EXCESS
+    ]
+    # One or two jumps are usually cuts. The exception is one jump exactly in the middle, which may join two chunks.
+    if num_frames % 2 == 0 and (middle := num_frames // 2) in jumps:
+        patterns.append(range(middle, candidates.stop, middle))
+    if not patterns:
+        return None
+    best = max(patterns, key=lambda pattern: (total_excess(pattern), -pattern.step))
+    return BoundaryGuess(tuple(best), best.step, min(jumps[frame] for frame in best))
 
 
-def _ends_with_two_outliers(is_outlier: NDArray[np.bool_], period: int) -> bool:
-    """Return whether the last two periods have outliers one period apart, as any pattern of three or more must."""
-    last, before = is_outlier[-period:], is_outlier[-2 * period : -period]
-    return len(last) == len(before) and bool((last & before).any())
+def _list_periodic_patterns(jumps: Collection[int], stop: int) -> Iterator[range]:
+    """Yield every sequence of three or more evenly spaced jumps that continues until the frame `stop`.
 
+    It must begin within three periods: the first chunk can be longer than the others, and early seams can be invisible.
 
-class _PatternScores(NamedTuple):
-    """The patterns of one period, indexed by their first boundary.
-
-    Attributes:
-        num_boundaries: The number of boundaries in each pattern.
-        total: The sum of their scores.
-        weakest: Their lowest score.
+    Example: the jump at frame 10 does not fit the period.
+        >>> [list(pattern) for pattern in _list_periodic_patterns([6, 10, 12, 18, 24], stop=27)]
+        [[6, 12, 18, 24], [12, 18, 24]]
     """
-
-    num_boundaries: NDArray[np.int64]
-    total: NDArray[np.float64]
-    weakest: NDArray[np.float64]
-
-
-def _score_patterns(scores: NDArray[np.float64], period: int) -> _PatternScores:
-    """Score all patterns with this period, given the score of every candidate boundary.
-
-    A pattern may start anywhere within three periods, because the first chunk can be longer than the others and the
-    first one or two seams can be invisible.
-    """
-    rows = -(-len(scores) // period)
-
-    def reversed_rows(fill: float) -> NDArray[np.float64]:
-        padded = np.pad(scores, (0, rows * period - len(scores)), constant_values=fill)
-        return padded.reshape(rows, period)[::-1]
-
-    num_starts = min(len(scores), 3 * period - MIN_CHUNK_FRAMES + 1)
-    total = np.cumsum(reversed_rows(0.0), axis=0)[::-1].reshape(-1)[:num_starts]
-    weakest = np.minimum.accumulate(reversed_rows(np.inf), axis=0)[::-1].reshape(-1)[:num_starts]
-    return _PatternScores((len(scores) - 1 - np.arange(num_starts)) // period + 1, total, weakest)
+    for first, second in combinations(sorted(jumps), 2):
+        period = second - first
+        if period >= MIN_CHUNK_FRAMES and first <= 3 * period and second + period in jumps:
+            pattern = range(first, stop, period)
+            if all(frame in jumps for frame in pattern):
+                yield pattern
 
 
 def relative_jumps(signals: Mapping[str, NDArray[np.float64]], floors: Mapping[str, float]) -> NDArray[np.float64]:
