@@ -1,12 +1,14 @@
-"""Measure the CPU time of scoring without neural networks, relative to a plain PyAV decoding loop.
+"""Measure the CPU time of scoring, relative to a plain PyAV decoding loop or a plain torchvision loop.
 
 With `--videos`, whole processes are compared on real videos: `score --profile gate --no-cache`, the PyAV loop and
-FFmpeg with comparable filters, if installed. Otherwise, single processing steps are timed on synthetic frames.
+FFmpeg with comparable filters, if installed. With `--flow-weights` too, MAWE is compared with a torchvision loop on the
+first frames of the first video. Otherwise, single processing steps are timed on synthetic frames.
 
 The measurements take turns, so that a busy machine slows all of them alike. Compare ratios between machines, not times.
 
 Example:
     $ python -m bench.studies.speed --videos a.mp4 b.mp4
+    $ python -m bench.studies.speed --videos a.mp4 --flow-weights raft-sintel.pth --frames 6
     $ python -m bench.studies.speed
 """
 
@@ -20,7 +22,10 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Mapping, Sequence
+from itertools import pairwise
 from pathlib import Path
+from statistics import fmean
+from typing import TYPE_CHECKING
 
 import av
 import cv2
@@ -31,7 +36,12 @@ from PIL import Image
 from bench.validation.markdown import markdown_table
 from metrics import Frames, read_frames, score
 from metrics.features.frame_statistics import FrameStatistics
+from metrics.flow.raft import load_pretrained_raft
 from metrics.flow.resizing import resize_frames
+from metrics.motion.mawe import Mawe
+
+if TYPE_CHECKING:
+    from torchvision.models.optical_flow import RAFT
 
 SIZES = ((480, 832), (720, 1280))
 """Height and width of the synthetic videos, in pixels."""
@@ -40,6 +50,8 @@ FLOW_SIDE = 720
 """Side length in pixels of the square frames on which MAWE estimates optical flow."""
 
 PYAV_BASELINE = "PyAV: decode and convert to RGB"
+
+TORCHVISION_BASELINE = "torchvision, pair by pair"
 
 PIXEL_METRICS = ("scuts", "exposure", "flickering", "collapse", "repetition")
 
@@ -125,6 +137,47 @@ def compare_steps(num_frames: int, rounds: int) -> pd.DataFrame:
     return table.rename_axis("step")
 
 
+def compute_mawe_with_torchvision(model: RAFT, frames: Frames, size: int) -> float:
+    """Return MAWE from a plain loop that calls torchvision's RAFT once per frame pair, as the official script does."""
+    import torch
+
+    from metrics.flow.warping import pair_numbers
+
+    ratios = []
+    for left, right in pairwise(resize_frames(frames, size).contiguous().split(1)):
+        with torch.inference_mode():
+            flow = model(left / 127.5 - 1, right / 127.5 - 1)[-1]
+        numbers = pair_numbers(left, right, flow)
+        ratios.append(float(numbers.warp_error / (Mawe.coeff * numbers.motion)))
+    return fmean(ratios)
+
+
+def compare_mawe(frames: Frames, weights: str, rounds: int, size: int = FLOW_SIDE) -> pd.DataFrame:
+    """Return the value and the best CPU time per frame pair of `mawe` and of a torchvision loop, with one thread."""
+    import torch
+
+    torch.set_num_threads(1)
+    cv2.setNumThreads(1)
+    model = load_pretrained_raft("raft_large", weights)
+    metric = Mawe(flow_weights=weights, size=size)
+    metric.begin("", fps=1.0)  # Load the weights before the clock starts.
+
+    def compute_mawe() -> float | None:
+        accumulator = metric.begin("", fps=1.0)
+        accumulator.update(frames)
+        return accumulator.compute().value
+
+    calls = {TORCHVISION_BASELINE: lambda: compute_mawe_with_torchvision(model, frames, size), "mawe": compute_mawe}
+    rows = []
+    for name, call in [*calls.items()] * rounds:
+        start = time.process_time()
+        value = call()
+        rows.append((name, value, (time.process_time() - start) / (len(frames) - 1)))
+    table = pd.DataFrame(rows, columns=["program", "MAWE", "CPU s per pair"]).groupby("program", sort=False).min()
+    seconds = table["CPU s per pair"]
+    return table.assign(speedup=seconds[TORCHVISION_BASELINE] / seconds)
+
+
 def build_commands(videos: Sequence[Path], out: Path) -> dict[str, list[Command]]:
     """Returns, for each program, the commands that process all videos. The gate writes its results to `out`."""
     paths = [str(video.absolute()) for video in videos]
@@ -167,9 +220,16 @@ def main() -> None:
     """Print the measurements as a Markdown table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--videos", type=Path, nargs="+", help="video files on which whole programs are compared")
-    parser.add_argument("--frames", type=int, default=16, help="length of the synthetic videos")
+    parser.add_argument("--flow-weights", help="a RAFT checkpoint; times MAWE on the first of --videos")
+    parser.add_argument("--frames", type=int, default=16, help="length of the synthetic videos, or frames for MAWE")
     parser.add_argument("--rounds", type=int, help="repetitions (default: 3 with --videos, otherwise 10)")
     options = parser.parse_args()
+    if options.flow_weights:
+        if not options.videos or options.frames < 2:
+            parser.error("--flow-weights needs --videos, and --frames of at least 2")
+        frames = next(read_frames(options.videos[0], chunk=options.frames))
+        print(markdown_table(compare_mawe(frames, options.flow_weights, options.rounds or 3), ".6f"))
+        return
     if options.videos:
         table = compare_programs(options.videos, options.rounds or 3)
     else:
