@@ -8,6 +8,7 @@ Usage:
 from __future__ import annotations
 
 import argparse
+import re
 from itertools import dropwhile, takewhile
 from pathlib import Path
 
@@ -20,9 +21,12 @@ END_MARK = "<!-- end -->\n"
 COLUMNS = ("MAWE ↓", "SCuts ↓", "CLIP ↑", "Seams ↓")
 """The metric columns that the README shows."""
 
+INTERVAL = re.compile(r" \[[^][]*, [^][]*\]")
+"""A confidence interval after a mean."""
+
 
 def short_table(markdown: str) -> str:
-    """Return the README's table: four metric columns, with "(toy)" in the name of every model.
+    """Return the README's table: four metric columns without intervals, and "(toy)" in the name of every model.
 
     Args:
         markdown: The content of a report's `table1.md`.
@@ -30,7 +34,7 @@ def short_table(markdown: str) -> str:
     lines = takewhile(bool, dropwhile(lambda line: not line.startswith("|"), markdown.splitlines()))
     rows = [[cell.strip() for cell in line.strip("|").split(" | ")] for line in lines]
     columns = [0, *(rows[0].index(name) for name in COLUMNS)]
-    header, alignment, *body = ([row[column] for column in columns] for row in rows)
+    header, alignment, *body = ([INTERVAL.sub("", row[column]) for column in columns] for row in rows)
 
     blocks = {f"*{title}*": block for block, title in BLOCK_TITLES.items()}
     block = "systems"
