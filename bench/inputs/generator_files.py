@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from bench._system.console import escape_text
+from bench.config.prompt import normalize_prompt
 from bench.errors import ConfigError
 from bench.inputs.prompt_schedules import CUT_PREFIX, Generator, Schedule, TimedText, parse_schedule
 from bench.inputs.tables.file_formats import PADDING_CHARS, decode_text, parse_json, parse_yaml, read_file_bytes
@@ -103,8 +104,9 @@ def parse_block_lines(text: str, name: str) -> Schedule:
                 f"{name}, line {number}: expected consecutive block numbers and a prompt, such as "
                 f"`[{num_blocks},{num_blocks + 1}] a fox`. Write each prompt on one line"
             )
-        is_cut = bool(shots) and match["text"].startswith(CUT_PREFIX)
-        prompt = match["text"].removeprefix(CUT_PREFIX).strip() or match["text"]
+        caption = normalize_prompt(match["text"])
+        is_cut = bool(shots) and caption.startswith(CUT_PREFIX)
+        prompt = caption.removeprefix(CUT_PREFIX).strip() or caption
         if not shots or is_cut or prompt != shots[-1][1]:
             shots.append((num_blocks, prompt, is_cut))
         num_blocks += len(blocks)

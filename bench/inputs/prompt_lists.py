@@ -313,6 +313,8 @@ def _merge_schedule_rows(rows: Sequence[Row]) -> list[Row]:
         video = row.known.get("group", row.known.get("id"))
         if video is None:
             raise ConfigError(f"{row.where}: no `id`. Add the id of the video that this prompt belongs to")
+        if "prompt" not in row.known:
+            raise ConfigError(f"{row.where}: no `prompt`. Enter one, or delete the entry")
         index = normalize_integer(str(row.known.get("prompt_index", "0")))
         if not (index.isascii() and index.isdigit()):
             raise ConfigError(f"{row.where}: `prompt_index` must be an integer, the prompt's position in its video")

@@ -16,7 +16,7 @@ from enum import StrEnum
 from itertools import pairwise
 from typing import Any
 
-from bench.config.prompt import Prompt
+from bench.config.prompt import Prompt, normalize_prompt
 from bench.errors import ConfigError
 from bench.inputs.tables.file_formats import parse_json
 from generators.api import TextChange
@@ -42,8 +42,8 @@ DEFAULT_DURATION = 10.5
 
 _BOOLEANS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False, "": False, "none": False}
 
-_DURATION = r"\[(?P<seconds>\d{1,6}(?:\.\d{0,6})?)\s*s\s*(?P<mark>[#@]?)\]"
-_FINAL_DURATION = re.compile(rf"{_DURATION}[\s.#]*(?=[|;]|\Z)", re.ASCII)
+_DURATION = r"\[(?P<seconds>[0-9]{1,6}(?:\.[0-9]{0,6})?)\s*s\s*(?P<mark>[#@]?)\]"
+_FINAL_DURATION = re.compile(rf"{_DURATION}[\s.#]*(?=[|;]|\Z)")
 """The duration at the end of a prompt of Infinity-RoPE or Echo-Forcing: `[5s]`, `[7.5 s]`, `[10s#]`, `[10s@]`."""
 
 _LONE_HASH = re.compile(r"#(?!\w)")
@@ -167,7 +167,7 @@ def _parse_segment(item: Any, where: str) -> TimedText:
         text = fields.get("text", fields.get("prompt"))
         at = fields.get("at", "")
         if isinstance(text, str) and text.strip() and isinstance(at, str | int | float) and at is not True:
-            is_cut = _parse_cut(fields.get("cut"), where) or text.strip().startswith(CUT_PREFIX)
+            is_cut = _parse_cut(fields.get("cut"), where) or normalize_prompt(text).startswith(CUT_PREFIX)
             return TimedText(str(at).strip(), text.strip(), is_cut)
     raise ConfigError(
         f'{where}: a changing prompt must be a list of strings, or of objects such as {{"at": "10s", "text": "rain"}}, '
