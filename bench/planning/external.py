@@ -171,7 +171,7 @@ def _resolve_prompt_times(videos: Sequence[VideoEntry], options: ScoreOptions) -
         log_message(
             message
             if applies_to_all and not message.startswith(WARNING_PREFIX)
-            else f"{message} ({abbreviate(names, 2)})"
+            else f"{message} ({abbreviate(names, 1)})"
         )
     if (num_hidden := len(warnings_first) - MAX_SWITCH_MESSAGES) > 0:
         log_message(f"note: {num_hidden} more messages on prompt switches; --dry-run lists the switches of each video")
