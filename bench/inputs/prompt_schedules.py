@@ -244,7 +244,7 @@ def parse_durations(line: str, where: str) -> Schedule:
             f"{where}: a prompt contains `;`, but Infinity-RoPE and Echo-Forcing read the rest of the line as "
             "subtitles. Remove the `;`, or the text after it if the generator ignored that text"
         )
-    schedule = []
+    schedule: list[TimedText] = []
     start, num_blocks, is_cut = 0.0, 0, False
     for part in prompts.strip().removesuffix("|").split("|"):
         text = _LONE_HASH.sub("", re.sub(_DURATION, "", part)).strip()

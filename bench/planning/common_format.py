@@ -12,7 +12,7 @@ from __future__ import annotations
 import math
 import shlex
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from bench.store.external_videos import stated_rate
@@ -137,7 +137,7 @@ def _find_suspect_rates(external: Sequence[VideoSpec], generated: Sequence[Video
     return sorted(suspects & {spec.rate for spec in generated} if generated else suspects)
 
 
-def advise_on_formats(records: Sequence[Record], folder: str) -> str:
+def advise_on_formats(records: Iterable[Record], folder: str) -> str:
     """Return the command that makes the models in a results folder comparable, or "" if their formats match.
 
     Lengths alone need no second scoring pass, because `report --frames` reads the stored series.
