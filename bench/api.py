@@ -239,6 +239,10 @@ def report(
     xlsx: bool = False,
     all_videos: bool = False,
     plugins: Sequence[str | Path] = (),
+    frames: int | None = None,
+    title: str = "",
+    highlight: str = "",
+    filmstrip: str = "",
 ) -> Path | str:
     """Write an HTML report with tables and curves, and return its path or its address in object storage.
 
@@ -257,6 +261,10 @@ def report(
         xlsx: Whether to also write the main tables as a workbook.
         all_videos: Whether to show every video, instead of at most 24 per model.
         plugins: The plugin files that define the runs' metrics. Defaults to files that you have loaded before.
+        frames: Compare only this many frames from the start, using the stored series.
+        title: The heading of the page. Defaults to the name of the results folder.
+        highlight: A model to emphasize in the PDF figures.
+        filmstrip: The prompt to show in `filmstrip.pdf`: its id, some of its words, or a video's file name.
 
     Raises:
         BenchError: A run cannot be read, a model is unknown, or the report cannot be written.
@@ -276,6 +284,10 @@ def report(
         export=export,
         xlsx=xlsx,
         all_videos=all_videos,
+        frames=frames,
+        title=title,
+        highlight=highlight,
+        filmstrip=filmstrip,
         plugins=_to_strings(plugins),
     )
     with open_runs(_to_strings(runs), None if out is None else str(out)) as stores:

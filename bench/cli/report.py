@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from bench._system.console import print_output
+from bench._system.console import join_words, print_output
 from bench.cli.help import Command
 from bench.cli.options import (
     OUTPUT,
@@ -21,7 +21,11 @@ from bench.cli.options import (
 @click.command(
     cls=Command,
     short_help="Write an HTML report with tables, curves and previews.",
-    examples=["report results/scores", "report results/ours results/baselines --out comparison"],
+    examples=[
+        "report results/scores",
+        "report results/ours results/baselines --out comparison",
+        "report results/scores --metrics stable_time,degradation --highlight ours --filmstrip 'red balloon'",
+    ],
 )
 @click.argument("runs", nargs=-1)
 @click.option(
@@ -46,7 +50,21 @@ from bench.cli.options import (
     "--scale", type=click.Choice(["vbench"]), callback=none_to_empty, help="Normalize scores as VBench's totals do."
 )
 @click.option("--sort", default="", metavar="METRIC", help="Sort models by this metric. Default: stable_time.")
+@click.option(
+    "--frames",
+    type=click.IntRange(min=2),
+    metavar="N",
+    help="Compare only the first N frames of each video. The scores come from the stored series.",
+)
 @click.option("--all-videos", is_flag=True, help="Show every video, instead of at most 24 per model.")
+@click.option("--title", default="", help="The heading of the page. Default: the name of the results folder.")
+@click.option("--highlight", default="", metavar="MODEL", help="A model to emphasize in the PDF figures.")
+@click.option(
+    "--filmstrip",
+    default="",
+    metavar="PROMPT",
+    help="The prompt to show in filmstrip.pdf: its id, some of its words, or a video's file name. Default: the first.",
+)
 @grouped_option(
     OUTPUT,
     "--bundle",
@@ -74,6 +92,8 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, **report_options
     from bench.analysis.leaderboard.report import ReportOptions
     from bench.cli.progress import show_spinner
     from bench.reporting import write_report
+    from bench.reporting.folder import list_report_files
+    from bench.reporting.paper_files import list_paper_files
     from bench.reporting.terminal.summary import TERMINAL_TABLE_FILE
     from bench.store.bundles import open_runs
 
@@ -83,11 +103,11 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, **report_options
         with show_spinner("writing tables, curves and previews"):
             page = write_report(*stores, folder=folder, options=options)
             address = stores[0].upload_report(page)
+        last_line = f"Open {address}" + (f"; packed into {options.bundle}" if options.bundle else "")
         if not quiet and (table := (page.parent / TERMINAL_TABLE_FILE).read_text(encoding="utf-8")):
-            tex = "protocol.tex" if (page.parent / "protocol.tex").is_file() else "scores.tex"
-            others = [name for name in ("stability.tex", "survival.pdf") if (page.parent / name).is_file()]
-            also = f" (also: {', '.join(others)})" if others else ""
-            print_output(f"{table}\n\nFor a paper: {address.removesuffix(page.name)}{tex}{also}")
-        print_output(f"Open {address}" + (f"; packed into {options.bundle}" if options.bundle else ""))
+            files = join_words([*list_paper_files(list_report_files(page.parent))])
+            last_line = f"For a paper, take {files} from the report's folder. {last_line}"
+            print_output(f"{table}\n")
+        print_output(last_line)
         for store in stores:
             store.raise_if_corrupt()  # The report lists corrupt files, and the exit code must show them too.

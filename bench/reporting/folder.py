@@ -79,8 +79,7 @@ class ReportFolder:
         Args:
             all_videos: Whether this report shows all videos. It is stored for `shows_all_videos`.
         """
-        previous_files = _read_file_list(self.path).get("files", [])
-        for name in set(map(str, previous_files if isinstance(previous_files, list) else ())) - self.written:
+        for name in set(list_report_files(self.path)) - self.written:
             path = self.path / name
             if path.resolve().is_relative_to(self.path.resolve()) and path.is_file():
                 path.unlink()
@@ -90,6 +89,12 @@ class ReportFolder:
 def shows_all_videos(path: Path) -> bool:
     """Return whether the folder `path` holds a report that was written with `--all-videos`."""
     return _read_file_list(path).get("all_videos") is True
+
+
+def list_report_files(path: Path) -> list[str]:
+    """Return the names of the files that the last report wrote into the folder `path`."""
+    files = _read_file_list(path).get("files")
+    return [*map(str, files)] if isinstance(files, list) else []
 
 
 def _read_file_list(path: Path) -> Mapping[str, object]:

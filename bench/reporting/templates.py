@@ -23,6 +23,7 @@ from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.temporal.windows import column_name
 from bench.reporting.tables import formatting
+from bench.reporting.tables.display import keep_decided_marks
 from bench.reporting.tables.first_seconds import build_first_seconds_table
 from metrics.aggregation.drift import DRIFTS, SEGMENT_SECONDS
 from metrics.api import MetricInfo
@@ -40,7 +41,7 @@ class Markdown(Markup):
 def create_environment(*, autoescape: bool, **options: Any) -> Environment:
     """Return a Jinja environment that offers the table formatting functions. `options` are passed to Jinja."""
     environment = Environment(
-        autoescape=autoescape,  # noqa: S701 - LaTeX templates escape with a filter
+        autoescape=autoescape,  # noqa: S701
         loader=PackageLoader("bench.reporting", "page"),
         undefined=StrictUndefined,
         trim_blocks=True,
@@ -96,14 +97,16 @@ def _to_markdown(value: object) -> Markup:
 def format_results_markdown(report: Report) -> str:
     """Return `table1.md`: the findings, the results table, the costs and the notes."""
     return load_markdown_template("table1.md.j2").render(
-        report=report, format_marked_score=_format_score, first_seconds=build_first_seconds_table(report)
+        report=keep_decided_marks(report),
+        format_marked_score=_format_score,
+        first_seconds=build_first_seconds_table(report),
     )
 
 
 def _format_score(row: TableRow, column: MetricInfo) -> Markdown:
     score = formatting.format_score(row, column)
     number = {"best": f"**{score.number}**", "second": f"<u>{score.number}</u>"}.get(score.mark, score.number)
-    return Markdown(" ".join(filter(None, (number, score.sign, score.annotation))))
+    return Markdown(" ".join(filter(None, (score.bound, number, score.sign, score.annotation))))
 
 
 def format_drift_markdown(report: Report) -> str:

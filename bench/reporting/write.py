@@ -13,13 +13,16 @@ import pandas as pd
 from bench._system.console import escape_lines
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.preview_selection import sample_videos
-from bench.analysis.leaderboard.report import Report, ReportOptions, build_full_report
+from bench.analysis.leaderboard.report import Report, ReportOptions, build_full_report, select_frames
 from bench.analysis.scores import build_tidy_scores
 from bench.analysis.sources import Sources
 from bench.analysis.temporal.timelines import summarize_time_windows
+from bench.errors import ConfigError
+from bench.inputs.method_names import make_method_name
 from bench.reporting.export import bundle, data_files, vbench_files, workbook
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures.contact_sheets import draw_sheets
+from bench.reporting.figures.filmstrip import choose_filmstrip_videos, draw_filmstrip
 from bench.reporting.figures.plots import draw_figures
 from bench.reporting.figures.survival_chart import draw_survival
 from bench.reporting.figures.time_curves import DATA_FILE as TIME_WINDOWS_FILE
@@ -27,9 +30,11 @@ from bench.reporting.figures.time_curves import draw_time_curves
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import write_previews
+from bench.reporting.paper_files import list_paper_files
 from bench.reporting.tables import latex, protocol
 from bench.reporting.tables.display import arrange_for_display
 from bench.reporting.tables.first_seconds import build_first_seconds_table
+from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, format_paper_table
 from bench.reporting.tables.stability import format_stability_latex, tabulate_survival
 from bench.reporting.templates import format_drift_markdown, format_results_markdown
 from bench.reporting.terminal import summary as terminal
@@ -42,7 +47,12 @@ WORKBOOK_SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "co
 
 def write_report_files(sources: Sources, path: Path, options: ReportOptions) -> Path:
     """Write a report into the folder `path` and return the path of its page. See `bench.reporting.write_report`."""
+    sources = select_frames(sources, options)
     report = build_full_report(sources, options)
+    report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))
+    displayed = arrange_for_display(report)
+    labeled = label_toy_models(displayed)
+    filmstrip_videos = choose_filmstrip_videos(labeled, options.filmstrip)
     folder = ReportFolder(path)
     tables = build_data_tables(report, sources)
     texts = {name: format_csv(table) for name, table in tables.items()} | build_text_files(report)
@@ -55,8 +65,6 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions) -> 
     if options.xlsx:
         with folder.replacing(workbook.WORKBOOK_FILE) as temporary:
             workbook.write_workbook({sheet: tables[name] for sheet, name in WORKBOOK_SHEETS.items()}, temporary)
-    displayed = arrange_for_display(report)
-    labeled = label_toy_models(displayed)
     figures = draw_figures(label_toy_models(report), folder)
     figures |= draw_time_curves(labeled, tables[TIME_WINDOWS_FILE], folder)
     if report.stability:
@@ -64,12 +72,30 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions) -> 
     sampled_keys, sampling_note = sample_videos(report, every=options.all_videos)
     previews = write_previews(sources, sampled_keys, folder)
     draw_sheets(labeled, previews, folder)
-    render_with_links = partial(render_page, displayed, figures, previews, (sampled_keys, sampling_note))
+    draw_filmstrip(labeled, filmstrip_videos, previews, folder)
+    render_with_links = partial(
+        render_page,
+        displayed,
+        figures,
+        previews,
+        (sampled_keys, sampling_note),
+        paper_files=list_paper_files(folder.written),
+    )
     folder.write_text("index.html", render_with_links(build_video_links(sources, path)))
     folder.remove_stale_files(all_videos=options.all_videos)
     if options.bundle is not None:
         bundle.write_bundle(sources, folder, render_with_links({}), options.bundle)
     return path / "index.html"
+
+
+def find_highlighted_model(report: Report, name: str) -> str:
+    """Return the method that `--highlight` names, or "" if it names none. A model can be given by name or by title."""
+    if not name:
+        return ""
+    methods = {row.title: row.method for row in report.rows} | {row.method: row.method for row in report.rows}
+    if method := methods.get(name) or methods.get(make_method_name(name)):
+        return method
+    raise ConfigError(f"--highlight {name}: unknown model. Available: {', '.join(row.title for row in report.rows)}")
 
 
 def build_data_tables(report: Report, sources: Sources) -> dict[str, pd.DataFrame]:
@@ -107,6 +133,7 @@ def build_text_files(report: Report) -> dict[str, str]:
         "table1.md": format_results_markdown(report),
         "table1.tex": latex.format_results_latex(report),
         "scores.tex": latex.format_scores_latex(report),
+        PAPER_TABLE_FILE: format_paper_table(label_toy_models(report)),
         "costs.tex": latex.format_costs_latex(report),
         "drift.md": format_drift_markdown(report),
     }

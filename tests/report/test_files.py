@@ -76,7 +76,7 @@ def test_markdown_is_one_table_with_marks_counts_and_notes(report: Path) -> None
     text = (report / "table1.md").read_text()
     alpha = next(line for line in text.splitlines() if line.startswith("| Alpha"))
     assert "(2 of 3)" in alpha
-    assert "**28.00**" in alpha
+    assert "| 28.00 [27.00, 29.00] |" in alpha  # Three prompts cannot give a significant winner.
     assert "<u>26.00</u>" in text
     assert "0/3 (1 failed, 1 skipped, 1 pending)" in text
     heads = text.split("\n\n")[2].splitlines()
@@ -93,7 +93,7 @@ def test_latex_is_booktabs_with_everything_escaped(data: Report, report: Path) -
     assert r"X\_1 \& \{y\}" in text
     assert r"a\_b \& 50\%" in text
     assert text.count("{") - text.count(r"\{") == text.count("}") - text.count(r"\}")
-    assert r"\textbf{28.00}" in (report / "table1.tex").read_text()
+    assert "& 28.00 " in (report / "table1.tex").read_text()
 
 
 DOCUMENT = r"""
@@ -121,7 +121,7 @@ def test_latex_compiles_without_an_overfull_box(data: Report, tmp_path: Path, pa
     score = Summary(6069.7, 6069.7, 1.0, 5123.4, 7123.4, 4, 0)
     flags = (Flag("frozen 12/50", "of its videos, some are frozen."), Flag("mixed lengths", "it has 24 and 48 frames."))
     rows = tuple(
-        replace(row, title=title, flags=flags, marks={"m1": "best", "m2": "second"},
+        replace(row, title=title, flags=flags, marks={"m1": "best", "m2": "second"}, beaten=frozenset({"m1", "m2"}),
                 scores={c.name: score for c in columns}, cost=dict.fromkeys(row.cost, 12345.6))
         for row, title in zip(data.rows, TITLES, strict=True)
     )  # fmt: skip

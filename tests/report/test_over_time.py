@@ -19,9 +19,9 @@ from bench.reporting.figures.plots import (
     COLORS,
     MARKERS,
     _plot_means,
-    add_legend,
     create_figure,
     draw_figures,
+    list_labeled_lines,
 )
 from bench.reporting.folder import ReportFolder
 from bench.store.records import Record, StoredScore
@@ -112,7 +112,7 @@ def test_points_over_fewer_videos_are_hollow_and_the_legend_counts_them(data: Re
     _, hollow = axes.get_lines()
     assert (list(hollow.get_xdata()), list(hollow.get_ydata())) == ([20], [2.0])
     assert hollow.get_markerfacecolor() == "white"
-    assert [text.get_text() for text in add_legend(axes).get_texts()] == ["Beta (2 of 3)"]
+    assert [line.get_label() for line in list_labeled_lines(axes)] == ["Beta (2 of 3)"]
 
 
 def test_a_metric_without_a_curve_does_not_hide_other_curves(data: Report, tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ import matplotlib as mpl
 
 from bench.analysis.leaderboard.report import Report
 from bench.reporting import write_report
-from bench.reporting.figures.plots import add_legend, create_figure, report_style, save_figure
+from bench.reporting.figures.plots import create_figure, list_labeled_lines, report_style, save_figure
 from bench.reporting.folder import ReportFolder
 from bench.reporting.write import label_toy_models
 from bench.store.store import Store
@@ -54,7 +54,7 @@ def test_the_legend_is_sorted_by_last_value_and_keeps_labels_with_a_leading_unde
     for label, values in {"low": [9, 1], "none": [math.nan] * 2, "_v2_final": [0, 5], "mid": [2, math.nan]}.items():
         axes.plot([1, 2], values, label=label)
     axes.plot([1, 2], [2, 3])  # without a name
-    assert [text.get_text() for text in add_legend(axes).get_texts()] == ["_v2_final", "mid", "low", "none"]
+    assert [line.get_label() for line in list_labeled_lines(axes)] == ["_v2_final", "mid", "low", "none"]
 
 
 def test_figures_label_toy_models(data: Report) -> None:

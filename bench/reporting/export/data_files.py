@@ -129,6 +129,7 @@ def tabulate_mean_scores(report: Report) -> pd.DataFrame:
 
     `frames` is "all", or "own" for the video without the shared first chunk. `compared` is false if the score is not
     comparable with those of the other models. `settings` are the metric settings that produced the model's scores.
+    `lower_bound` is true for a mean stable time that includes videos which end before they degrade.
     """
     info = report.info
     own_summaries = index_summaries(report.summary, ["own"])
@@ -140,12 +141,13 @@ def tabulate_mean_scores(report: Report) -> pd.DataFrame:
         for column in report.columns:
             metric_fields: dict[str, object] = {"metric": column.name, "unit": column.unit, "better": column.better}
             metric_fields["compared"] = row.is_compared_on(column.name)
+            metric_fields["lower_bound"] = column.name in row.lower_bounds
             metric_fields["settings"] = " | ".join(settings_labels(records, column_metric(column.name)))
             own_summary = own_summaries.get((column_name(column.name, "own"), row.method, 0))
             for frames, summary in (("all", row.scores[column.name]), ("own", own_summary)):
                 if summary is not None:
                     lines.append({**model_fields, **metric_fields, "frames": frames, **dataclasses.asdict(summary)})
-    return pd.DataFrame(lines, columns=[*SCORE_ID_COLUMNS, *STATISTIC_COLUMNS], dtype=object)
+    return pd.DataFrame(lines, columns=[*SCORE_ID_COLUMNS, *STATISTIC_COLUMNS, "lower_bound"], dtype=object)
 
 
 def tabulate_training(report: Report) -> pd.DataFrame:

@@ -29,6 +29,7 @@ from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.temporal.timelines import choose_axis_end
 from bench.analysis.temporal.windows import SLIDING_FRAMES, SLIDING_STEP
+from bench.reporting.figures.paper_layout import fit_to_paper
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.formatting import format_header, is_identical
 from bench.store.records import Record
@@ -38,14 +39,18 @@ if TYPE_CHECKING:
     import pandas as pd
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
+    from matplotlib.lines import Line2D
 
 COLORS = (
-    *("#2563eb", "#dc2626", "#059669", "#d97706", "#7c3aed", "#0891b2", "#be185d", "#65a30d"),
-    *("#475569", "#92400e", "#f472b6", "#0e7490", "#14b8a6", "#eab308", "#a78bfa", "#7f1d1d"),
+    *("#2563eb", "#dc2626", "#059669", "#e69f00", "#7c3aed", "#56b4e9", "#e377c2", "#64748b"),
+    *("#92400e", "#a3b000", "#17becf", "#be185d", "#f97316", "#a78bfa", "#155e75", "#7f1d1d"),
 )
-"""One color per model. Models that share a color have different markers."""
+"""One color per model. The first eight differ clearly in hue. Models that share a color have different markers."""
 
 MARKERS = "osD^vPX*<>p"
+
+MAX_UNMARKED_LINES = 4
+"""With more lines than this, a PDF adds markers, which also tell the lines apart in gray print."""
 
 TIMELINE_WIDTH = 9.0
 """Width of the timeline figure in inches."""
@@ -103,7 +108,7 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
     figures: dict[str, SavedFigure] = {}
 
     def save(figure: Figure, stem: str, text: str, table: str) -> None:
-        figures[stem] = save_figure(figure, stem, text, table, folder)
+        figures[stem] = save_figure(figure, stem, text, table, folder, get_highlight_label(report))
 
     with report_style():
         if report.steps:
@@ -121,7 +126,7 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
                 figure = _draw_cumulative_curves(report, column, lines)
                 save(figure, f"curve-{name}", text, "curves.csv")
                 with folder.replacing(f"curve-{name}.png") as temporary:
-                    figure.savefig(temporary, dpi=150, metadata={"Software": None}, bbox_inches="tight")
+                    figure.savefig(temporary, dpi=300, metadata={"Software": None})
         if timelines := _select_curves(report, "sliding"):
             timelines = {name: timelines[name] for name in TABLE_1 if name in timelines} or timelines
             save(
@@ -409,37 +414,50 @@ class SavedFigure:
         return self.file.replace(".svg", ".pdf")
 
 
-def save_figure(figure: Figure, stem: str, text: str, data: str, folder: ReportFolder) -> SavedFigure:
-    """Save a figure as SVG without a legend, because the page has a shared one, and as PDF with a legend."""
-    from matplotlib.patheffects import Normal
-    from matplotlib.text import Text
+def save_figure(
+    figure: Figure, stem: str, text: str, data: str, folder: ReportFolder, highlight: str = ""
+) -> SavedFigure:
+    """Save a figure as SVG for the page, which has a shared legend, and as PDF at the size of a paper's column.
 
+    `highlight` is the result of `get_highlight_label`.
+    """
     with folder.replacing(f"{stem}.svg") as temporary:
         figure.savefig(temporary, metadata=dict.fromkeys(OMITTED_METADATA[".svg"]))
-    for axes in figure.axes:
-        add_legend(axes)
-    for label in figure.findobj(Text):
-        label.set_path_effects([Normal()])  # Draws text as outlines, because embedding fonts is slow.
-    with folder.replacing(f"{stem}.pdf") as temporary:
-        figure.savefig(temporary, metadata=dict.fromkeys(OMITTED_METADATA[".pdf"]), bbox_inches="tight")
     width, height = (round(96 * inches) for inches in figure.get_size_inches())
+    lines = list_labeled_lines(figure.axes[0])
+    for line in lines if len(lines) > MAX_UNMARKED_LINES else ():
+        if line.get_marker() == "None" and line.get_color() in COLORS:
+            line.set(marker=MARKERS[COLORS.index(line.get_color()) % len(MARKERS)], markersize=3, markevery=0.15)
+    fit_to_paper(figure, lines, highlight)
+    save_pdf(figure, f"{stem}.pdf", folder)
     return SavedFigure(f"{stem}.svg", width, height, text, data)
 
 
-def add_legend(axes: Axes) -> Any:
-    """Add a legend beside the axes, sorted by each line's last value. Return None if no line has a label."""
+def save_pdf(figure: Figure, name: str, folder: ReportFolder) -> None:
+    """Save a figure as PDF at its own size. Text is drawn as outlines, because embedding fonts is slow."""
+    from matplotlib.patheffects import Normal
+    from matplotlib.text import Text
 
-    def get_last_value(line: Any) -> float:
+    for label in figure.findobj(Text):
+        label.set_path_effects([Normal()])
+    with folder.replacing(name) as temporary:
+        figure.savefig(temporary, metadata=dict.fromkeys(OMITTED_METADATA[".pdf"]), dpi=300)
+
+
+def get_highlight_label(report: Report) -> str:
+    """Return the label of the model that `--highlight` names, or ""."""
+    return format_legend_label(_find_row(report, report.highlight)) if report.highlight else ""
+
+
+def list_labeled_lines(axes: Axes) -> list[Line2D]:
+    """Return the lines that belong in a legend, the highest last value first. Of equal labels, one is kept."""
+
+    def get_last_value(line: Line2D) -> float:
         return next((value for value in reversed(line.get_ydata()) if not math.isnan(value)), -math.inf)
 
-    lines = sorted(
-        (line for line in axes.get_lines() if not UNLABELED_LINE_PATTERN.match(str(line.get_label()))),
-        key=get_last_value,
-    )[::-1]
-    if not lines:
-        return None
-    labels = [str(line.get_label()) for line in lines]  # Explicit labels may start with an underscore.
-    return axes.legend(lines, labels, loc="center left", bbox_to_anchor=(1.01, 0.5), frameon=False)
+    lines = {(line.get_label(), line.get_color()): line for line in axes.get_lines()}
+    labeled = [line for line in lines.values() if not UNLABELED_LINE_PATTERN.match(str(line.get_label()))]
+    return sorted(labeled, key=get_last_value)[::-1]
 
 
 def create_figure(width: float, height: float) -> Figure:

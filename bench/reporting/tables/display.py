@@ -6,11 +6,11 @@ import math
 from collections.abc import Sequence
 from dataclasses import replace
 
-from bench.analysis.leaderboard.columns import GUARD_METRICS, STABILITY_METRICS, STABLE_TIME, display_title
+from bench.analysis.leaderboard.columns import STABILITY_METRICS, STABLE_TIME, display_title
 from bench.analysis.leaderboard.flags import Flag
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import BLOCKS, TableRow
-from bench.analysis.temporal.stability import ModelStability
+from bench.analysis.temporal.stability import ModelStability, Outcome
 from metrics.api import MetricInfo
 
 
@@ -20,7 +20,7 @@ def arrange_for_display(report: Report) -> Report:
     if report.leads_with_stability and not report.has_column_order:
         column_order = {name: position for position, name in enumerate(STABILITY_METRICS)}
         columns.sort(key=lambda column: column_order.get(column.name, len(column_order)))
-    rows = [_drop_guard_marks(row) for row in report.rows]
+    rows = list(keep_decided_marks(report).rows)
     if report.leads_with_stability and not report.has_row_order and STABLE_TIME in {c.name for c in columns}:
         row_order = {model.row.method: position for position, model in enumerate(report.stability)}
         rows.sort(key=lambda row: (BLOCKS.index(row.block), row_order.get(row.method, len(row_order))))
@@ -37,9 +37,9 @@ def order_survival_curves(report: Report) -> list[ModelStability]:
         positions = {row.method: position for position, row in enumerate(report.rows)}
         return sorted(report.stability, key=lambda model: positions[model.row.method])
 
-    def rank(model: ModelStability) -> tuple[int, bool, float]:
-        median = math.inf if model.median_seconds is None else model.median_seconds
-        return BLOCKS.index(model.row.block), model.is_static, -median
+    def rank(model: ModelStability) -> tuple[int, bool, bool, float]:
+        seconds = model.typical_seconds if model.outcome is Outcome.DEGRADES else math.inf
+        return BLOCKS.index(model.row.block), model.is_static, model.has_other_detector, -seconds
 
     return sorted(report.stability, key=rank)
 
@@ -62,6 +62,11 @@ def find_lower_bounds(report: Report) -> set[str]:
     return {model.row.method for model in report.stability if len(model.onsets) < len(model.videos)}
 
 
-def _drop_guard_marks(row: TableRow) -> TableRow:
-    marks = {column: mark for column, mark in row.marks.items() if column not in GUARD_METRICS}
-    return replace(row, marks=marks, tied=row.tied - GUARD_METRICS)
+def keep_decided_marks(report: Report) -> Report:
+    """Return the report with marks and ties only in the columns that have a winner. Every table applies this rule."""
+    decided = {column.name for column in report.columns if report.has_winner(column.name)}
+    rows = (
+        replace(row, marks={name: mark for name, mark in row.marks.items() if name in decided}, tied=row.tied & decided)
+        for row in report.rows
+    )
+    return replace(report, rows=tuple(rows))

@@ -18,7 +18,8 @@ from typing import Any
 from bench._system.console import join_words
 from bench.analysis.broken import describe_broken_videos, fail_if_broken
 from bench.analysis.dataframes.summary import index_summaries, summarize_scores
-from bench.analysis.leaderboard.columns import display_title
+from bench.analysis.leaderboard.columns import display_title, is_stable_time
+from bench.analysis.leaderboard.footnotes import LOWER_BOUND
 from bench.analysis.scores import build_scores_table
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
 from bench.analysis.temporal.windows import VIDEO
@@ -65,7 +66,7 @@ def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo])
             shorten(strip_control_characters(record.prompt.text), PROMPT_WIDTH, placeholder="…") or "-",
             record.title,
             str(record.num_frames or "-"),
-            *(_format_number(_get_value(record, metric.name), metric.unit) for metric in columns),
+            *(_format_score(_get_value(record, metric.name), metric, [record]) for metric in columns),
             "; ".join((_describe_status(record, names), *record.flags)),
         )
         for record in map(fail_if_broken, records)
@@ -76,12 +77,15 @@ def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo])
 def format_model_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
     """Return a text table with the number of videos and the mean scores of each model."""
     columns = _select_columns(records, metrics)
+    by_method: dict[str, list[Record]] = {}
+    for record in map(fail_if_broken, records):
+        by_method.setdefault(record.method, []).append(record)
     header = ("model", "videos", "scored", "excluded", *map(format_header, columns))
     rows = [
         (
             row["title"],
             *(str(row[name]) for name in ("videos", "scored", "excluded")),
-            *(_format_number(row["mean"][metric.name], metric.unit) for metric in columns),
+            *(_format_score(row["mean"][metric.name], metric, by_method[row["method"]]) for metric in columns),
         )
         for row in summarize_models(records, metrics)
     ]
@@ -179,7 +183,8 @@ def suggest_substitutes(skipped: Mapping[str, Mapping[str, Any]]) -> list[str]:
     ]
     if flow_metrics:
         hints.append(
-            f"To score {join_words(sorted(flow_metrics))} without weights, use --flow dis (less accurate optical flow)."
+            f"To score {join_words(sorted(flow_metrics))} without weights, use --flow dis. DIS mistakes flicker for "
+            "motion, so its scores differ from RAFT's and can rank models differently."
         )
     if "clip" in skipped and not str(skipped["clip"].get("model")).startswith(HUB_PREFIX) and is_torch_installed():
         hints.append(
@@ -221,7 +226,10 @@ def _get_value(record: Record, metric: str) -> float | None:
     return score.value if score is not None else None
 
 
-def _format_number(value: float | None, unit: str) -> str:
+def _format_score(value: float | None, metric: MetricInfo, records: Sequence[Record]) -> str:
+    """Format the score or the mean score of some videos. It is a lower bound if a video ends before it degrades."""
     if value is None:
         return "-"
-    return "identical" if is_identical(value, unit) else f"{value:.4g}"
+    scores = (record.scores[metric.name] for record in records if metric.name in record.scores)
+    bound = LOWER_BOUND if is_stable_time(metric) and any(score.parts.get("capped") for score in scores) else ""
+    return "identical" if is_identical(value, metric.unit) else f"{bound}{value:.4g}"

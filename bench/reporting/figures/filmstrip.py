@@ -1,0 +1,177 @@
+"""The filmstrip for a paper: the frames of one prompt at the same times, in one row per model."""
+
+from __future__ import annotations
+
+import math
+import statistics
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from itertools import islice
+from pathlib import PurePath
+from textwrap import shorten
+from typing import TYPE_CHECKING
+
+import numpy as np
+from PIL import Image
+
+from bench._system.console import log_message
+from bench._system.resources import count_usable_cores
+from bench.analysis.leaderboard.report import Report
+from bench.errors import ConfigError, StoreError
+from bench.reporting.figures.paper_layout import COLUMN_WIDTH, FONT_SIZE
+from bench.reporting.figures.plots import create_figure, format_legend_label, report_style, save_pdf
+from bench.reporting.folder import ReportFolder
+from bench.reporting.html.previews import Previews, decode_scored_frames
+from bench.reporting.html.transcode import decode_plain_video
+from bench.store.external_videos import stated_rate
+from bench.store.records import Record
+from generators.api import Frames
+
+if TYPE_CHECKING:
+    from av import VideoFrame
+    from matplotlib.figure import Figure
+
+FILMSTRIP_FILE = "filmstrip.pdf"
+
+MAX_ROWS = 12
+"""Maximum number of models, so that the figure fits on a page."""
+
+MAX_FRAMES = 8
+ROW_HEIGHT = 0.38
+"""The number of frames per row is chosen so that a row is about this high, in inches."""
+
+LABEL_HEIGHT, GAP = 0.15, 0.025
+"""The height of a line of text and the space between frames, in inches."""
+
+DPI = 400
+
+
+def choose_filmstrip_videos(report: Report, prompt: str) -> list[Record]:
+    """Return one video per model, in the order of the table, for the seed that most models have.
+
+    Args:
+        report: The report, arranged for display.
+        prompt: The id of a prompt, a video's file name, or a part of a prompt. Empty for the first prompt that most
+            models have.
+
+    Raises:
+        ConfigError: `prompt` matches no prompt or several, or none of its videos is available.
+    """
+    finished = [record for record in report.results.records if record.status == "ok"]
+    viewable = report.results.sources.viewable_keys
+    groups: dict[tuple[str, int], dict[str, Record]] = {}
+    for record in _match_prompt(finished, prompt) if prompt else finished:
+        if record.key in viewable:
+            groups.setdefault((record.prompt_key, record.seed), {})[record.method] = record
+    if prompt and not groups:
+        raise ConfigError(f"--filmstrip {prompt}: the videos of this prompt are not on this machine")
+    videos = max(groups.values(), key=len, default={})
+    methods = [row.method for row in report.rows if row.method in videos]
+    shown = sorted(methods, key=lambda method: method != report.highlight)[:MAX_ROWS]
+    if prompt and len(shown) < len(methods):
+        log_message(f"note: the filmstrip shows {len(shown)} of {len(methods)} models. Choose them with --methods.")
+    return [videos[method] for method in methods if method in shown]
+
+
+def _match_prompt(records: Sequence[Record], query: str) -> list[Record]:
+    """Return the videos of the one prompt that a query names."""
+
+    def list_names(record: Record) -> tuple[str, ...]:
+        return record.prompt.id, record.prompt.text, PurePath(record.source).name, PurePath(record.source).stem
+
+    matches = [record for record in records if query in list_names(record)]
+    matches = matches or [record for record in records if query.casefold() in record.prompt.text.casefold()]
+    keys = {record.prompt_key for record in matches}
+    if len(keys) != 1:
+        prompts = {record.prompt_key: record.prompt for record in matches or records}.values()
+        examples = "; ".join(
+            f"{prompt.id} ({shorten(prompt.text, 50, placeholder='…')})" for prompt in islice(prompts, 5)
+        )
+        raise ConfigError(
+            f"--filmstrip {query}: matches {len(keys) or 'no'} prompts. Pass the id or some words of one prompt, "
+            f"such as: {examples}"
+        )
+    return [record for record in records if record.prompt_key in keys]
+
+
+def choose_times(ends: Sequence[float], count: int, *, whole: bool = False) -> list[float]:
+    """Return round, evenly spread times up to the last frame of the longest video, or of all if they nearly agree.
+
+    Example:
+        >>> choose_times([15.0, 15.5], 5), choose_times([1.9, 5.06], 5)
+        ([0.0, 4.0, 8.0, 11.0, 15.0], [0.0, 1.2, 2.5, 3.8, 5.0])
+    """
+    end = min(ends) if min(ends) >= 0.9 * max(ends) else max(ends)
+    scale = 1 if whole or end >= 2 * count else 10
+    return [*dict.fromkeys((np.linspace(0, math.floor(end * scale), count).round() / scale).tolist())]
+
+
+def draw_filmstrip(report: Report, videos: Sequence[Record], previews: Previews, folder: ReportFolder) -> None:
+    """Write `filmstrip.pdf`. Times are frame numbers if a video has no frame rate. A shorter video's row ends early."""
+    if not videos:
+        return
+    is_timed = all(map(stated_rate, videos))
+    rates = [video.fps if is_timed else 1.0 for video in videos]
+    ends = [(video.num_frames - 1) / rate for video, rate in zip(videos, rates, strict=True)]
+    aspect = statistics.median(video.width / video.height for video in videos)
+    times = choose_times(
+        ends, int(np.clip(round(COLUMN_WIDTH / ROW_HEIGHT / aspect), 4, MAX_FRAMES)), whole=not is_timed
+    )
+    indices = [[round(time * rate) for time in times if time <= end] for rate, end in zip(rates, ends, strict=True)]
+    with ThreadPoolExecutor(count_usable_cores()) as pool:
+        strips = pool.map(partial(_read_frames, report, previews, folder), videos, indices)
+    rows = {video.method: frames for video, frames in zip(videos, strips, strict=True) if frames}
+    if rows:
+        with report_style():
+            labels = [f"{time:g} s" if is_timed else f"#{time:g}" for time in times]
+            save_pdf(_draw_rows(report, rows, labels), FILMSTRIP_FILE, folder)
+
+
+def _read_frames(
+    report: Report, previews: Previews, folder: ReportFolder, video: Record, indices: Sequence[int]
+) -> list[Frames]:
+    """Return frames of a video, or of its preview if the video is gone. The page lists the videos that are gone."""
+    try:
+        frames = _pick_frames(decode_scored_frames(report.results.sources, video), indices)
+    except StoreError:
+        if video.key not in previews.by_key:
+            return []
+        frames = _pick_frames(
+            decode_plain_video(folder.path / previews.by_key[video.key].file, video.num_frames), indices
+        )
+    return [frames[index] for index in indices if index in frames]
+
+
+def _pick_frames(frames: Iterable[VideoFrame], indices: Collection[int]) -> dict[int, Frames]:
+    """Return the frames at some indices, no larger than the figure needs them."""
+    picked = {}
+    for index, frame in enumerate(frames):
+        if index in indices:
+            image = Image.fromarray(frame.to_ndarray(format="rgb24"))
+            image.thumbnail((round(DPI * COLUMN_WIDTH / 5), DPI), Image.Resampling.LANCZOS)
+            picked[index] = np.asarray(image)
+    return picked
+
+
+def _draw_rows(report: Report, rows: Mapping[str, Sequence[Frames]], labels: Sequence[str]) -> Figure:
+    """Draw each model's name above its frames, and the times below the last row. Coordinates are inches."""
+    pitch = (COLUMN_WIDTH + GAP) / len(labels)
+    heights = {method: (pitch - GAP) * frames[0].shape[0] / frames[0].shape[1] for method, frames in rows.items()}
+    total = sum(heights.values()) + LABEL_HEIGHT * (len(rows) + 1)
+    figure = create_figure(COLUMN_WIDTH, total)
+    axes = figure.add_axes((0, 0, 1, 1))
+    top = 0.0
+    for row in (row for row in report.rows if row.method in rows):
+        top += LABEL_HEIGHT
+        weight = "bold" if row.method == report.highlight else "normal"
+        axes.text(0, top - 0.035, format_legend_label(row), fontsize=FONT_SIZE, fontweight=weight)
+        for position, frame in enumerate(rows[row.method]):
+            extent = (position * pitch, (position + 1) * pitch - GAP, top + heights[row.method], top)
+            axes.imshow(frame, extent=extent, interpolation="none")
+        top += heights[row.method]
+    for position, label in enumerate(labels):
+        axes.text((position + 0.5) * pitch - GAP / 2, total - 0.025, label, fontsize=FONT_SIZE, ha="center")
+    axes.set(xlim=(0, COLUMN_WIDTH), ylim=(total, 0))
+    axes.set_axis_off()
+    return figure

@@ -1,0 +1,34 @@
+"""Choose the few files of a report that a paper needs."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+PAPER_FILES = {
+    "protocol.tex": "your results beside the published table",
+    "paper-table.tex": "the table, with one number per cell",
+    "survival.pdf": "how long each model lasts",
+    "window-degradation.pdf": "degradation over time",
+    "filmstrip.pdf": "frames of one prompt, with a row per model",
+    "scores.tex": "the table with confidence intervals, for an appendix",
+}
+"""The description of each candidate, by file name."""
+
+MAX_FILES = 5
+
+
+def list_paper_files(files: Collection[str]) -> dict[str, str]:
+    """Return the descriptions of at most five of a report's files, by name.
+
+    Example:
+        >>> [*list_paper_files(["curve-mawe.pdf", "filmstrip.pdf", "paper-table.tex", "scores.tex", "videos.csv"])]
+        ['paper-table.tex', 'filmstrip.pdf', 'scores.tex', 'curve-mawe.pdf']
+    """
+    chosen = {name: text for name, text in PAPER_FILES.items() if name in files}
+    if len(chosen) > MAX_FILES:
+        del chosen["window-degradation.pdf"]  # The survival chart shows the same metric.
+    curves = sorted(
+        name for name in files if name.startswith(("training.", "curve-", "window-")) and name.endswith(".pdf")
+    )
+    others = {name: "scores over time" for name in curves if name not in PAPER_FILES}
+    return dict([*chosen.items(), *others.items()][:MAX_FILES])

@@ -1,0 +1,163 @@
+r"""Write tables as LaTeX source with booktabs. This module knows nothing about scores.
+
+Example:
+    >>> table = TexTable("Speed.", ["fps ↑"], [("", [[escape_latex("my_model"), "16"]])], is_plain=True)
+    >>> print(render_tex_tables([table]))  # doctest: +ELLIPSIS
+    % \usepackage...
+    \begin{table}
+    ...
+    Method & fps $\uparrow$ \\
+    \midrule
+    my\_model & 16 \\
+    ...
+"""
+
+from __future__ import annotations
+
+import re
+import textwrap
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import zip_longest
+
+from bench._system.console import escape_text, to_one_line
+from bench.analysis.leaderboard.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, TIED
+
+PREAMBLE = r"% \usepackage[T1]{fontenc} \usepackage{booktabs,graphicx,textcomp}"
+
+HEADER_WIDTH, UNIT_WIDTH = 11, 15
+"""Characters per line of a wrapped header and of a wrapped unit."""
+
+COLUMN_CHARACTERS = 72
+"""Characters of a plain table that fit into one column of a paper in Times, if it shrinks by a tenth."""
+
+PLAIN_GAP = 1.5
+"""The space between two columns of a plain table, in characters."""
+
+_LATEX_ESCAPES = str.maketrans(
+    {
+        "\\": r"\textbackslash{}",
+        "&": r"\&",
+        "%": r"\%",
+        "$": r"\$",
+        "#": r"\#",
+        "_": r"\_",
+        "[": "{[}",  # At the start of a row, [ and * would be parsed as arguments of the preceding \\.
+        "*": "{*}",
+        "{": r"\{",
+        "}": r"\}",
+        "~": r"\textasciitilde{}",
+        "^": r"\textasciicircum{}",
+        "`": r"\textasciigrave{}",
+        "<": r"\textless{}",
+        ">": r"\textgreater{}",
+        "|": r"\textbar{}",
+        "–": "--",
+        "×": r"$\times$",
+        OWN_START: r"\textdagger{}",
+        "‡": r"\textdaggerdbl{}",
+        TIED: r"$\approx$",
+        LOWER_BOUND: r"$\geq$",
+        NOT_COMPARED: r"$\neq$",
+        "²": r"\textsuperscript{2}",
+        "↓": r"$\downarrow$",
+        "↑": r"$\uparrow$",
+    }
+)
+
+TexRow = Sequence[str]
+"""The cells of a table row, as LaTeX source."""
+
+
+class SmallPrint(tuple[str, ...]):
+    """A table row that annotates the row above it, and is therefore set closer to it."""
+
+    __slots__ = ()
+
+
+@dataclass(frozen=True)
+class TexTable:
+    """A LaTeX table. It is scaled down if it is too wide.
+
+    Attributes:
+        caption: The caption, as LaTeX source.
+        headers: The headers of all columns but the first, as plain text.
+        groups: The title and the rows of each group. An empty title is omitted.
+        notes: Sentences to write as comments above the table.
+        label: The label for references, without the prefix `tab:`.
+        units: A second row of headers, as plain text. If there is one, long headers and units are wrapped.
+        is_plain: Whether to set the table tightly, and in one column if it fits. Other tables span both columns.
+    """
+
+    caption: str
+    headers: Sequence[str]
+    groups: Sequence[tuple[str, Sequence[TexRow]]]
+    notes: Sequence[str] = ()
+    label: str = ""
+    units: Sequence[str] = ()
+    is_plain: bool = False
+
+
+def escape_latex(text: str) -> str:
+    """Escape text so that LaTeX prints it literally."""
+    return escape_text(text.replace("\n", " ")).translate(_LATEX_ESCAPES)
+
+
+def render_tex_tables(tables: Sequence[TexTable]) -> str:
+    """Render tables as LaTeX source."""
+    return f"{PREAMBLE}\n" + "\n".join("\n".join(_write_table(table)) + "\n" for table in tables)
+
+
+def _write_table(table: TexTable) -> Iterator[str]:
+    environment = "table" if table.is_plain and _estimate_width(table) <= COLUMN_CHARACTERS else "table*"
+    font, gap = (r"\footnotesize", "3pt") if environment == "table" else (r"\small", "5pt")
+    yield from (f"% {to_one_line(note)}" for note in table.notes)
+    yield rf"\begin{{{environment}}}"
+    yield rf"\centering{font}\setlength{{\tabcolsep}}{{{gap}}}"
+    yield rf"\caption{{{table.caption}}}"
+    if table.label:
+        yield rf"\label{{tab:{table.label}}}"
+    yield r"\smallskip"
+    yield r"\resizebox{\ifdim\width>\linewidth\linewidth\else\width\fi}{!}{%"
+    yield rf"\begin{{tabular}}{{@{{}}l{'r' * len(table.headers)}}}"
+    yield r"\toprule"
+    yield from (" & ".join(cells) + r" \\" for cells in _list_header_rows(table))
+    for title, rows in table.groups:
+        yield r"\midrule"
+        if title:
+            yield rf"\multicolumn{{{len(table.headers) + 1}}}{{@{{}}l}}{{\emph{{{escape_latex(title)}}}}} \\"
+        for row, below in zip_longest(rows, rows[1:]):
+            space = "[-3pt]" if isinstance(below, SmallPrint) else "[1pt]" if isinstance(row, SmallPrint) else ""
+            yield " & ".join(row) + rf" \\{space}"
+    yield r"\bottomrule"
+    yield r"\end{tabular}}"
+    yield rf"\end{{{environment}}}"
+
+
+def _list_header_rows(table: TexTable) -> Iterator[TexRow]:
+    if table.units:
+        yield ["Method", *(_stack(_wrap(header, HEADER_WIDTH), "b") for header in table.headers)]
+    else:
+        yield ["Method", *map(escape_latex, table.headers)]
+    if table.units:
+        yield ["", *(rf"{{\scriptsize {_stack(_wrap(unit, UNIT_WIDTH), 't')}}}" for unit in table.units)]
+
+
+def _wrap(header: str, width: int) -> list[str]:
+    """Split a header into lines to keep its column narrow. An arrow stays with the last word."""
+    words, arrow = (header[:-2], header[-2:]) if header.endswith((" ↑", " ↓")) else (header, "")
+    *lines, last = textwrap.wrap(words, width, break_long_words=False) or [""]
+    return [*lines, last + arrow]
+
+
+def _stack(lines: Sequence[str], anchor: str) -> str:
+    """Return a cell with several lines. `anchor` aligns its top ("t") or its bottom ("b") with the other cells."""
+    stacked = r"\\".join(map(escape_latex, lines))
+    return rf"\begin{{tabular}}[{anchor}]{{@{{}}r@{{}}}}{stacked}\end{{tabular}}" if len(lines) > 1 else stacked
+
+
+def _estimate_width(table: TexTable) -> float:
+    """Return the approximate width of a plain table in characters."""
+    headers = ["Method", *(max(_wrap(header, HEADER_WIDTH), key=len) for header in table.headers)]
+    rows = [[re.sub(r"\\[a-z]+|[\\{}$]", "", cell) for cell in row] for _, rows in table.groups for row in rows]
+    return sum(max(map(len, column)) + PLAIN_GAP for column in zip(headers, *rows, strict=True))
