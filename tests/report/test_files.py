@@ -72,12 +72,16 @@ def test_csv_holds_full_precision(report: Path, data: Report) -> None:
     assert float(lines["beta"]["peak_rss_mb"]) == 104.0
 
 
-def test_markdown_is_one_table_with_marks_counts_and_notes(report: Path) -> None:
+def test_markdown_is_one_table_with_marks_counts_and_notes(data: Report, report: Path) -> None:
     text = (report / "table1.md").read_text()
     alpha = next(line for line in text.splitlines() if line.startswith("| Alpha"))
     assert "(2 of 3)" in alpha
     assert "| 28.00 [27.00, 29.00] |" in alpha  # Three prompts cannot give a significant winner.
-    assert "<u>26.00</u>" in text
+    decided = replace(data, rows=tuple(replace(row, beaten=frozenset({"match"})) for row in data.rows))
+    assert re.findall(r"\*\*[\d.]+\*\*|<u>[\d.]+</u>", format_results_markdown(decided)) == [
+        "**28.00**",
+        "<u>26.00</u>",
+    ]
     assert "0/3 (1 failed, 1 skipped, 1 pending)" in text
     heads = text.split("\n\n")[2].splitlines()
     assert len({line.count("|") for line in heads}) == 1

@@ -195,7 +195,8 @@ def tabulate_chunks(results: Results) -> pd.DataFrame:
 
 def tabulate_video_breaks(results: Results) -> pd.DataFrame:
     """Return `breaks.csv`: every break. Within a video, the most confident break comes first."""
-    return join_video_columns(results, results.breaks, ["method", "prompt", "seed", *FIELDS, *VIDEO_ID_COLUMNS])
+    columns = ["method", "prompt", "seed", *FIELDS, *VIDEO_ID_COLUMNS, "label"]
+    return join_video_columns(results, results.breaks, columns)
 
 
 def tabulate_worst_windows(report: Report) -> pd.DataFrame:

@@ -57,11 +57,6 @@ def find_shared_flags(rows: Sequence[TableRow]) -> list[Flag]:
     return [flag for flag in first if others and all(flag in flags for flags in others)]
 
 
-def find_lower_bounds(report: Report) -> set[str]:
-    """Return the models whose mean stable time is a lower bound, because a video ends before it degrades."""
-    return {model.row.method for model in report.stability if len(model.onsets) < len(model.videos)}
-
-
 def keep_decided_marks(report: Report) -> Report:
     """Return the report with marks and ties only in the columns that have a winner. Every table applies this rule."""
     decided = {column.name for column in report.columns if report.has_winner(column.name)}

@@ -17,9 +17,9 @@ from dataclasses import replace
 
 from bench._system.console import join_words
 from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS, UNKNOWN_HARDWARE
+from bench.analysis.leaderboard.caveats import write_caveats
 from bench.analysis.leaderboard.columns import DEGRADATION, STABLE_TIME
 from bench.analysis.leaderboard.footnotes import NOT_COMPARED, NoteKind
-from bench.analysis.leaderboard.ranking import write_caveats
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.sources import STORED_LABELS
