@@ -135,7 +135,9 @@ def _is_svi_schedule(prompts: str | Sequence[str], sources: Sequence[DiscoveredV
     videos = [Path(video) for source in sources for video in source.videos]
     if all(SVI_VIDEO_NAME.fullmatch(video.stem) for video in videos):
         return True
-    if all(count % len(schedule) == 0 for count in Counter(video.parent for video in videos).values()):
+    per_argument = [len(source.videos) for source in sources]
+    per_folder = list(Counter(video.parent for video in videos).values())  # The shell may have expanded a glob.
+    if any(all(count % len(schedule) == 0 for count in counts) for counts in (per_argument, per_folder)):
         return False
     if Path(str(prompts)).name == SVI_FILE:
         return True

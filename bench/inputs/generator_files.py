@@ -69,6 +69,8 @@ def read_generator_file(file: Path, one_video: bool) -> Schedule:
         return parse_ditctrl_config(document, name)
     if one_video and (assignment := _SVI_ASSIGNMENT.match(text)):
         (_, prompts), *_ = parse_json(text[assignment.end() :], name)
+        if not (isinstance(prompts, list) and all(isinstance(prompt, str) for prompt in prompts)):
+            return ()
         return tuple(replace(segment, generator=Generator.SVI) for segment in _parse_prompts(prompts, name))
     first_line = _BLOCK_LINE.match(text.lstrip(PADDING_CHARS))
     if first_line and re.match(r"0\b", first_line["blocks"]):

@@ -6,7 +6,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import combinations
+from itertools import combinations, pairwise
 from typing import Literal, TypeVar
 
 from bench.inputs.file_names import extract_alphanumerics, tokenize_name
@@ -117,7 +117,8 @@ def _pair_by_ids(videos: VideoNames, cells: Sequence[str], texts: Sequence[str])
     for tokens in map(tokenize_name, videos.names):
         spans = [(a, b) for a, b in combinations(range(len(tokens) + 1), 2) if " ".join(tokens[a:b]) in prompt_by_key]
         start, stop = max(spans, key=lambda span: span[1] - span[0], default=(0, 0))
-        trailing_numbers = [token for token in tokens[stop:] if token.isdecimal()]
+        trailing = pairwise(("", *tokens[stop:]))
+        trailing_numbers = [token for label, token in trailing if token.isdecimal() and label != "frames"]
         prompts.append(prompt_by_key.get(" ".join(tokens[start:stop]), ""))
         seeds.append(trailing_numbers[0] if len(trailing_numbers) == 1 else "")
         before, after = tokens[:start], tokens[stop:]

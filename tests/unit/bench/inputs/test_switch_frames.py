@@ -177,6 +177,19 @@ def test_an_assignment_with_one_video_per_prompt_stays_a_list():
     assert [prompt.texts for prompt in prompts] == [(STORY[0],), (STORY[1],)]
 
 
+def test_an_assignment_of_several_schedules_is_an_ordinary_list():
+    (prompt,) = plan(film("m/0.mkv", 170), prompts=save("prompt.txt", f"prompts = {[STORY[:2], STORY[2:4]]}"))
+    assert (prompt.texts, prompt.switch_frames) == (tuple(STORY[:2]), (160,))
+
+
+def test_ditctrl_output_folders_select_their_files():
+    for name, num_frames in (("fox", 145), ("red_kite", 161)):
+        save(f"cases/{name}.yaml", DITCTRL.format(settings="").replace("fox", name))
+        film(f"outputs/{name}/MultiPrompt_frames{num_frames}.mkv", 2)
+    videos = collect(["outputs/*/*.mkv"], "cases", "")
+    assert [(video.prompt, video.seed) for video in videos] == [("A fox sleeps.", ""), ("A red_kite sleeps.", "")]
+
+
 def test_svi_files_are_never_executed():
     listed = save("prompt.txt", "prompts = [open('ran', 'w').name, 'a fox']")
     with pytest.raises(ConfigError, match=r"prompt\.txt, line 1"):
