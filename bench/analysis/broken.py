@@ -21,7 +21,7 @@ from bench._system.console import join_words, to_one_line
 from bench.analysis.leaderboard.inline_code import without_backticks
 from bench.store.records import Record, StoredScore
 from metrics.aggregation.drift import DRIFTS
-from metrics.api import MetricInfo, Score
+from metrics.api import MetricInfo, Part, Score
 from metrics.content import KINDS
 
 ScoreT = TypeVar("ScoreT", Score, StoredScore)
@@ -30,7 +30,7 @@ COLLAPSE = 3.0
 """The highest severity of degradation."""
 
 FAILED_VALUES = {"degradation": COLLAPSE, "stable_time": 0.0}
-FAILED_PARTS = {"onset_frame": 0, "onset_seconds": 0.0, "capped": False, "kinds": "", "notes": ""}
+FAILED_PARTS: Mapping[str, Part] = {"onset_frame": 0, "onset_seconds": 0.0, "capped": False, "kinds": "", "notes": ""}
 FAILED_SAMPLES = {"severity": COLLAPSE, "degraded": 1.0}
 """The values, parts and series values of a video that has collapsed at its first frame."""
 

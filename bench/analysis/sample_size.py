@@ -3,6 +3,8 @@
 Example:
     >>> describe_prompts_needed(difference=0.5, std=1.0, prompts=12, tests=1)
     'about 37 prompts (a rough estimate: 16 to 710)'
+    >>> describe_prompts_needed(difference=0.01, std=1.0, prompts=50, tests=1)
+    'more than 10,000 prompts'
     >>> describe_prompts_needed(difference=0.3, std=1.0, prompts=4, tests=3)
     'about 130 prompts (a rough estimate: 19 or more, and there may be no difference)'
 """
@@ -20,6 +22,9 @@ RANGE_CONFIDENCE = 0.8
 
 MIN_PILOT_PROMPTS = 3
 """With fewer prompts, the variance of the differences is too uncertain for any estimate."""
+
+MAX_STATED_PROMPTS = 10_000
+"""A difference that needs more prompts is practically 0, so larger numbers are not printed."""
 
 
 class PromptEstimate(NamedTuple):
@@ -60,8 +65,10 @@ def describe_prompts_needed(difference: float | None, std: float | None, prompts
 
 def format_estimate(estimate: PromptEstimate) -> str:
     """Return an estimate in words, with its range."""
+    if estimate.prompts > MAX_STATED_PROMPTS:
+        return f"more than {MAX_STATED_PROMPTS:,} prompts"
     needed, low = _format_count(estimate.prompts), _format_count(estimate.low)
-    high = estimate.high and _format_count(estimate.high)
+    high = _format_count(estimate.high) if estimate.high and estimate.high <= MAX_STATED_PROMPTS else ""
     if high == low:
         return f"about {needed} prompts (a rough estimate)"
     spread = f"{low} to {high}" if high else f"{low} or more, and there may be no difference"

@@ -183,9 +183,6 @@ def can_read_series(info: MetricInfo, score: StoredScore) -> bool:
     return score.version.split("+")[0] in (info.version, *info.same_series)
 
 
-_can_read_series = can_read_series
-
-
 def _describe_unreadable_series(records: Sequence[Record], info: MetricInfo) -> list[str]:
     """Return a note that names the models whose series come from an incompatible version, if there are any."""
     scores = [(record.title, record.scores[info.name]) for record in records if info.name in record.scores]

@@ -16,7 +16,7 @@ from bench import compare
 from bench.analysis.regression.gate import CompareOptions
 from bench.analysis.regression.power import DEFAULT_LOSSES, analyze_power
 from bench.analysis.regression.runs import NO_BREAKS_NOTE, open_versions
-from bench.analysis.stats.significance import detectable_difference, paired_tests
+from bench.analysis.stats.significance import detectable_difference, paired_tests, prompts_needed
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting.tables.comparison import (
@@ -200,6 +200,15 @@ def test_too_few_prompts_do_not_pass_silently(tmp_path: Path) -> None:
     summary = summarize_comparison(compare(f"{few}:a", f"{few}:b"))
     assert summary == f"3 prompts cannot tell whether {few}:b is worse or better on Wobble."
     assert compare(f"{few}:a", f"{few}:a").passed  # nothing changed at all
+
+
+def test_an_undecided_difference_gets_the_number_of_prompts_that_would_decide_it(old: Path, tmp_path: Path) -> None:
+    new = write_scored_run(tmp_path / "new", {"ours": (10.4 + 2 * SPREAD).tolist()})
+    comparison = compare(old, new)
+    needed = prompts_needed(0.4, SPREAD.std(ddof=1), 1)
+    assert (comparison.rows[0].verdict, comparison.rows[0].prompts_needed) == ("no difference shown", needed)
+    assert f"about {needed} prompts" in list_comparison_notes(comparison)[1]
+    assert compare(old, old).rows[0].prompts_needed is None
 
 
 def test_a_relative_margin_of_a_zero_mean_does_not_fail_an_equal_run(tmp_path: Path) -> None:
