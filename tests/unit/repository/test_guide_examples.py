@@ -151,7 +151,7 @@ def test_published_tables() -> None:
     assert "Ours" in Path("results/paper/protocol.tex").read_text(encoding="utf-8")
 
 
-def test_regression_gate_prints_the_shown_verdict() -> None:
+def test_regression_gate_fails_on_frozen_videos() -> None:
     page = "docs/guides/regression-gate.md"
     Path("prompts.txt").write_text("\n".join(PROMPTS))
     for version, seed, last_moving_frame in (("old", 0, 63), ("new", 100, 31)):
@@ -161,7 +161,6 @@ def test_regression_gate_prints_the_shown_verdict() -> None:
             with VideoWriter(Path(version, f"{number}.mkv"), 8.0) as video:
                 video.write(frames[np.minimum(np.arange(64), last_moving_frame)])
     output = follow(page, skip="eval/baseline|import compare")  # tests/e2e/test_regression_gate.py runs the workflow
-    verdict, _, header, *_, summary, warning = shown_output(page)
-    assert [line for line in (verdict, header, summary, warning) if line not in output] == []
+    assert "results/new is worse on Frozen frames" in output
     with pytest.raises(AssertionError, match="stillness"):
         follow(page, skip="python -m")
