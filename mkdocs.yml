@@ -61,6 +61,7 @@ nav:
   - Guides:
       - guides/score-your-videos.md
       - guides/match-prompts.md
+      - guides/prompt-switches.md
       - guides/read-the-report.md
       - guides/published-tables.md
       - guides/coming-from-vbench.md

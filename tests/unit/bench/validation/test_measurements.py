@@ -239,7 +239,7 @@ def test_committed_cards_are_up_to_date():
 def test_breaks_card_renders_with_the_current_thresholds():
     faults = pd.DataFrame({"fault": "freeze", "strength": [3, 6], "on_time": [False, True], "detected": True})
     alarms = pd.DataFrame([{"videos": "clean toy videos", "minutes": 2.0, **dict.fromkeys(breaks.KINDS, 1)}])
-    card = render_card(faults, alarms, pd.DataFrame())
+    card = render_card(faults, alarms)
     assert "| freeze (3, 6 frames) | freeze | 0% | 100% | 100% |" in card
-    assert f"| cut: {breaks.KINDS['cut']} | 0.5 |" in card
+    assert "| clean toy videos | 2 | 1 | 1 | 1 | 1 | 1 |" in card
     assert f"by {breaks.KEYFRAME_MARGIN:g} gray levels" in card
