@@ -117,6 +117,6 @@ def test_missing_weights_suggest_a_weightless_setting() -> None:
         "seams": StoredScore(None, status="skipped", settings={"flow": "raft_large", "clip_model": "ViT-B-32"}),
     }
     new_record = Record("a", "ours", "Ours", Prompt("p1", "a ball"), 0, "ok", num_frames=20, scores=lost)
-    assert suggest_weightless_options([new_record]) == [
-        "To score mawe and seams without weights, use --flow dis (less accurate optical flow).",
-    ]
+    flow, clip = suggest_weightless_options([new_record])
+    assert flow.startswith("To score mawe and seams without weights, use --flow dis.")
+    assert "--set metrics.clip.model=hub:google/siglip" in clip
