@@ -151,7 +151,8 @@ def test_external_model_of_another_length_is_not_ranked(workdir: Path, capsys: p
     output = capsys.readouterr().out
     lengths = "15 frames (Long) or 12 frames (Ours)"
     assert f"Long and Ours cannot be compared: the videos have {lengths}; pass --frames 12 to `report`" in output
-    assert Path(output.partition("For a paper: ")[2].splitlines()[0]).read_text().count("Long") > 0
+    assert output.splitlines()[-1].startswith("For a paper, take paper-table.tex, ")
+    assert "Long" in Path("out/report/paper-table.tex").read_text()
     with Path("out/report/table1.csv").open() as file:
         flags = {row["title"]: (row["flags"], row["ranked"]) for row in csv.DictReader(file)}
     assert flags["Long"] == ("other length", "False")

@@ -15,6 +15,7 @@ from bench.reporting import write_report
 from bench.reporting.figures.survival_chart import choose_survival_axis, trace_survival
 from bench.reporting.tables.display import arrange_for_display, find_shared_flags, order_survival_curves
 from bench.reporting.tables.latex import format_results_latex, format_scores_latex
+from bench.reporting.templates import format_results_markdown
 from bench.reporting.terminal.summary import format_summary
 from bench.store.external_videos import ASSUMED_RATE_FLAG, truncation_flag
 from bench.store.records import StoredScore
@@ -125,6 +126,7 @@ def test_stable_time_is_a_restricted_mean_if_lengths_differ_and_every_format_mar
     report = make_report(info, [*records[:4], *(replace(record, num_frames=120) for record in records[4:])])
     assert report.rows[0].scores["stable_time"].mean == pytest.approx(40.5)
     assert "≥ 40.50" in format_summary(report)
+    assert "≥ 40.50" in format_results_markdown(report)
     assert r"$\geq$\,40.50" in format_scores_latex(report)
 
 
@@ -139,6 +141,7 @@ def test_scores_of_another_version_variant_or_checkpoint_are_never_ranked_with_t
     failing = [stability_scores(2.0)] * 8
     report = stability_report({"other": [other] * 8, "a": failing, "b": failing}, sort=sort)
     assert [row.method for row in arrange_for_display(report).rows] == ["a", "b", "other"]
+    assert order_survival_curves(report)[-1].row.method == "other"
     assert "other" not in {*report.comparisons["first"], *report.comparisons["second"]}
     assert not any(report.has_winner(column.name) for column in report.columns)
     assert report.caveats[0].startswith("Other cannot be compared on Degradation, Stagnation and Stable time: ")
@@ -337,7 +340,7 @@ def test_the_page_states_a_note_on_all_models_once_and_shows_curves_per_window_f
     page = (folder / "index.html").read_text()
     visible = page.partition('<section id="details">')[0]
     assert visible.count(truncation_flag(NUM_FRAMES)) == 1
-    assert re.findall(r'<section id="(\w+)"', visible) == ["survival", "compare", "table", "curves"]
+    assert re.findall(r'<section id="(\w+)"', visible) == ["survival", "compare", "table", "curves", "paper"]
     assert "window-degradation.svg" in visible
 
 

@@ -10,7 +10,6 @@ import pandas as pd
 
 from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import significant_pairs
-from bench.analysis.leaderboard import outcomes
 from bench.analysis.leaderboard.columns import ONSET_METRICS, display_title
 from bench.analysis.leaderboard.footnotes import LOWER_BOUND
 from bench.analysis.leaderboard.outcomes import (
@@ -21,7 +20,6 @@ from bench.analysis.leaderboard.outcomes import (
     format_length,
     format_time_range,
     parenthesize,
-    summarize_outcome,
 )
 from bench.analysis.leaderboard.ranking import describe_tested_prompts, describe_unranked, plan_prompts
 from bench.analysis.leaderboard.rows import TableRow
@@ -53,10 +51,9 @@ def write_headline(
         return tuple(filter(None, (*_describe_only_model(models[0]), remarks)))
     # A model that is unranked for frozen videos would hold up trivially. `describe_failures` names it.
     flawless = [m for m in models if m.outcome is Outcome.HOLDS and not m.is_static and not m.row.broken]
+    total = sum(row.block == "systems" for row in rows)
     lines = [
-        _describe_flawless(flawless, sum(row.block == "systems" for row in rows))
-        if flawless
-        else _describe_longest(models),
+        _describe_flawless(flawless, total) if flawless else _describe_longest(models),
         describe_failures(rows, models),
         _describe_certainty(models, columns, comparisons),
     ]
@@ -205,12 +202,3 @@ def _describe_significant_pairs(pairs: pd.DataFrame, column: MetricInfo, titles:
     leader = max((method for method in titles if method in beaten), key=lambda method: len(beaten[method]))
     losers = join_words(beaten[leader]) if len(beaten[leader]) <= MAX_NAMED else f"{len(beaten[leader])} models"
     return f"{prompts}, {titles[leader]} is significantly better than {losers} in {quantity}."
-
-
-def describe_outcome(model: ModelStability) -> str:
-    """Return a model's outcome in a few words, for a table."""
-    return summarize_outcome(model).verdict
-
-
-count_videos = outcomes._count_videos
-name_kinds = outcomes.name_kinds

@@ -16,7 +16,6 @@ import pandas as pd
 
 from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import holm_family_size, significant_pairs
-from bench.analysis.leaderboard.caveats import write_caveats as write_caveats
 from bench.analysis.leaderboard.columns import GUARD_METRICS, display_title, is_stable_time
 from bench.analysis.leaderboard.flags import (
     FlagKind,

@@ -21,6 +21,7 @@ from bench.reporting.figures.plots import (
     create_figure,
     describe_cut_videos,
     format_legend_label,
+    get_highlight_label,
     get_method_style,
     report_style,
     save_figure,
@@ -35,9 +36,11 @@ if TYPE_CHECKING:
 MAX_BANDS = 4
 """Maximum number of models whose confidence bands share one panel. With more models, each gets its own panel."""
 
-PANEL_COLUMNS = 4
-PANEL_INCHES = (2.1, 1.45)
-PANEL_TITLE_LENGTH = 26
+MAX_NARROW_PANELS = 10
+"""Up to this many panels stand in pairs, in one column of a paper. More panels stand in rows of four."""
+
+PANEL_INCHES = (2.1, 1.05)
+PANEL_TITLE_LENGTH = 22
 """Characters that fit above one panel. A longer title is wrapped."""
 
 MAX_TICKS = 8
@@ -104,7 +107,7 @@ def draw_survival(report: Report, folder: ReportFolder) -> SavedFigure:
     with report_style():
         figure = _draw_overlay(report) if len(report.stability) <= MAX_BANDS else _draw_panels(report)
         text = "Fraction of videos that have not yet degraded, over time"
-        return save_figure(figure, "survival", text, "survival.csv", folder)
+        return save_figure(figure, "survival", text, "survival.csv", folder, get_highlight_label(report))
 
 
 def _extend_to_end(model: ModelStability) -> list[SurvivalStep]:
@@ -151,18 +154,19 @@ def _draw_overlay(report: Report) -> Figure:
 
 
 def _draw_panels(report: Report) -> Figure:
-    panel_rows = math.ceil(len(report.stability) / PANEL_COLUMNS)
+    columns = 2 if len(report.stability) <= MAX_NARROW_PANELS else 4
+    panel_rows = math.ceil(len(report.stability) / columns)
     height = PANEL_INCHES[1] * panel_rows + 0.4
-    figure = create_figure(PANEL_INCHES[0] * PANEL_COLUMNS, height)
-    figure.subplots_adjust(left=0.09, right=0.98, bottom=0.5 / height, top=1 - 0.35 / height, hspace=0.6, wspace=0.12)
+    figure = create_figure(PANEL_INCHES[0] * columns, height)
+    figure.subplots_adjust(left=0.09, right=0.98, bottom=0.5 / height, top=1 - 0.35 / height, hspace=1.0, wspace=0.12)
     rows = {row.method: row for row in report.rows}
     for position, model in enumerate(order_survival_curves(report)):
-        axes = figure.add_subplot(panel_rows, PANEL_COLUMNS, position + 1)
+        axes = figure.add_subplot(panel_rows, columns, position + 1)
         _plot_curve(axes, report, model, None)
         _format_axes(axes, report)
         title = textwrap.fill(format_legend_label(rows[model.row.method]), PANEL_TITLE_LENGTH)
         axes.set_title(title, fontsize=8, pad=4, y=1.0)
-        axes.tick_params(labelleft=position % PANEL_COLUMNS == 0, labelsize=8)
+        axes.tick_params(labelleft=position % columns == 0, labelsize=8)
     figure.supxlabel(_label_time_axis(report), fontsize=9)
     figure.supylabel("videos not yet degraded", fontsize=9)
     return figure

@@ -11,6 +11,7 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.stats.survival import SurvivalStep
 from bench.reporting.tables import latex
 from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.tables.tex_source import render_tex_tables
 
 
 def tabulate_survival(report: Report) -> pd.DataFrame:
@@ -30,4 +31,4 @@ def format_stability_latex(report: Report) -> str:
     by_name = {column.name: column for column in displayed.columns}
     columns = [by_name[name] for name in STABILITY_METRICS if name in by_name]
     columns = [replace(column, title=f"{column.title} ({column.unit})") for column in columns]
-    return latex.render_tex_tables([latex.build_score_table(replace(displayed, columns=tuple(columns)), "stability")])
+    return render_tex_tables([latex.build_score_table(replace(displayed, columns=tuple(columns)), "stability")])

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from bench.analysis.leaderboard.columns import display_title
 from bench.analysis.leaderboard.outcomes import parenthesize
 from bench.analysis.leaderboard.report import Report, build_short_report
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.results import Results
 from bench.analysis.sources import gather
+from bench.analysis.temporal.segments import build_segment_tables
 from bench.reporting.tables.display import arrange_for_display, select_scored_columns
-from bench.reporting.tables.formatting import REFERENCE_TITLES, format_header, format_score
+from bench.reporting.tables.formatting import REFERENCE_TITLES, format_header, format_score, format_value
 from bench.reporting.terminal.text_table import format_text_table
 from bench.store.store import Store
 from metrics.api import MetricInfo
@@ -47,7 +49,21 @@ def format_summary(report: Report) -> str:
     if hidden := len(metrics) - len(visible_metrics):
         lines.append(f"{hidden} more {'metric is' if hidden == 1 else 'metrics are'} in the report.")
     lines += [*report.unscored_notes, report.detector]
-    return "\n\n".join(filter(None, ("\n".join(filter(None, lines)), "\n".join(report.headline))))
+    blocks = ("\n".join(filter(None, lines)), _format_segments(report), "\n".join(report.headline))
+    return "\n\n".join(filter(None, blocks))
+
+
+def _format_segments(report: Report) -> str:
+    """Return the first table per prompt segment, or "" if no prompt changes or no series were read."""
+    table = next(iter(build_segment_tables(report.results)), None)
+    if table is None:
+        return ""
+    rows = [
+        (row.title, *(format_value(summary.mean, table.metric.unit) for summary in table.means[row.method]))
+        for row in report.rows
+        if row.ok
+    ]
+    return format_text_table([(f"{display_title(table.metric)} per prompt", *table.headers), *rows])
 
 
 def _choose_columns(columns: Sequence[MetricInfo]) -> list[MetricInfo]:
