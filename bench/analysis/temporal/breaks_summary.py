@@ -15,7 +15,7 @@ from types import MappingProxyType
 import numpy as np
 
 from bench._system.console import join_words
-from bench.analysis.leaderboard.ranking import MAX_NAMED_MODELS
+from bench.analysis.leaderboard.names import MAX_NAMED_MODELS
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.results import Results
 from bench.analysis.temporal.breaks import CUT_DETECTORS, DRIFTS

@@ -28,6 +28,8 @@ from metrics.continuity.seams import LUMA_WEIGHTS, Seams, seam_contrasts
 from metrics.features import frame_statistics
 from metrics.motion.mawe import Mawe
 
+NO_VALUE_REASON = "the video has no switch of this kind, or its stored scores lack the details"
+
 
 @dataclass(frozen=True)
 class SwitchColumn:
@@ -173,7 +175,7 @@ def _add_score(column: SwitchColumn, record: Record, switches: Switches) -> Reco
     if record.status != "ok" or source is None:
         return record
     value = column.compute(record, source, switches) if source.series else None
-    reason = "" if value is not None else source.reason or "the video has no such prompt switch"
+    reason = "" if value is not None else source.reason or NO_VALUE_REASON
     score = replace(source, value=value, parts={}, series={}, reason=reason)  # keeps the version and settings
     return replace(record, scores={**record.scores, column.info.name: score})
 

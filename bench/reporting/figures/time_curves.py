@@ -19,6 +19,7 @@ from bench.reporting.figures.plots import (
     cut_long_videos,
     escape_label,
     format_legend_label,
+    get_highlight_label,
     get_method_style,
     group_curves,
     report_style,
@@ -62,7 +63,9 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
                 continue
             text = f"{metric.title} per time window, by model"
             stem = f"window-{name}"
-            figures[stem] = save_figure(draw(report, metric, lines), stem, text, DATA_FILE, folder)
+            figures[stem] = save_figure(
+                draw(report, metric, lines), stem, text, DATA_FILE, folder, get_highlight_label(report)
+            )
     return figures
 
 

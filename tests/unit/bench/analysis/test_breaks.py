@@ -202,7 +202,7 @@ def test_the_report_links_breaks_and_summarizes_them(tmp_path: Path) -> None:
     assert "Ours: all 3 videos have cuts." in page.read_text("utf-8")
     rows = (page.parent / "breaks.csv").read_text("utf-8").splitlines()
     assert rows[1].startswith("ours,fox,0,30,3.75,cut,")
-    assert rows[1].endswith(f".mkv,{PROMPTS[0].text}")  # the user's own file name and prompt
+    assert rows[1].endswith(f".mkv,{PROMPTS[0].text},cut")  # the user's own file name and prompt
     assert len(rows) == 4
 
 
