@@ -20,7 +20,7 @@ from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.results import Results
 from bench.analysis.temporal.breaks import CUT_DETECTORS, DRIFTS
 from bench.analysis.temporal.breaks_table import first_breaks
-from bench.analysis.temporal.onset_breaks import DEGRADATION
+from bench.analysis.temporal.onset_breaks import DEGRADATION, STAGNATION
 
 MISSED_CUT = "missed cut"
 """A separate kind of break for cuts in videos in which the table's cut detector found no cut."""
@@ -39,7 +39,6 @@ VERBS: Mapping[str, tuple[str, str]] = MappingProxyType(
         "text": ("drifts away from its prompt", "drift away from their prompt"),
         "identity": ("changes its subject", "change their subject"),
         "flash": ("has flashes", "have flashes"),
-        "stagnation": ("stagnates", "stagnate"),
     }
 )
 """The singular and plural verb phrase for each kind of break."""
@@ -53,7 +52,7 @@ def describe_breaks(results: Results, rows: Sequence[TableRow]) -> tuple[str, ..
 
     Examples are "9 of 11 models jump at seams in most of their videos." and "B: 12 of 24 videos have cuts." Models with
     the same finding share a sentence. The headline may show only one sentence, which must not single out one of them.
-    Degraded and broken videos are left out, because the sentences on stability describe them.
+    Degraded, stagnant and broken videos are left out, because the sentences on stability describe them.
     """
     titles = {metric.name: metric.title for metric in results.info.metrics}
     detector = next((name for name in CUT_DETECTORS if name in titles), "")
@@ -62,8 +61,9 @@ def describe_breaks(results: Results, rows: Sequence[TableRow]) -> tuple[str, ..
 
     # The time of the first break, by method, kind and video.
     onsets: dict[str, dict[str, dict[int, float]]] = {method: {} for method in models}
-    breaks = results.breaks[results.breaks["method"].isin(models)]
-    for event in first_breaks(breaks[(breaks["metric"] != DEGRADATION) & (breaks["kind"] != "broken")]).itertuples():
+    breaks = results.breaks
+    is_about_stability = breaks["metric"].isin([DEGRADATION, STAGNATION]) | (breaks["kind"] == "broken")
+    for event in first_breaks(breaks[breaks["method"].isin(models) & ~is_about_stability]).itertuples():
         cut_count = results.records[event.video].scores.get(detector)
         kind = MISSED_CUT if event.kind == "cut" and cut_count and cut_count.value == 0 else event.kind
         onsets[event.method].setdefault(kind, {})[event.video] = event.seconds
@@ -116,6 +116,6 @@ def _format_predicate(kind: str, onsets: Sequence[float]) -> str:
     """Return the verb phrase for a kind of break. Drifts also get their median onset time."""
     verb = VERBS[kind][len(onsets) > 1]
     onset = float(np.median(onsets))
-    if kind not in (*DRIFTS, "stagnation") or not math.isfinite(onset):
+    if kind not in DRIFTS or not math.isfinite(onset):
         return verb
     return f"{verb} after {onset:.1f} s" if round(onset) else f"{verb} from the start"

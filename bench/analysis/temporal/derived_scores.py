@@ -164,13 +164,20 @@ def with_breaks(
 
 
 def with_noise_and_blur(record: Record) -> Record:
-    """Add the scores noise and blur. Return the record unchanged if `EXPOSURE` lacks their series."""
+    """Add the scores noise and blur. Return the record unchanged if `EXPOSURE` lacks their series.
+
+    Both depend on the scene, so they end at the first prompt switch. Until then, every model shows the same scene.
+    """
     score = record.scores.get(EXPOSURE)
     if score is None or any(not score.series.get(name) for name in EXPOSURE_SERIES.values()):
         return record
+    stop = min(Switches.of(record).frames, default=None)
     means = {
         metric.name: StoredScore(
-            mean_or_none(score.series[name]), version=score.version, settings=score.settings, profile=score.profile
+            mean_or_none(score.series[name][:stop]),
+            version=score.version,
+            settings=score.settings,
+            profile=score.profile,
         )
         for metric, name in EXPOSURE_SERIES.items()
     }

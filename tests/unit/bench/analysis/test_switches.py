@@ -11,6 +11,7 @@ from bench.analysis.results import Results
 from bench.analysis.sources import gather
 from bench.analysis.temporal.breaks import find_breaks
 from bench.analysis.temporal.breaks_table import build_breaks_table
+from bench.analysis.temporal.derived_scores import with_noise_and_blur
 from bench.analysis.temporal.segments import build_segment_tables, find_common_switches
 from bench.analysis.temporal.switch_scores import with_switch_scores
 from bench.analysis.temporal.switches import Switches
@@ -178,6 +179,13 @@ def test_the_model_that_obeys_wins_and_keeps_its_published_score(run):
         "ignores": [],
         "obeys": ["cuts_made"],
     }
+
+
+def test_noise_and_blur_ignore_the_scenes_that_later_prompts_request():
+    series = {"noise": [1.0] * 32 + [4.0] * 64, "edge_width": [1.0] * NUM_FRAMES}
+    scores = {"exposure": StoredScore(0.0, series=series)}
+    noise = [with_noise_and_blur(video(scores, p)).scores["noise"].value for p in (schedule(), Prompt("p", "p"))]
+    assert noise == [1.0, 3.0]
 
 
 def test_the_gate_passes_requested_cuts_and_fails_other_cuts_and_ignored_requests(run):
