@@ -16,6 +16,8 @@ from tests.browser.test_stability_in_chromium import center, texts
 from tests.report.sample import write_video
 from tests.report.stable_runs import stability_run, stability_scores
 
+pytestmark = pytest.mark.slow
+
 CHANGES = (TextChange(8, "<b>dusk</b>"), TextChange(16, "a city"))
 PROMPT = Prompt("p0", "noon", changes=CHANGES, cuts=(17,), exact_switches=(9, 17))
 

@@ -188,6 +188,7 @@ def test_noise_and_blur_ignore_the_scenes_that_later_prompts_request():
     assert noise == [1.0, 3.0]
 
 
+@pytest.mark.slow
 def test_the_gate_passes_requested_cuts_and_fails_other_cuts_and_ignored_requests(run):
     def failures(old, new, **options):
         return set(compare(f"{run.path}:{old}", f"{run.path}:{new}", **options).failures)
