@@ -79,7 +79,7 @@ class VideoScores(dict[str, Score]):
         return plot_curves({label: [self.over_time(metric)]}, self._metrics[metric].info, ax)
 
     def __repr__(self) -> str:
-        return self.to_dataframe().to_string(index=False, na_rep="-", float_format="{:.4g}".format)
+        return str(self.to_dataframe().to_string(index=False, na_rep="-", float_format="{:.4g}".format))
 
     def _repr_html_(self) -> str:
         return str(self.to_dataframe().to_html(index=False, na_rep="-", float_format="{:.4g}".format))

@@ -20,7 +20,7 @@ from typing import Any
 
 from bench._system.console import escape_text
 from bench.analysis.sources import Sources
-from bench.reporting.tables.latex import escape_latex
+from bench.reporting.tables.tex_source import escape_latex
 from bench.reporting.templates import escape_markdown
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
