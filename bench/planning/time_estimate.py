@@ -33,7 +33,7 @@ from metrics.motion.motion_drift import MotionDrift
 from metrics.runtime.availability import is_torch_installed
 from metrics.vbench.dynamic_degree import SAMPLED_FPS, DynamicDegree, VBenchFlow, sampling_step
 
-ENCODING_SECONDS, UPDATE_SECONDS = 2.8, 0.45
+ENCODING_SECONDS, UPDATE_SECONDS = 4.5, 0.45
 """CPU seconds of RAFT per frame pair at 720 x 720: for the encoders, and for each refinement iteration.
 
 They were measured on an AMD EPYC (Zen 3). The time is roughly proportional to the number of pixels.

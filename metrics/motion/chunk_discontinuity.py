@@ -43,8 +43,8 @@ PAIRS_PER_CHUNK = 12
 class ChunkDiscontinuity(VBenchFlow):
     """The mean flow magnitude of the k fastest frame pairs divided by that of all pairs. k is the number of seams.
 
-    A burst of real motion counts as a jump, and equal jumps at every frame go unnoticed. The score is undefined for a
-    video without motion.
+    A burst of real motion counts as a jump, and equal jumps at every frame go unnoticed. A frozen video scores 1,
+    unless the flow is exactly zero.
 
     Series: `motion`, the mean flow magnitude of each pair in pixels. `jumps`, a single entry with the value of k.
 

@@ -1,7 +1,7 @@
 """MAWE (motion-aware warp error): the error of predicting each frame with optical flow, per unit of motion.
 
-The authors' script and the formula in their paper define MAWE differently, and the results differ by orders of
-magnitude. Both are computed from the same per-pair values, and each score records which definition it uses.
+The authors' script and the formula in their paper define MAWE differently, and the results can differ tenfold or
+more. Both are computed from the same per-pair values, and each score records which definition it uses.
 
 Example: the score of a window is computed from the series alone.
     >>> series = {"warp_error": [4.0, 6.0], "motion": [2.0, 2.0], "motion_squared": [4.0, 4.0], "known": [9, 9]}

@@ -1,0 +1,136 @@
+"""Measure single frame pairs of real videos, and keep the values in a CSV file so that the study can be resumed.
+
+Each row is one frame pair with one `variant` of optical flow: "full" as in `mawe`, "fast" as in `mawe_fast`, "finer"
+(a more expensive setting of `mawe_fast`) or "dis".
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from itertools import pairwise
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+
+from metrics import Frames, read_frames
+from metrics.decoding.headers import read_header
+from metrics.features.flow_statistics import FlowSettings
+from metrics.features.sampled_flow import SampledFlowSettings
+
+SHIPPED_PAIRS = Path(__file__).with_name("pairs.csv")
+"""The values behind the metric cards, measured with the RAFT authors' `raft-sintel.pth`."""
+
+STATISTICS = ("warp_error", "motion", "motion_squared")
+
+SPARSE_POSITIONS = (0.05, 0.95)
+"""The pairs that are measured in every video, as fractions of its length."""
+
+DENSE_PAIRS = 48
+"""The number of leading pairs that are measured in `DENSE_VIDEOS`."""
+
+FULL_VIDEOS = (
+    "dummyforcing/longlive/train",
+    "forcingkv/longlive/ll02",
+    "forcingkv/self-forcing/sf05",
+    "memrope/deep-forcing/fireworks",
+    "memrope/infinity-rope/lizard",
+    "memrope/longlive/castle",
+    "memrope/memrope/tsunami",
+    "pavdm/pa-vdm/row1",
+    "published/self-forcing/piano",
+    "published/self-forcing/western",
+    "svi/framepack/boat",
+    "svi/streamingt2v/snow",
+    "svi/svi/train",
+    "svi/wan2.1-chained/ultra-bicycle",
+    "tokentrim/rolling-forcing/smoke",
+    "tokentrim/self-forcing/ice",
+)
+"""Videos whose sparse pairs are also measured at 720 x 720. Their sources played no part in designing `mawe_fast`."""
+
+DENSE_VIDEOS = (
+    "fifo/freenoise/astronaut",
+    "fifo/freenoise/lion",
+    "fifo/freenoise/tango",
+    "fifo/lavie-seine/astronaut",
+    "fifo/lavie-seine/lion",
+    "fifo/lavie-seine/tango",
+    "fifo/fifo-diffusion/astronaut",
+    "fifo/fifo-diffusion/lion",
+    "streamingt2v/streamingt2v-modelscope/ants",
+    "streamingt2v/streamingt2v-modelscope/mansion",
+    "resampling/causvid/balloon",
+    "resampling/longlive/rockman",
+    "resampling/magi-1/milk",
+    "resampling/nova/sheep",
+    "resampling/self-forcing/rockman",
+    "resampling/skyreels-v2/balloon",
+)
+"""Videos that show the effect of sampling."""
+
+PairMeter = Callable[[Frames], list[float]]
+"""Maps two frames to their `STATISTICS`."""
+
+
+def shorten_path(path: str) -> str:
+    """Return a video's name in this study, given its path in the label file."""
+    return path.removeprefix("videos/").removesuffix(".mp4")
+
+
+def select_sparse_pairs(num_pairs: int) -> list[int]:
+    """Return the pairs at `SPARSE_POSITIONS`."""
+    return [int(position * num_pairs) for position in SPARSE_POSITIONS]
+
+
+def load_meters(weights: str) -> dict[str, PairMeter]:
+    """Return the function that measures a frame pair, for each variant."""
+
+    def load(settings: FlowSettings) -> PairMeter:
+        feature = settings.flow_feature().load()
+
+        def measure(frames: Frames) -> list[float]:
+            running = feature.begin("")
+            running.update(frames)
+            arrays = running.arrays()
+            return [float(arrays[name][0]) for name in STATISTICS]
+
+        return measure
+
+    return {
+        "full": load(FlowSettings(flow_weights=weights)),
+        "fast": load(SampledFlowSettings(flow_weights=weights)),
+        "finer": load(SampledFlowSettings(flow_weights=weights, flow_size=320, flow_updates=8)),
+        "dis": load(FlowSettings(flow="dis")),
+    }
+
+
+def measure_missing_pairs(videos: Path, names: Sequence[str], meters: Mapping[str, PairMeter], file: Path) -> None:
+    """Append to `file` every pair of the study that it lacks."""
+    for name in names:
+        path = videos / f"{name}.mp4"
+        num_pairs = read_header(path).num_frames - 1
+        variants = tuple(meters) if name in FULL_VIDEOS else ("fast",)
+        missing = {(pair, variant) for pair in select_sparse_pairs(num_pairs) for variant in variants}
+        if name in DENSE_VIDEOS:
+            missing |= {(pair, "fast") for pair in range(min(num_pairs, DENSE_PAIRS))}
+        if file.exists():
+            stored = pd.read_csv(file).query("video == @name")
+            missing -= set(zip(stored.pair, stored.variant, strict=True))
+        rows = [
+            (name, num_pairs, pair, variant, *meters[variant](frames))
+            for pair, frames in _read_pairs(path, {pair for pair, _ in missing})
+            for variant in variants
+            if (pair, variant) in missing
+        ]
+        table = pd.DataFrame(rows, columns=["video", "num_pairs", "pair", "variant", *STATISTICS])
+        table.to_csv(file, mode="a", header=not file.exists(), index=False, float_format="%.5g")
+
+
+def _read_pairs(path: Path, pairs: Collection[int]) -> Iterator[tuple[int, Frames]]:
+    if not pairs:
+        return
+    frames = (frame for chunk in read_frames(path, num_frames=max(pairs) + 2) for frame in chunk)
+    for index, pair in enumerate(pairwise(frames)):
+        if index in pairs:
+            yield index, np.stack(pair)

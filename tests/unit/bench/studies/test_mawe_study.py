@@ -1,0 +1,28 @@
+"""The MAWE study measures each pair once, and its stored values give the figures on the card."""
+
+import pandas as pd
+import pytest
+
+from bench.store.ffv1 import VideoWriter
+from bench.studies.mawe import __main__ as study
+from bench.studies.mawe.measuring import SHIPPED_PAIRS, measure_missing_pairs
+from bench.studies.speed import moving_texture
+from metrics.cards import load_cards
+
+
+def test_pairs_are_measured_once(tmp_path):
+    frames = moving_texture(21, 32, 32)
+    with VideoWriter(tmp_path / "clip.mkv", 8.0) as video:
+        video.write(frames)
+    (tmp_path / "clip.mkv").rename(tmp_path / "clip.mp4")
+    meters = {"fast": lambda pair: [int(pair[0].sum()) % 1000, int(pair[1].sum()) % 1000, 0]}
+    for _ in range(2):
+        measure_missing_pairs(tmp_path, ["clip"], meters, tmp_path / "pairs.csv")
+    stored = pd.read_csv(tmp_path / "pairs.csv")[["pair", "warp_error", "motion"]]
+    assert stored.to_numpy().tolist() == [[pair, *meters["fast"](frames[pair:])[:2]] for pair in (1, 19)]
+
+
+@pytest.mark.slow
+def test_the_card_states_the_measured_accuracy():
+    for _, row in study.compare_estimators(study.read_pairs(SHIPPED_PAIRS)).iterrows():
+        assert f"{row['Spearman']:.2f} [{row['95% low']:.2f}, {row['95% high']:.2f}]" in load_cards()["mawe_fast"].real
