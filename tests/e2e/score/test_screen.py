@@ -46,7 +46,7 @@ def test_a_terminal_shows_models_and_failures_and_names_the_file(monkeypatch, ca
     assert ": ok, " not in messages
     assert "22/22" in messages
     assert "and 5 more models" in messages
-    table = Path(lines[-1].removeprefix("Scores of each video: ")).read_text()
+    table = Path(output.partition("Scores of each video: ")[2].splitlines()[0]).read_text()
     assert table.count(".mkv") == 22
 
 
