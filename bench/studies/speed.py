@@ -144,7 +144,7 @@ def compute_mawe_with_torchvision(model: RAFT, frames: Frames, size: int) -> flo
     from metrics.flow.warping import pair_numbers
 
     ratios = []
-    for left, right in pairwise(resize_frames(frames, size).contiguous().split(1)):
+    for left, right in pairwise(torch.split(resize_frames(frames, size).contiguous(), 1)):
         with torch.inference_mode():
             flow = model(left / 127.5 - 1, right / 127.5 - 1)[-1]
         numbers = pair_numbers(left, right, flow)
