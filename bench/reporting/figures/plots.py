@@ -453,7 +453,8 @@ def list_labeled_lines(axes: Axes) -> list[Line2D]:
     """Return the lines that belong in a legend, the highest last value first. Of equal labels, one is kept."""
 
     def get_last_value(line: Line2D) -> float:
-        return next((value for value in reversed(np.asarray(line.get_ydata(), float)) if not math.isnan(value)), -math.inf)
+        values = np.asarray(line.get_ydata(), float)
+        return next((value for value in reversed(values) if not math.isnan(value)), -math.inf)
 
     lines = {(line.get_label(), line.get_color()): line for line in axes.get_lines()}
     labeled = [line for line in lines.values() if not UNLABELED_LINE_PATTERN.match(str(line.get_label()))]
