@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import pickle
+import struct
 import typing
 from collections.abc import Mapping
 from functools import lru_cache
@@ -130,8 +131,11 @@ def read_tensors(file: Path, entry: str = "") -> dict[str, Tensor]:
         else:  # some official checkpoints refer to `typing.OrderedDict`, which is harmless
             with torch.serialization.safe_globals([typing.OrderedDict]):
                 contents = torch.load(file, map_location="cpu", weights_only=True)
-    except (OSError, EOFError, RuntimeError, ValueError, SafetensorError, pickle.UnpicklingError) as error:
-        raise WeightsError(f"{file} cannot be read as weights: {error or 'the file is truncated'}") from error
+    except (pickle.UnpicklingError, EOFError, LookupError, struct.error) as error:  # torch would advise unsafe loading
+        problem = "the file is truncated, is not a checkpoint, or contains pickled code, which is never run"
+        raise WeightsError(f"{file} cannot be read as weights: {problem}") from error
+    except (OSError, RuntimeError, ValueError, SafetensorError) as error:
+        raise WeightsError(f"{file} cannot be read as weights: {error}") from error
     if entry and isinstance(contents, dict) and entry in contents:
         contents = contents[entry]
     if not isinstance(contents, dict) or not all(

@@ -240,6 +240,13 @@ def test_unsuitable_checkpoints_are_rejected_without_running_them(tmp_path, make
     assert not (tmp_path / "created").exists()
 
 
+@pytest.mark.parametrize("content", [b"", b"hello world", b"a,b\n1,2", b"\x80\x02J\x01", b"<!DOCTYPE html>"])
+def test_files_that_are_not_checkpoints_are_rejected(tmp_path, content):
+    (tmp_path / "other.pth").write_bytes(content)
+    with pytest.raises(WeightsError, match=r"other\.pth cannot be read"):
+        load_estimator("raft_large", str(tmp_path / "other.pth"))
+
+
 def test_unknown_estimators_and_precisions_are_rejected():
     with pytest.raises(SettingError, match="raft_large, raft_small, mini, dis, ptlflow:NAME"):
         load_estimator("farneback")
