@@ -1,8 +1,8 @@
 """Read pretrained checkpoints safely, rename their tensors, and load them strictly into models.
 
 No code in a checkpoint is ever run. Pickled checkpoints often contain more than tensors, such as a trainer's settings.
-Instances of classes that torch does not allow are replaced by `IgnoredObject`, so that one unknown class does not make
-a file of many GB unusable.
+Instances of classes that torch does not allow are ignored (see `generators.pickled_checkpoints`), so that one unknown
+class does not make a file of many GB unusable.
 
 Example:
     >>> state = {"to_kv": torch.zeros(4), "betas": torch.zeros(9)}
@@ -18,12 +18,14 @@ import zipfile
 from collections import defaultdict
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, Self
+from typing import Any
 
 import torch
 from safetensors.torch import load_file
 from torch import Tensor, nn
 
+from generators.pickled_checkpoints import IgnoredObject as IgnoredObject
+from generators.pickled_checkpoints import load_ignoring_objects
 from generators.weights import MissingWeightsError
 
 Tensors = dict[str, Tensor]
@@ -34,22 +36,6 @@ PICKLE_EXTENSIONS = (".ckpt", ".pt", ".pth", ".bin")
 
 class CheckpointError(ValueError):
     """Raised when a checkpoint is invalid or does not match the model."""
-
-
-class IgnoredObject:
-    """Placeholder for a pickled object that is not a tensor. Its contents are discarded."""
-
-    def __new__(cls, *arguments: object) -> Self:
-        return super().__new__(cls)
-
-    def __init__(self, *arguments: object) -> None:
-        """Discard the arguments."""
-
-    def __setstate__(self, state: object) -> None:
-        """Discard the state."""
-
-    def __repr__(self) -> str:
-        return "Ignored()"
 
 
 def read_tensors(path: Path, *entries: str) -> Tensors:
@@ -76,7 +62,8 @@ def read_tensors(path: Path, *entries: str) -> Tensors:
         if isinstance(content, dict) and content.get(entry):
             content = content[entry]
     items = content.items() if isinstance(content, dict) else ()
-    tensors = {re.sub(r"^(_forward_)?module\.", "", name): value for name, value in items if isinstance(value, Tensor)}
+    named = ((name, value) for name, value in items if isinstance(name, str) and isinstance(value, Tensor))
+    tensors = {re.sub(r"^(_forward_)?module\.", "", name): value for name, value in named}
     if not tensors:
         raise CheckpointError(
             f"{path} contains no named tensors, either at the top level or under {' or '.join(entries)}. Check that "
@@ -92,14 +79,15 @@ def _open_pickle(path: Path) -> Any:
         if not zipfile.is_zipfile(path):  # the format of torch before 1.6
             return torch.load(path, map_location="cpu", weights_only=True)
         unsafe_classes = sorted(torch.serialization.get_unsafe_globals_in_checkpoint(path))
-        with torch.serialization.safe_globals([(IgnoredObject, name) for name in unsafe_classes]):
-            return torch.load(path, map_location="cpu", weights_only=True, mmap=True)
+        if unsafe_classes:
+            return load_ignoring_objects(path)
+        return torch.load(path, map_location="cpu", weights_only=True, mmap=True)
     except (RuntimeError, pickle.UnpicklingError, EOFError, ValueError, OSError) as error:
         reason = next(iter(str(error).splitlines()), "") or type(error).__name__
         if unsafe_classes:
             raise CheckpointError(
-                f"{path} contains objects other than tensors ({', '.join(unsafe_classes)}) and was not loaded, "
-                f"because that could run code: {reason}. Ask its authors for a safetensors file"
+                f"{path} contains objects other than tensors ({', '.join(unsafe_classes)}) and was not loaded: "
+                f"{reason}. Download it again, or ask its authors for a safetensors file"
             ) from error
         raise CheckpointError(f"{path} is corrupt or not a PyTorch checkpoint: {reason}. Download it again") from error
 
