@@ -1,4 +1,4 @@
-"""Settings of packaged methods that release 0.3.0 corrected, and the handling of videos generated before that.
+"""Settings of packaged methods that a release corrected, and the handling of videos generated before that.
 
 A video's key depends on its method's settings, so a corrected setting changes the key. If the correction does not
 affect the frames, the finished video is kept. Otherwise it is generated again, and a note names the settings.
@@ -7,7 +7,7 @@ affect the frames, the finished video is kept. Otherwise it is generated again, 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from bench._system.console import escape_text
@@ -21,7 +21,13 @@ _SKYREELS: dict[str, tuple[Any, Any]] = {
     "arguments.guidance_scale": (5.0, 6.0),
 }
 
-CORRECTIONS: dict[str, dict[str, tuple[Any, Any]]] = {
+Corrections = Mapping[str, Mapping[str, tuple[Any, Any]]]
+"""The old and the corrected value, by method and setting.
+
+None means unset, and `...` any value. In a list, one element was corrected or inserted.
+"""
+
+CORRECTIONS: Corrections = {
     "causvid": {"argv": ("checkpoints", "autoregressive_checkpoint")},
     "magi1": {
         "frame_step": (1, 4),
@@ -33,15 +39,25 @@ CORRECTIONS: dict[str, dict[str, tuple[Any, Any]]] = {
     "skyreels_v2_df_1_3b": _SKYREELS,
     "skyreels_v2_df_14b": _SKYREELS,
 }
-"""The old and the corrected value, by method and setting. None means unset. In a list, one element was corrected."""
+"""The corrections of release 0.3.0."""
 
-SAME_FRAMES = ("causvid",)
-"""Methods whose correction does not affect the frames: only the name of CausVid's checkpoint directory changed."""
+LAUNCH_CORRECTIONS: Corrections = {
+    "longlive": {"argv": (None, "--standalone")},
+    "longlive2": {"argv": (None, "--standalone")},
+    "magi1": {"env.MASTER_PORT": ("6009", "{port}")},
+    "fifo_diffusion": {"argv": (None, "{file:fresh_folder.py}"), "files.fresh_folder.py": (None, ...)},
+}
+"""The corrections of release 0.5.0."""
+
+SAME_FRAMES = {"causvid": CORRECTIONS, **dict.fromkeys(("longlive", "longlive2", "magi1"), LAUNCH_CORRECTIONS)}
+"""The corrections that do not affect a method's frames: the name of a checkpoint directory, and the choice of ports."""
 
 _MAX_VALUE_LENGTH = 40
 
 
-def revert_corrections(method: str, settings: Settings) -> dict[str, Any]:
+def revert_corrections(
+    method: str, settings: Settings, releases: Sequence[Corrections] = (LAUNCH_CORRECTIONS, CORRECTIONS)
+) -> dict[str, Any]:
     """Return a method's settings as they were before the corrections. Values that the user chose stay as they are.
 
     Example:
@@ -49,17 +65,24 @@ def revert_corrections(method: str, settings: Settings) -> dict[str, Any]:
         {'frame_step': 1, 'env': {'RANK': '0'}}
     """
     reverted = {name: dict(value) if isinstance(value, dict) else value for name, value in settings.items()}
-    for setting, (old, corrected) in CORRECTIONS.get(method, {}).items():
-        table_name, _, name = setting.rpartition(".")
-        table = reverted.get(table_name, {}) if table_name else reverted
-        value = table.get(name)
-        if isinstance(value, list | tuple):
-            table[name] = [old if element == corrected else element for element in value]
-        elif value == corrected and old is None:
-            del table[name]
-        elif value == corrected:
-            table[name] = old
+    for corrections in releases:
+        for setting, (old, corrected) in corrections.get(method, {}).items():
+            table_name, _, name = setting.partition(".")
+            table, name = (reverted.get(table_name, {}), name) if name else (reverted, setting)
+            _revert_setting(table, name, old, corrected)
     return reverted
+
+
+def _revert_setting(table: dict[str, Any], name: str, old: Any, corrected: Any) -> None:
+    value = table.get(name)
+    if isinstance(value, list | tuple):
+        elements = (old if element == corrected else element for element in value)
+        table[name] = [element for element in elements if element is not None]
+    elif name in table and corrected in (value, ...):
+        if old is None:
+            del table[name]
+        else:
+            table[name] = old
 
 
 def explain_regenerated_videos(grid: Grid, store: Store) -> Iterator[str]:

@@ -17,7 +17,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
-from bench._compat.corrected_settings import SAME_FRAMES, explain_regenerated_videos, revert_corrections
+from bench._compat.corrected_settings import (
+    LAUNCH_CORRECTIONS,
+    SAME_FRAMES,
+    explain_regenerated_videos,
+    revert_corrections,
+)
 from bench.config.catalog import CLASS_KEY, Catalog
 from bench.config.profile import Settings
 from bench.config.settings import cache_key_settings, drop_added_defaults
@@ -104,7 +109,8 @@ def default_folder(grid: Grid, catalog: Catalog) -> str:
     }
     start = drop_added_defaults(first_chunk_class(catalog, grid.profile), grid.first_chunk)
     uncorrected = {name: revert_corrections(name, settings) for name, settings in methods.items()}
-    names = [run_name(grid, methods, start), run_name(grid, uncorrected, start)]
+    old_launch = {name: revert_corrections(name, settings, [LAUNCH_CORRECTIONS]) for name, settings in methods.items()}
+    names = [run_name(grid, settings, start) for settings in (methods, old_launch, uncorrected)]
     converted = {name: first_release_settings(name, settings) for name, settings in methods.items()}
     earlier_methods = {name: settings for name, settings in converted.items() if settings is not None}
     earlier_start = first_release_settings(FIRST_CHUNK, start)
@@ -157,7 +163,7 @@ def earlier_cell(grid: Grid, catalog: Catalog, cell: Cell) -> Cell | None:
     settings: Settings | None
     start: Settings | None
     if cell.method in SAME_FRAMES:
-        settings = revert_corrections(cell.method, current)
+        settings = revert_corrections(cell.method, current, [SAME_FRAMES[cell.method]])
         start = {**current_start, CLASS_KEY: chunk_section[CLASS_KEY]} if CLASS_KEY in chunk_section else current_start
     else:
         settings = first_release_settings(cell.method, current)

@@ -49,6 +49,9 @@ WEIGHT_SCHEMES = ("mini:", "hub:", "unreleased:")
 ADDED_KEY = "added"
 """The key in a dataclass field's metadata that names the release which added the setting, such as "0.2.0"."""
 
+AFFECTS_FRAMES_KEY = "affects_frames"
+"""The key in a dataclass field's metadata that is False for a setting, such as a limit, that enters no cache key."""
+
 
 def shared_settings(run: RunSettings) -> Settings:
     """Return the settings in `[run]` that every class with a field of the same name inherits."""
@@ -104,6 +107,7 @@ def drop_added_defaults(cls: type[Any], settings: Settings) -> Settings:
     """Remove the settings that a later release added and that have their default value.
 
     This keeps the cache keys of earlier results valid. Such fields are marked with `ADDED_KEY` in their metadata.
+    Settings that are marked with `AFFECTS_FRAMES_KEY` are removed whatever their value.
 
     Example:
         >>> @dataclasses.dataclass
@@ -116,7 +120,9 @@ def drop_added_defaults(cls: type[Any], settings: Settings) -> Settings:
         {'chunk': 8, 'fade': True}
     """
     added = {field.name: field for field in dataclasses.fields(cls) if ADDED_KEY in field.metadata}
-    return {name: value for name, value in settings.items() if name not in added or value != _get_default(added[name])}
+    ignored = {field.name for field in dataclasses.fields(cls) if not field.metadata.get(AFFECTS_FRAMES_KEY, True)}
+    ignored |= {name for name, field in added.items() if name in settings and settings[name] == _get_default(field)}
+    return {name: value for name, value in settings.items() if name not in ignored}
 
 
 def _get_default(field: dataclasses.Field[Any]) -> Any:

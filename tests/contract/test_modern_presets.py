@@ -178,13 +178,33 @@ class NOVAPipeline:
 """A fake of NOVA's package, which drops trailing latents unless their number is 4k + 1."""
 
 
-def run_program_preset(name: str, clone: Path, prompt: str = "a red ball") -> Any:
+FIFO = """
+import sys
+from pathlib import Path
+import numpy as np
+import module_of_the_clone
+sys.path.insert(0, {root!r})
+from generators.video_files import write_clip
+told = dict(zip(sys.argv[1:], sys.argv[2:]))
+assert Path(told["--ckpt_path"]).is_file() and Path(told["--config"]).is_file()
+prompt = Path(told["--prompt_file"]).read_text().strip()
+cached = Path("results", prompt, "seed")
+cached.parent.mkdir(parents=True, exist_ok=True)
+if not cached.exists():
+    cached.write_text(told["--seed"])
+frames = np.full((240, 32, 48, 3), int(cached.read_text()) % 256, np.uint8)
+write_clip(Path(told["--output_dir"], prompt + ".mp4"), frames, 16)
+"""
+"""A fake of FIFO-Diffusion's script, which caches its start by prompt and names its output after the prompt."""
+
+
+def run_program_preset(name: str, clone: Path, prompt: str = "a red ball", seed: int = 0) -> Any:
     """Generate a 240-frame video with a program preset whose repository is in `clone`."""
     preset = resolve_settings(Command, strip_description(SECTIONS[name]), {}, name)
     argv = [sys.executable, *preset["argv"][1:]]
     adapter = construct(Command, preset | {"cwd": str(clone), "argv": argv, "height": 32, "width": 48}, name)
     start = sample_first_chunk(VideoSettings(240, 32, 48, 16.0))
-    return np.concatenate(list(adapter.generate(Request(prompt, 0, 240, 32, 48, 16.0), start)))
+    return np.concatenate(list(adapter.generate(Request(prompt, seed, 240, 32, 48, 16.0), start)))
 
 
 @pytest.mark.parametrize("name", ["self_forcing", "deep_forcing", "infinity_rope"])
@@ -204,6 +224,24 @@ def test_nova_is_asked_for_a_supported_number_of_latents(tmp_path: Path) -> None
     frames = run_program_preset("nova", tmp_path)
     assert frames.shape == (240, 32, 48, 3)
     assert frames[0, 0, 0, 0] == len("a red ball")
+
+
+def test_seeds_of_fifo_do_not_share_their_start(tmp_path: Path) -> None:
+    (tmp_path / "videocrafter_main.py").write_text(FIFO.format(root=str(Path(__file__).parents[2])))
+    for name in ("module_of_the_clone.py", *(word for word in SECTIONS["fifo_diffusion"]["argv"] if "/" in word)):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).touch()
+    first, second = (run_program_preset("fifo_diffusion", tmp_path, "a red/blue ball", seed) for seed in (0, 1))
+    assert first[0, 0, 0, 0] != second[0, 0, 0, 0]
+    assert not (tmp_path / "results").exists()
+
+
+@pytest.mark.parametrize("name", PROGRAMS)
+def test_program_presets_allow_long_videos_and_parallel_workers(name: str) -> None:
+    section = SECTIONS[name]
+    assert section["timeout_per_frame"] > 0
+    assert section.get("env", {}).get("MASTER_PORT", "{port}") == "{port}"
+    assert "torchrun" not in section["argv"] or "--standalone" in section["argv"]
 
 
 @pytest.mark.parametrize("name", PROGRAMS)

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from bench._compat.corrected_settings import CORRECTIONS, revert_corrections
-from bench._compat.earlier_videos import default_folder, with_earlier_videos
+from bench._compat.corrected_settings import CORRECTIONS, SAME_FRAMES, revert_corrections
+from bench._compat.earlier_videos import default_folder, earlier_cell, with_earlier_videos
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import empty_record, plan, run_info
@@ -17,6 +17,15 @@ from bench.store.store import Store
 
 # What release 0.2.0 planned for `run --profile modern --prompts 1` with the corrected methods.
 RELEASED = json.loads((Path(__file__).parent / "3d66d7f/modern_run.json").read_text())
+
+# The keys that release 0.4.0 planned for the same command.
+LAUNCH_KEYS = {
+    "self_forcing": "9f339c101752383a",
+    "longlive": "574712f00988112e",
+    "longlive2": "acc6aed959f44a21",
+    "magi1": "af4dd68b20c940ae",
+    "opensora": "8261eca44319b2e4",
+}
 
 
 @pytest.fixture
@@ -54,3 +63,13 @@ def test_videos_are_kept_or_the_corrected_settings_are_named(earlier_run):
     for note in skyreels:
         assert "scheduler_settings.flow_shift from 5.0 to 8.0" in note
         assert "arguments.guidance_scale from 5.0 to 6.0" in note
+
+
+@pytest.mark.parametrize("method", LAUNCH_KEYS)
+def test_videos_of_release_0_4_survive_the_correction_of_ports_and_limits(method):
+    profile = load_profile("modern")
+    grid = plan(find_plugins(), profile, methods=method, prompts="1")
+    (cell,) = grid.cells
+    if method in SAME_FRAMES:
+        cell = earlier_cell(grid, find_plugins().with_sections(profile.methods), cell)
+    assert cell.key == LAUNCH_KEYS[method]

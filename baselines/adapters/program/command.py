@@ -18,6 +18,7 @@ import contextlib
 import json
 import math
 import re
+import socket
 import subprocess
 import tempfile
 import time
@@ -34,7 +35,15 @@ from baselines.adapters.program.output import ProgramOutput
 from baselines.adapters.program.process_group import ProcessGroup, build_environment, read_log_tail, redact_errors
 from baselines.adapters.program.served import ProgramTiming, ServedProgram, UnreadRequestError
 from baselines.autoregressive import continue_video
-from generators.api import ChunkTiming, Frames, InitialChunk, Request, TimedFrames, method_class
+from generators.api import (
+    ChunkTiming,
+    Frames,
+    InitialChunk,
+    Request,
+    TimedFrames,
+    UnsupportedRequestError,
+    method_class,
+)
 from generators.frames import resize
 from generators.pipelines import check_option
 from generators.video_files import write_clip, write_images
@@ -64,8 +73,8 @@ LATENT_FRAMES = 4
 PartInfo = tuple[ChunkTiming | None, bool]
 """The timing of a batch of frames, and whether the program saved them with lossy compression."""
 
-STARTUP_PLACEHOLDERS = ("work",)
-"""Placeholders that are available when a program with `serve = true` starts."""
+STARTUP_PLACEHOLDERS = ("work", "port")
+"""Placeholders that are available when a program with `serve = true` starts. {port} is a free TCP port."""
 
 
 def continues_start(section: Mapping[str, Any]) -> bool:
@@ -101,7 +110,9 @@ class Command:
         height: Native height in pixels; 0 uses the requested height.
         width: Native width in pixels; 0 uses the requested width.
         fps: Native frame rate, at which {start_video} is written; 0 uses the requested frame rate.
+        max_frames: The most frames that the program can generate per call; 0 for no limit. Longer videos are skipped.
         timeout: Time limit per call in seconds. With `serve`, it also applies to loading.
+        timeout_per_frame: Seconds that are added to `timeout` for each frame of a call.
         logs: Folder for the program's console output, with one file per call (with `serve`, per start). If empty, only
             the last lines of a failed call are kept.
         serve: Start the program once and send it one request per call on its standard input.
@@ -132,6 +143,8 @@ class Command:
     unpad: bool = True
     serve: bool = field(default=False, metadata={"added": "0.2.0"})
     follows_prompts: bool = field(default=False, metadata={"added": "0.2.0"})
+    max_frames: int = field(default=0, metadata={"affects_frames": False})
+    timeout_per_frame: float = field(default=0.0, metadata={"affects_frames": False})
     _program: ServedProgram | None = field(default=None, init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
@@ -143,10 +156,12 @@ class Command:
             raise ValueError(f'drop = {self.drop!r} is invalid: use a number of frames or "context"')
         if min(self.frame_step, self.block) < 1 or self.timeout <= 0:
             raise ValueError("frame_step and block must be at least 1, and timeout must be positive")
+        if min(self.max_frames, self.timeout_per_frame) < 0:
+            raise ValueError("max_frames and timeout_per_frame must not be negative")
         if self.follows_prompts and (self.num_frames or not self.serve):
             raise ValueError("follows_prompts = true requires serve = true and num_frames = 0 (all frames in one call)")
         templates = [*self.argv, *self.env.values(), *self.files.values()]
-        check_placeholders(templates, self.files, STARTUP_PLACEHOLDERS if self.serve else PLACEHOLDERS)
+        check_placeholders(templates, self.files, STARTUP_PLACEHOLDERS if self.serve else (*PLACEHOLDERS, "port"))
         check_placeholders([self.result], self.files)
         start_match = re.search(r"\{(json:)?start_\w+\}", " ".join(templates))
         if self.takes == "nothing" and start_match:
@@ -201,11 +216,12 @@ class Command:
             first_prompt = segments[0].text if segments else prompt
             values = self._write_inputs(work, first_prompt, request, context, seed, num_requested + drop)
             changes = [{"at": later.first - segments[0].first + drop, "text": later.text} for later in segments[1:]]
+            timeout = self.timeout + self.timeout_per_frame * int(values["num_frames"])
             with redact_errors(self.env):
                 if self.serve:
-                    timing = self._request_video({**self._as_json(values), "changes": changes}, seed)
+                    timing = self._request_video({**self._as_json(values), "changes": changes}, seed, timeout)
                 else:
-                    timing = self._run_once(values, work, seed)
+                    timing = self._run_once(values, work, seed, timeout)
             output = ProgramOutput(find_newest_match(work, fill_placeholders(self.result, values)))
             reader = ChunkReader(output.frames(), timing)
             for frames, chunk_timing in reader.new_frames(drop, num_requested):
@@ -228,6 +244,11 @@ class Command:
         latents = math.ceil(((num_frames - 1) / LATENT_FRAMES + 1) / self.block) * self.block
         if self.unit == "latents":
             num_frames = (latents - 1) * LATENT_FRAMES + 1
+        if 0 < self.max_frames < num_frames:
+            raise UnsupportedRequestError(
+                f"the program generates at most {self.max_frames} frames per call (max_frames), but this video needs "
+                f"{num_frames}: request fewer frames"
+            )
         fps = self.fps or request.fps
         (work / "out").mkdir()
         (work / "prompt.txt").write_text(" ".join(prompt.split()) + "\n", encoding="utf-8")
@@ -255,28 +276,28 @@ class Command:
             **{f"file:{name}": str(work / name) for name in self.files},
         }
 
-    def _run_once(self, values: Mapping[str, str], work: Path, seed: int) -> ProgramTiming:
+    def _run_once(self, values: Mapping[str, str], work: Path, seed: int, timeout: float) -> ProgramTiming:
         """Run the program until it exits. Raise ValueError if it fails or times out."""
         log = self._log_path(f"{seed:016x}", work)
         start_time = time.perf_counter()
         with log.open("wb") as stream:
-            code = run_program(*self._prepare_launch(values, work), stream, self.timeout)
+            code = run_program(*self._prepare_launch(values, work), stream, timeout)
         if code != 0:
-            problem = f"timed out after {self.timeout:g} s" if code is None else f"ended with exit code {code}"
+            problem = f"timed out after {timeout:g} s" if code is None else f"ended with exit code {code}"
             raise ValueError(f"{self.argv[0]} {problem}; last output: {read_log_tail(log)}")
         return ProgramTiming([(time.perf_counter() - start_time, 0)], None, cold=True)
 
-    def _request_video(self, request: Mapping[str, Any], seed: int) -> ProgramTiming:
+    def _request_video(self, request: Mapping[str, Any], seed: int, timeout: float) -> ProgramTiming:
         """Request a video from the persistent program, starting the program first if it is not running."""
         if self._program is not None and self._program.prepare_for_request():
             with contextlib.suppress(UnreadRequestError):
-                return self._program.make(request)
+                return self._program.make(request, timeout)
         folder = tempfile.TemporaryDirectory(prefix="bench_served_")
         work = Path(folder.name)
         values = {"work": folder.name, **{f"file:{name}": str(work / name) for name in self.files}}
         log = self._log_path(f"served_{seed:016x}", work)
         self._program = ServedProgram(*self._prepare_launch(values, work), log, self.timeout, folder)
-        return self._program.make(request)
+        return self._program.make(request, timeout)
 
     def _as_json(self, values: Mapping[str, str]) -> dict[str, Any]:
         """Convert placeholder values to a JSON request: numbers become numeric, and unwritten files are omitted."""
@@ -285,6 +306,7 @@ class Command:
 
     def _prepare_launch(self, values: Mapping[str, str], work: Path) -> tuple[list[str], str, dict[str, str]]:
         """Write the files in `files`, and return the program's arguments, working directory and environment."""
+        values = {**values, "port": str(find_free_port())}
         for name, template in self.files.items():
             (work / name).write_text(fill_placeholders(template, values), encoding="utf-8")
         cwd = str(Path(self.cwd).expanduser()) if self.cwd else str(work)
@@ -296,6 +318,13 @@ class Command:
         folder = Path(self.logs) if self.logs else work
         folder.mkdir(parents=True, exist_ok=True)
         return folder / f"{name}.log"
+
+
+def find_free_port() -> int:
+    """Return a TCP port that is unused at this moment, so that parallel workers get different ones."""
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        return int(probe.getsockname()[1])
 
 
 def run_program(argv: Sequence[str], cwd: str, env: Mapping[str, str], log: IO[bytes], timeout: float) -> int | None:

@@ -75,7 +75,7 @@ class ServedProgram:
     The constructor starts the program. It is shut down when this object is garbage collected.
 
     Args:
-        timeout: Time limit in seconds for loading, and again for each video.
+        timeout: Default time limit in seconds for loading, and again for each video.
         folder: Temporary folder with the program's files. It is removed when the program is shut down.
     """
 
@@ -112,17 +112,18 @@ class ServedProgram:
             self._messages.get()
         return self._group.is_running() and self._listener.is_alive()
 
-    def make(self, request: Mapping[str, Any]) -> ProgramTiming:
-        """Send a request, wait until the video is done, and return its timing.
+    def make(self, request: Mapping[str, Any], timeout: float | None = None) -> ProgramTiming:
+        """Send a request, wait up to `timeout` seconds until the video is done, and return its timing.
 
         Raises:
             ValueError: If the video failed. The program is terminated, unless it reported the failure itself.
             UnreadRequestError: If the program must be restarted for this request.
         """
+        timeout = timeout or self._timeout
         was_loaded = self._loaded
         log_offset = self._log_path.stat().st_size if was_loaded else 0
         try:
-            return self._exchange(json.dumps(request).encode() + b"\n")
+            return self._exchange(json.dumps(request).encode() + b"\n", timeout)
         except (EOFError, BrokenPipeError) as error:
             unread = isinstance(error, BrokenPipeError) or self._has_unread_input()
             code = self._group.finish()
@@ -133,7 +134,7 @@ class ServedProgram:
         except TimeoutError:
             self._group.terminate()
             expected = '{"done": true}' if self._loaded else '{"ready": true} or {"done": true}'
-            problem = f"timed out after {self._timeout:g} s without printing {expected}"
+            problem = f"timed out after {timeout:g} s without printing {expected}"
         except NoVideoError as error:
             problem = f"reported an error ({error})"
         except BaseException:  # For example Ctrl-C. The program would otherwise keep generating this video.
@@ -141,10 +142,10 @@ class ServedProgram:
             raise
         raise ValueError(f"{self._name} {problem}; last output: {read_log_tail(self._log_path, log_offset)}")
 
-    def _exchange(self, request: bytes) -> ProgramTiming:
+    def _exchange(self, request: bytes, timeout: float) -> ProgramTiming:
         """Send a request and read messages until the video is done."""
         start_time = time.perf_counter()
-        deadline = start_time + self._timeout
+        deadline = start_time + timeout
         loading_seconds = None
         chunks: list[tuple[float, int]] = []
         os.write(self._input, request)
@@ -157,7 +158,7 @@ class ServedProgram:
                 self._loaded = True
                 loading_seconds = now - self._start_time
                 start_time = now
-                deadline = now + self._timeout
+                deadline = now + timeout
             if "frames" in message:
                 chunks.append((now - start_time, self._validate_frame_count(message["frames"])))
             if "error" in message or "done" in message:
