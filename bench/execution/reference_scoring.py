@@ -69,8 +69,14 @@ class PairScorer:
         """Score a pair with the metrics that `load` has loaded. Once `stop` is set, return only the finished scores."""
         reference = task.reference
         assert reference is not None
+        with self._store.temporary_video(record), self._store.temporary_video(reference):
+            return self._score_metrics(record, reference, task.stale, stop)
+
+    def _score_metrics(
+        self, record: Record, reference: Record, names: Iterable[str], stop: threading.Event
+    ) -> dict[str, StoredScore]:
         scores = {}
-        for name in task.stale:
+        for name in names:
             empty = self.empty_score(name, reference_identity(reference))
             if name in self._skip_reasons:
                 scores[name] = replace(empty, status="skipped", reason=self._skip_reasons[name])

@@ -16,9 +16,12 @@ from __future__ import annotations
 import secrets
 import shutil
 import tempfile
+import threading
 import weakref
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from datetime import datetime
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -84,6 +87,15 @@ class Folder:
             FileState(status.st_size, f"{status.st_ino}-{status.st_mtime_ns}", status.st_ctime_ns) if status else None
         )
 
+    def modification_time(self, name: str) -> int:
+        """Return the time in nanoseconds at which an existing file was last written."""
+        return (self.path / name).lstat().st_mtime_ns
+
+    @contextmanager
+    def temporary_copy(self, name: str) -> Iterator[None]:
+        """Remove the local copy of a file after the block, unless another such block still needs it."""
+        yield
+
     def fetch(self, *names: str) -> None:
         """Update the local copies of files under `path`, and remove copies of files that no longer exist."""
 
@@ -135,6 +147,8 @@ class ObjectStorage(Folder):
         weakref.finalize(self, remove.close)
         self._copies: dict[str, tuple[FileState, FileState | None]] = {}  # (remote state, local state) by name
         self._remote_states: dict[str, FileState] = {}
+        self._readers: Counter[str] = Counter()  # the number of open `temporary_copy` blocks by name
+        self._readers_lock = threading.Lock()
         if records:
             self.refresh()
 
@@ -175,6 +189,24 @@ class ObjectStorage(Folder):
     def stat(self, name: str) -> FileState | None:
         """Return the last known state of an object, or None if it did not exist."""
         return self._remote_states.get(name)
+
+    def modification_time(self, name: str) -> int:
+        """Return the time of an object's upload. Its local copy has the time of the download."""
+        state = self.stat(name)
+        return state.changed if state and state.changed else super().modification_time(name)
+
+    @contextmanager
+    def temporary_copy(self, name: str) -> Iterator[None]:
+        """Remove the local copy of an object after the block, unless another such block still needs it."""
+        with self._readers_lock:
+            self._readers[name] += 1
+        try:
+            yield
+        finally:
+            with self._readers_lock:
+                self._readers[name] -= 1
+                if not self._readers[name] and name in self._copies:
+                    self._remove_copy(name)
 
     def fetch(self, *names: str) -> None:
         """Download objects that have changed, and remove the copies of deleted ones."""
@@ -256,8 +288,18 @@ def _object_state(details: Mapping[str, Any]) -> FileState:
     """Return the state of an object from fsspec's details, whose keys differ between S3, Azure and others.
 
     Example:
-        >>> _object_state({"size": 3, "etag": "0x8D", "last_modified": "2030-01-01"})
-        FileState(size=3, mark='0x8D', changed=0)
+        >>> _object_state({"size": 3, "etag": "0x8D", "last_modified": "1970-01-01T00:00:02Z"})
+        FileState(size=3, mark='0x8D', changed=2000000000)
     """
-    marks = (details.get(key) for key in ("ETag", "etag", "mtime", "LastModified", "last_modified", "created"))
-    return FileState(int(details["size"]), str(next(filter(None, marks), "")))
+    time = next(filter(None, map(details.get, ("mtime", "LastModified", "last_modified", "updated", "created"))), "")
+    mark = details.get("ETag") or details.get("etag") or time
+    return FileState(int(details["size"]), str(mark), _to_nanoseconds(time))
+
+
+def _to_nanoseconds(time: object) -> int:
+    """Convert a datetime, an ISO 8601 string or seconds since the epoch. Return 0 for anything else."""
+    if isinstance(time, str):
+        with suppress(ValueError):
+            time = datetime.fromisoformat(time)
+    seconds = time.timestamp() if isinstance(time, datetime) else time
+    return int(seconds * 1e9) if isinstance(seconds, int | float) else 0

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import stat
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -186,11 +186,12 @@ class Store:
 
     def records_of_methods(self, names: Iterable[str]) -> list[Record]:
         """Return all valid records of the named models, including those of earlier commands, oldest first."""
-        paths = [path for name in names for path in list_visible(self.path / "cells" / name, "*.json")]
+        paths = (path for name in names for path in list_visible(self.path / "cells" / name, "*.json"))
+        files = [path.relative_to(self.path).as_posix() for path in paths]
         records = []
-        for path in sorted(paths, key=lambda path: (path.lstat().st_mtime, path.name)):
+        for file in sorted(files, key=lambda file: (self._files.modification_time(file), file)):
             with suppress(CorruptFileError):  # `verify` reports corrupt records.
-                records.append(read_record(path))
+                records.append(read_record(self.path / file))
         return records
 
     def has_record(self, cell: Cell) -> bool:
@@ -284,8 +285,15 @@ class Store:
         make_folders(self.path, f"cells/{cell.method}")
         return self.path / _file_name(cell, ".mkv")
 
+    def temporary_video(self, record: Record) -> AbstractContextManager[None]:
+        """Return a context in which a video is downloaded from object storage at most once, and removed at the end."""
+        return self._files.temporary_copy(_file_name(record, ".mkv"))
+
     def verified_video(self, record: Record) -> Path:
-        """Return the path of a record's video. Raise CorruptFileError if its SHA-256 does not match the record."""
+        """Return the path of a record's video. Raise CorruptFileError if its SHA-256 does not match the record.
+
+        Call this inside `temporary_video`, or a generated video from object storage stays on the local disk.
+        """
         if record.source:
             return verify_external_video(replace(record, source=str(self.video_path(record))))
         path = self.video_path(record)
@@ -296,10 +304,11 @@ class Store:
 
     def frames(self, record: Record) -> Generator[Frames, None, None]:
         """Verify a finished video, and yield its frames [t, H, W, 3] as they were scored."""
-        path = self.verified_video(record)
         if not record.source:
-            yield from read_verified_video(path, record.num_frames)
+            with self.temporary_video(record):
+                yield from read_verified_video(self.verified_video(record), record.num_frames)
             return
+        path = self.verified_video(record)
         try:
             yield from read_frames(path, num_frames=record.num_frames, wanted=record.wanted)
         except VideoError as error:
@@ -337,12 +346,13 @@ class Store:
     def load_start(self, key: str) -> tuple[InitialChunk, str]:
         """Return a stored first chunk and the SHA-256 of its frames. Raise CorruptFileError on a hash mismatch."""
         names = [f"starts/{key}{extension}" for extension in (".json", ".mkv", ".base.mkv")]
-        self._fetch_latest(*names)
         metadata_path, video, base_video = (self.path / name for name in names)
-        metadata = read_json(metadata_path)
-        check_format(metadata_path, metadata, START_FORMAT)
-        frames = read_whole_video(video)
-        base = read_whole_video(base_video) if metadata.get("base_differs") else frames
+        with self._files.temporary_copy(names[1]), self._files.temporary_copy(names[2]):
+            self._fetch_latest(*names)
+            metadata = read_json(metadata_path)
+            check_format(metadata_path, metadata, START_FORMAT)
+            frames = read_whole_video(video)
+            base = read_whole_video(base_video) if metadata.get("base_differs") else frames
         digest = frames_digest(frames)
         if (digest, frames_digest(base)) != (metadata.get("sha256"), metadata.get("base_sha256")):
             raise CorruptFileError(f"{video}: the first chunk does not match its stored hash; `run` regenerates it")

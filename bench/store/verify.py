@@ -92,7 +92,8 @@ def verify(store: Store) -> Verification:
                 name = escape_text(record.source)
                 result.away.append(f"{name}: moved or deleted. Its scores are intact; pass its new path to `score`")
             elif record.status == "ok":
-                store.verified_video(record)
+                with store.temporary_video(record):
+                    store.verified_video(record)
                 result.videos += 1
     for path in _list_entries(store.path / "starts", "*.json", result):
         with result.collect_errors():

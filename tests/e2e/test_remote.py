@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -13,8 +15,11 @@ from bench.config.profile import load_profile
 from bench.errors import ConfigError
 from bench.planning.grid import plan
 from bench.store.ffv1 import VideoWriter
+from bench.store.files import file_digest
 from bench.store.store import Store, open_store
+from bench.store.verify import verify
 from generators.api import InitialChunk
+from tests.support import stores
 from tests.support.tiny_grid import call
 
 GRID = ["--methods", "still,pan", "--prompts", "1", "--frames", "20", "--set", "run.metrics=['scuts']"]
@@ -208,3 +213,35 @@ def test_any_fsspec_url_is_accepted(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 def test_missing_storage_package_is_named_in_the_error() -> None:
     with pytest.raises(ConfigError, match="gcsfs"):
         open_store("gs://bucket/run")
+
+
+def test_reading_a_bucket_leaves_no_copies_of_its_videos(bucket: str) -> None:
+    writer = open_store(bucket)
+    writer.open(stores.info("run", ["still"]))
+    frames = np.zeros((4, 16, 16, 3), np.uint8)
+    writer.save_start("first", InitialChunk(frames, frames), 8.0)
+    for prompt in stores.PROMPTS:
+        record = stores.record("still", prompt, 1.0)
+        video = stores.write_flat_video(writer.video_path(record), 9)
+        writer.save(replace(record, video_sha256=file_digest(video), video_bytes=video.stat().st_size))
+    reader = open_store(bucket)
+    assert verify(reader).sentence() == "3 records, 3 videos, 1 first chunks: all intact"
+    assert list(reader.path.rglob("*.mkv")) == []
+
+    record = reader.records()[0]
+    unfinished = reader.frames(record)
+    next(unfinished)
+    assert sum(map(len, reader.frames(record))) == 24
+    assert list(reader.path.rglob("*.mkv")) == [reader.video_path(record)]  # the other reader still needs it
+    unfinished.close()
+    assert list(reader.path.rglob("*.mkv")) == []
+
+
+def test_records_in_a_bucket_are_ordered_by_their_upload(bucket: str) -> None:
+    writer = open_store(bucket)
+    writer.open(stores.info("run", ["still"]))
+    fox, otter, _ = stores.PROMPTS
+    writer.save(stores.record("still", otter, 1.0))
+    time.sleep(1.1)  # S3 stores whole seconds.
+    writer.save(stores.record("still", fox, 1.0))
+    assert [record.prompt for record in open_store(bucket).records_of_methods(["still"])] == [otter, fox]
