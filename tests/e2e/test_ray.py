@@ -88,7 +88,7 @@ def _ray_stays_on_this_machine(tmp_path_factory: pytest.TempPathFactory) -> Iter
     """Keep Ray from contacting other hosts, which it does even if its usage statistics are turned off.
 
     Without a cluster configuration in the home folder, it queries the metadata addresses of three cloud providers. It
-    also reports that the statistics are off.
+    also reports that the statistics are off, and it probes the route to a public DNS server to find its own address.
     """
     home = tmp_path_factory.mktemp("home")
     (home / "ray_bootstrap_config.yaml").write_text("provider: {type: local}")
@@ -96,6 +96,8 @@ def _ray_stays_on_this_machine(tmp_path_factory: pytest.TempPathFactory) -> Iter
         patch.setenv("HOME", str(home))
         patch.setenv("RAY_USAGE_STATS_ENABLED", "0")
         patch.setenv("RAY_USAGE_STATS_REPORT_URL", os.devnull)  # not a URL, so nothing is sent
+        patch.setenv("RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER", "0")  # use the loopback address
+        patch.setattr("ray._private.ray_constants.ENABLE_RAY_CLUSTER", False)  # the same, read when Ray was imported
         yield
 
 
@@ -178,6 +180,54 @@ def actors() -> list[int]:
 
 def at_work() -> list[Path]:
     return list(Path().glob("at-*"))
+
+
+@pytest.fixture
+def outside_calls(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """Replace `ray.init` with its two steps that lead to other hosts, and record these instead of running them."""
+    from ray._private import services
+
+    calls = []
+
+    def init(**options: Any) -> None:
+        services.start_api_server()
+        services.get_node_ip_address()
+        if options.get("resources", {}).get("TPU") is None:
+            calls.append("TPU detection")
+
+    monkeypatch.setattr("ray.init", init)
+    monkeypatch.setattr(services, "start_api_server", lambda: calls.append("dashboard"))
+    monkeypatch.setattr(services, "node_ip_address_from_perspective", lambda address: calls.append("route probe"))
+    monkeypatch.setattr("ray._private.ray_constants.ENABLE_RAY_CLUSTER", True)  # safe, because the probe is replaced
+    return calls
+
+
+def test_only_a_local_cluster_skips_the_steps_that_contact_other_hosts(outside_calls, monkeypatch):
+    monkeypatch.setenv("RAY_AUTH_MODE", "disabled")
+    monkeypatch.setenv("RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER", "1")  # safe, because no process is started
+    home = os.environ["HOME"]
+    with connect("local", 1, {"CPU": 1}):
+        assert (os.environ["RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER"], os.environ["HOME"]) == ("0", home)
+    assert outside_calls == []
+    with connect("auto", 1, {"CPU": 1}):
+        assert os.environ["RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER"] == "1"
+    assert outside_calls == ["dashboard", "route probe", "TPU detection"]
+
+
+def test_a_local_cluster_works_without_the_process_that_queries_cloud_providers(here: Path) -> None:
+    write_first_chunks("out", seeds=2)
+    with driver("out", "local", "--workers", "1", "--seeds", "0,1") as run:
+        until(lambda: at_work() or run.poll() is not None)
+        programs = set()
+        for process in psutil.Process(run.pid).children():
+            with contextlib.suppress(psutil.NoSuchProcess):
+                programs |= {Path(word).name for word in process.cmdline()[:3]}
+        Path("go").touch()
+        _, stderr = run.communicate(timeout=240)
+    assert {"gcs_server", "raylet"} <= programs
+    assert "dashboard.py" not in programs
+    assert (run.returncode, len(videos("out"))) == (0, 4)
+    assert "warning" not in stderr
 
 
 def test_videos_are_identical_across_executors_and_node_changes(here: Path, cluster: Any) -> None:

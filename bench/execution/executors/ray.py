@@ -21,11 +21,12 @@ import signal
 import socket
 from collections.abc import Iterator, Mapping
 from concurrent.futures import Future
-from contextlib import contextmanager, redirect_stdout
+from contextlib import ExitStack, contextmanager, redirect_stdout
 from dataclasses import replace
 from itertools import takewhile
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 from bench._system.console import log_message, to_one_line
 from bench._system.resources import count_usable_cores
@@ -49,6 +50,9 @@ SCALE_UP_SECONDS = 1200.0
 
 AUTOSCALER_STATUS = b"__autoscaling_status"
 """The key under which version 1 of Ray's autoscaler publishes its status in the cluster's key-value store."""
+
+MULTI_NODE_VARIABLE = "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER"
+"""Despite its name, this variable switches Ray between one machine ("0") and several on every platform."""
 
 GIGABYTE = 1e9
 
@@ -250,18 +254,63 @@ def connect(address: str, workers: int, need: Mapping[str, float]) -> Iterator[N
         raise ConfigError("--executor ray needs Ray: pip install 'longvideo-bench[ray]'") from cause
     if address not in ("local", "auto"):
         _check_reachable(address)
-    local_options: dict[str, Any] = {}
-    if address == "local":
-        local_options = {"include_dashboard": False, "num_cpus": max(count_usable_cores(), workers * int(need["CPU"]))}
-    try:
-        ray.init(address=address, log_to_driver=False, logging_level=logging.ERROR, **local_options)
-    except Exception as cause:  # On an overloaded machine, Ray raises a plain Exception.
-        first_line = (str(cause).strip().splitlines() or [type(cause).__name__])[0]
-        raise ConfigError(f"--address {address}: cannot connect to a Ray cluster ({first_line})") from cause
+    with ExitStack() as stack:
+        local_options: dict[str, Any] = {}
+        if address == "local":
+            stack.enter_context(_without_outside_contact())
+            local_options = {
+                "include_dashboard": False,
+                "num_cpus": max(count_usable_cores(), workers * int(need["CPU"])),
+                "resources": {"TPU": 0},  # On a machine with TPUs, detecting them queries Google's metadata server.
+            }
+        try:
+            ray.init(address=address, log_to_driver=False, logging_level=logging.ERROR, **local_options)
+        except Exception as cause:  # On an overloaded machine, Ray raises a plain Exception.
+            first_line = (str(cause).strip().splitlines() or [type(cause).__name__])[0]
+            raise ConfigError(f"--address {address}: cannot connect to a Ray cluster ({first_line})") from cause
+        stack.callback(ray.shutdown)
+        yield
+
+
+@contextmanager
+def _without_outside_contact() -> Iterator[None]:
+    """Keep a local cluster from contacting other hosts. Ray has no public setting for this.
+
+    Ray starts its dashboard process even if the dashboard is disabled. The process then only collects usage statistics,
+    and queries the metadata addresses of three cloud providers even if these are turned off. It is not started here.
+
+    Ray also finds the node's address by opening a UDP socket to a public DNS server. In single-machine mode, which is
+    the default on macOS, it uses the loopback address instead. That mode must end with the block, because a node that
+    joins another cluster needs its real address.
+
+    Source: Ray 2.60, `start_api_server` and `get_node_ip_address` in _private/services.py.
+    """
+    replacements = {
+        "ray._private.services.start_api_server": lambda *arguments, **options: (None, None),  # as if it had failed
+        "ray._private.ray_constants.ENABLE_RAY_CLUSTER": False,
+    }
+    with ExitStack() as patches:
+        patches.enter_context(_environment_variable(MULTI_NODE_VARIABLE, "0"))  # for Ray's own processes
+        for target, replacement in replacements.items():
+            try:
+                patches.enter_context(mock.patch(target, replacement))
+            except (AttributeError, ImportError):
+                log_message(f"warning: this version of Ray has no {target}, so it may contact other hosts at startup")
+        yield
+
+
+@contextmanager
+def _environment_variable(name: str, value: str) -> Iterator[None]:
+    """Set an environment variable for the duration of the block."""
+    previous = os.environ.get(name)
+    os.environ[name] = value
     try:
         yield
     finally:
-        ray.shutdown()
+        if previous is None:
+            del os.environ[name]
+        else:
+            os.environ[name] = previous
 
 
 def _set_ray_defaults(address: str) -> None:
