@@ -1,6 +1,20 @@
 """Validation of a diffusers pipeline's settings and output.
 
 Pipelines silently adjust frame counts and resolutions that they do not support. These checks raise an error instead.
+They appear here in the order in which `DiffusersVideo` runs them:
+
+1. On construction, `resolve_spec` combines the built-in description of the pipeline with the user's settings.
+   `check_context`, `check_frame_count` and `check_size` test the numbers in it.
+2. Before the weights are loaded, `check_arguments` tests argument names against the pipeline's signature.
+3. After loading, `check_tokenizers` tests that prompts have an effect.
+4. After each call, `check_output` tests the frames.
+
+Most video autoencoders encode the first frame alone, and then groups of `step` frames. Valid counts therefore have the
+form k * step + 1. Wan's step is 4, so it would turn a request for 18 frames into 17:
+
+    >>> spec = resolve_spec("WanImageToVideoPipeline", overrides={}, drop=None, names={})
+    >>> nearest_valid_counts(18, spec.frame_step)
+    (17, 21)
 """
 
 from __future__ import annotations
@@ -27,27 +41,8 @@ RESERVED_ARGUMENTS = frozenset({"self", "prompt", "negative_prompt", "height", "
 RANGE_TOLERANCE = 1e-3
 """Tolerance for output values outside of 0..1."""
 
-
 PROBE_PROMPTS = ("a red ball rolls over the grass", "two old ships cross a stormy sea")
 """Two prompts with the same number of words, which a working tokenizer must tell apart."""
-
-
-def check_tokenizers(parts: Mapping[str, Any]) -> None:
-    """Raise MissingWeightsError if a tokenizer lacks its vocabulary and maps different prompts to the same tokens.
-
-    Transformers loads such a tokenizer without an error, and the video would ignore the prompt.
-    """
-    from transformers import PreTrainedTokenizerBase
-
-    for name, part in parts.items():
-        if not isinstance(part, PreTrainedTokenizerBase):
-            continue
-        encodings = {tuple(part(prompt).input_ids) for prompt in PROBE_PROMPTS}
-        if len(encodings) == 1:
-            raise MissingWeightsError(
-                f"{name} in {part.name_or_path} maps all prompts to the same tokens because its vocabulary file "
-                "(spiece.model, vocab.json or tokenizer.json) is missing: download the weights again"
-            )
 
 
 def nearest_valid_counts(count: int, step: int) -> tuple[int, int]:
@@ -69,30 +64,39 @@ def resolve_spec(
     """
     if not pipeline:
         raise ValueError('pipeline is missing: set it to a diffusers class name, such as "WanImageToVideoPipeline"')
-    defaults = PIPELINE_SPECS.get(pipeline)
-    takes = str(overrides.get("takes", defaults.takes if defaults else ""))
-    if defaults is None:
-        missing = [name for name in ("takes", "frame_step", "size_multiple") if name not in overrides]
-        if drop is None and takes != "nothing":
-            missing.append("drop")
-        if missing:
-            raise ValueError(
-                f"{pipeline} has no built-in defaults: also set {', '.join(missing)} "
-                "(see docs/extend/diffusers-pipeline.md)"
-            )
-        defaults = PipelineSpec(takes, overrides["frame_step"], overrides["size_multiple"])
-    check_option("takes", takes, CONDITIONING_TYPES)
-    if drop is None:
-        drop = 0 if takes == "nothing" else defaults.drop
-    if not (drop in ("context", "twice") or (type(drop) is int and drop >= 0)):
-        raise ValueError(f'drop = {drop!r} is invalid: use a number of frames, "context" or "twice"')
-    spec = replace(defaults, **overrides, drop=drop, names={**defaults.names, **names})
+    defaults = PIPELINE_SPECS.get(pipeline) or _spec_of_unknown_pipeline(pipeline, overrides, drop)
+    spec = replace(defaults, **overrides, names={**defaults.names, **names})
+    if drop is not None:
+        spec = replace(spec, drop=drop)
+    elif spec.takes == "nothing":  # Without conditioning frames, the output repeats none.
+        spec = replace(spec, drop=0)
+    _check_choices(spec)
+    return spec
+
+
+def _spec_of_unknown_pipeline(pipeline: str, overrides: Mapping[str, Any], drop: Drop | None) -> PipelineSpec:
+    """Return the defaults for a pipeline that is not in `PIPELINE_SPECS`. The user must describe it."""
+    missing = [name for name in ("takes", "frame_step", "size_multiple") if name not in overrides]
+    if drop is None and overrides.get("takes") != "nothing":
+        missing.append("drop")
+    if missing:
+        raise ValueError(
+            f"{pipeline} has no built-in defaults: also set {', '.join(missing)} "
+            "(see docs/extend/diffusers-pipeline.md)"
+        )
+    return PipelineSpec(overrides["takes"], overrides["frame_step"], overrides["size_multiple"])
+
+
+def _check_choices(spec: PipelineSpec) -> None:
+    """Raise ValueError if a setting with a fixed set of values has another one."""
+    check_option("takes", spec.takes, CONDITIONING_TYPES)
     check_option("form", spec.form, ("pil", "tensor"))
     check_option("generator", spec.generator, GENERATOR_DEVICES)
-    unknown = sorted(spec.names.keys() - {"frames", "given", "context", "fps", "seed"})
-    if unknown:
-        raise ValueError(f"unknown key names.{unknown[0]}; valid keys: frames, given, context, fps, seed")
-    return spec
+    is_count = type(spec.drop) is int and spec.drop >= 0
+    if not is_count and spec.drop not in ("context", "twice"):
+        raise ValueError(f'drop = {spec.drop!r} is invalid: use a number of frames, "context" or "twice"')
+    if unknown := spec.names.keys() - {"frames", "given", "context", "fps", "seed"}:
+        raise ValueError(f"unknown key names.{min(unknown)}; valid keys: frames, given, context, fps, seed")
 
 
 def check_context(pipeline: str, spec: PipelineSpec) -> None:
@@ -145,6 +149,27 @@ def check_arguments(
     pipeline: str, spec: PipelineSpec, arguments: Mapping[str, Any], has_negative_prompt: bool
 ) -> frozenset[str]:
     """Check the settings against the pipeline's call signature, and return the names of its arguments."""
+    valid = _read_argument_names(pipeline)
+    names_by_setting = {
+        "arguments": list(arguments),
+        "names": [name for name in spec.names.values() if name],
+        "negative_prompt": ["negative_prompt"] if has_negative_prompt else [],
+    }
+    for setting, names in names_by_setting.items():
+        if unknown := next((name for name in names if name not in valid), None):
+            suggestions = get_close_matches(unknown, valid) or sorted(valid - RESERVED_ARGUMENTS)
+            raise ValueError(f"{setting}: {pipeline} has no argument {unknown!r}; try one of: {', '.join(suggestions)}")
+    own_settings = {name: name for name in RESERVED_ARGUMENTS} | {spec.names.get("frames", "num_frames"): "num_frames"}
+    if reserved := min(arguments.keys() & own_settings.keys(), default=None):
+        raise ValueError(
+            f"arguments.{reserved} is set by the adapter: remove it and use the method's {own_settings[reserved]} "
+            "setting"
+        )
+    return valid
+
+
+def _read_argument_names(pipeline: str) -> frozenset[str]:
+    """Return the names of a pipeline's call arguments. Raise ValueError if diffusers has no such pipeline."""
     import diffusers
 
     cls = getattr(diffusers, pipeline, None)
@@ -152,20 +177,25 @@ def check_arguments(
         suggestions = get_close_matches(pipeline, [name for name in dir(diffusers) if name.endswith("Pipeline")])
         hint = f"; similar names: {', '.join(suggestions)}" if suggestions else ""
         raise ValueError(f"diffusers {diffusers.__version__} has no pipeline {pipeline!r}{hint}")
-    valid = frozenset(inspect.signature(cls.__call__).parameters)
-    requested = [("arguments", name) for name in arguments]
-    requested += [("names", name) for name in spec.names.values() if name]
-    if has_negative_prompt:
-        requested.append(("negative_prompt", "negative_prompt"))
-    for setting, name in requested:
-        if name not in valid:
-            suggestions = get_close_matches(name, valid) or sorted(valid - RESERVED_ARGUMENTS)
-            raise ValueError(f"{setting}: {pipeline} has no argument {name!r}; try one of: {', '.join(suggestions)}")
-    reserved = RESERVED_ARGUMENTS | {spec.names.get("frames", "num_frames")}
-    for name in sorted(arguments.keys() & reserved):
-        setting = "num_frames" if name not in RESERVED_ARGUMENTS else name
-        raise ValueError(f"arguments.{name} is set by the adapter: remove it and use the method's {setting} setting")
-    return valid
+    return frozenset(inspect.signature(cls.__call__).parameters)
+
+
+def check_tokenizers(parts: Mapping[str, Any]) -> None:
+    """Raise MissingWeightsError if a tokenizer lacks its vocabulary and maps different prompts to the same tokens.
+
+    Transformers loads such a tokenizer without an error, and the video would ignore the prompt.
+    """
+    from transformers import PreTrainedTokenizerBase
+
+    for name, part in parts.items():
+        if not isinstance(part, PreTrainedTokenizerBase):
+            continue
+        encodings = {tuple(part(prompt).input_ids) for prompt in PROBE_PROMPTS}
+        if len(encodings) == 1:
+            raise MissingWeightsError(
+                f"{name} in {part.name_or_path} maps all prompts to the same tokens because its vocabulary file "
+                "(spiece.model, vocab.json or tokenizer.json) is missing: download the weights again"
+            )
 
 
 def check_output(pipeline: str, output: Any, size: tuple[int, int], drop: int) -> None:
