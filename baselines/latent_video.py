@@ -87,7 +87,7 @@ class LatentVideoModel(PipelineSettings, ABC):
     def predict_guided(
         self, clip: Tensor, timestep: int, text: Tensor, *conditions: Tensor, rescale: float = 0.0
     ) -> Tensor:
-        """Return the prediction [1, 4, F, h, w] with classifier-free guidance. Both branches run in one batch.
+        """Return the prediction [1, 4, F, h, w] with classifier-free guidance.
 
         Args:
             clip: Denoiser input [1, C, F, h, w].
@@ -103,12 +103,23 @@ class LatentVideoModel(PipelineSettings, ABC):
         branches = 2 if self.guidance_scale > 1 else 1
         clips = clip.to(text.dtype).expand(branches, -1, -1, -1, -1)
         steps = torch.full((branches,), timestep, device=clip.device)
-        with torch.no_grad():
-            predicted: Tensor = self.parts.unet(clips, steps, *(inputs[:branches] for inputs in (text, *conditions)))
+        predicted = self.predict_branches(clips, steps, *(inputs[:branches] for inputs in (text, *conditions)))
         if branches == 1:
-            return predicted.float()
-        conditional, unconditional = predicted.float().chunk(2)
+            return predicted
+        conditional, unconditional = predicted.chunk(2)
         return guide(conditional, unconditional, self.guidance_scale, rescale)
+
+    def predict_branches(self, *inputs: Tensor) -> Tensor:
+        """Run the denoiser on a batch of guidance branches, and return its predictions in float32.
+
+        With offloading, the branches run in turn, which halves the memory of the activations.
+        """
+        import torch
+
+        size = len(inputs[0]) if self.offload == "none" else 1
+        batches = zip(*(torch.split(tensor, size) for tensor in inputs), strict=True)
+        with torch.no_grad():
+            return torch.cat([self.parts.unet(*batch) for batch in batches]).float()
 
     @property
     def codec(self) -> LatentCodec:

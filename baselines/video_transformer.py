@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from baselines.autoregressive import ChunkModel
 from generators.load_times import loading_weights
-from generators.pipelines import DTYPES, check_option, check_sides, quiet_libraries
+from generators.pipelines import DTYPES, check_offload, check_option, check_sides, quiet_libraries
 from generators.weights import resolve_weights
 
 if TYPE_CHECKING:
@@ -28,6 +28,8 @@ class VideoTransformer(ChunkModel):
         dtype: Precision of the transformer and the autoencoder. The official code uses "bfloat16".
         text_dtype: Precision of the text encoder, which is unloaded after use.
         weights_dir: Folder that holds the "hub:" weights; empty for the Hugging Face cache.
+        offload: With "model" or "sequential", the text encoder is on the GPU one block at a time. OpenSoraPlan also
+            moves its transformer to the CPU while its autoencoder runs.
     """
 
     text_encoder: str
@@ -37,10 +39,12 @@ class VideoTransformer(ChunkModel):
     dtype: str = "bfloat16"
     text_dtype: str = "bfloat16"
     weights_dir: str = ""
+    offload: str = field(default="none", metadata={"added": "0.5.0"})
 
     def __post_init__(self) -> None:
         check_option("dtype", self.dtype, DTYPES)
         check_option("text_dtype", self.text_dtype, DTYPES)
+        check_offload(self.offload, self.device)
         check_sides((self.height, self.width), self.size_multiple)
 
     @property
@@ -66,7 +70,8 @@ class VideoTransformer(ChunkModel):
         if missing := [text for text in dict.fromkeys(texts) if text not in self._embedding_cache]:
             length = self.text_tokens  # Read first, so that missing transformer weights are reported before the T5's.
             folder = resolve_weights(self.text_encoder, self.weights_dir)
-            encoded = encode_texts(folder, missing, length, self.text_dtype, self.device)
+            offload = self.offload != "none"
+            encoded = encode_texts(folder, missing, length, self.text_dtype, self.device, offload=offload)
             self._embedding_cache.update(zip(missing, encoded, strict=True))
         return [self._embedding_cache[text] for text in texts]
 

@@ -10,7 +10,7 @@ t2v_enhanced/model_init.py and model_func.py (DPM-Solver++, 50 steps, guidance 9
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
@@ -19,6 +19,7 @@ import numpy as np
 from generators.api import Frames, InitialChunk, Request
 from generators.frames import resize, to_frames, to_tensor
 from generators.load_times import loading_weights
+from generators.offloading import GpuSlot
 from generators.pipelines import (
     ImageVaeSettings,
     check_steps,
@@ -124,15 +125,24 @@ class FirstChunk(ImageVaeSettings):
     @cached_property
     @loading_weights()
     def _refiner(self) -> Refiner:
-        """The refiner for a single chunk, as the authors run it. Missing components come from the base model."""
+        """The refiner for a single chunk. Missing components come from the base model.
+
+        As in the official code, only the U-Net may run in half precision. The prompts are those that the authors use
+        for long videos. For a single clip, their code repeats the prompt and adds a long negative prompt.
+        """
         from generators.components.loading import load_codec, load_text_encoder
         from generators.streaming_t2v import loading
         from generators.streaming_t2v.refiner import Refiner
 
         folder = loading.refiner_folder(self.refiner, self.weights_dir)
         base_folders = [resolve_weights(self.weights, self.weights_dir)]
+        full_precision = replace(self, dtype="float32")
         parts = loading.load_refiner_parts(
-            folder, self, lambda: load_codec(base_folders, self, 1).vae, lambda: load_text_encoder(base_folders, self)
+            folder,
+            full_precision,
+            lambda: load_codec(base_folders, full_precision, 1).vae,
+            lambda: load_text_encoder(base_folders, full_precision),
+            self.dtype,
         )
         return Refiner(
             *parts,
@@ -143,6 +153,7 @@ class FirstChunk(ImageVaeSettings):
             start=self.refiner_start,
             steps=self.refiner_steps,
             guidance_scale=self.refiner_guidance_scale,
+            slot=GpuSlot.for_setting(self.offload, self.device),
         )
 
     def _encode(self, prompt: str) -> tuple[torch.Tensor, torch.Tensor | None]:

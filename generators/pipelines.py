@@ -69,7 +69,7 @@ class PipelineSettings:
         weights_dir: folder with "hub:" weights, for machines without a Hub cache; empty to use the cache.
         variant: file variant of the checkpoint, such as "fp16"; empty for plain file names.
         offload: CPU offloading. "none" disables it, "model" keeps one model at a time on the GPU, and "sequential" one
-            layer at a time.
+            layer at a time. Methods with large activations then also run their guidance branches in turn.
     """
 
     device: str = "cpu"
@@ -80,9 +80,7 @@ class PipelineSettings:
 
     def __post_init__(self) -> None:
         check_option("dtype", self.dtype, DTYPES)
-        check_option("offload", self.offload, OFFLOADS)
-        if self.offload != "none" and self.device == "cpu":
-            raise ValueError(f'offload = "{self.offload}" moves models between the CPU and a GPU: set device = "cuda"')
+        check_offload(self.offload, self.device)
 
 
 @dataclass(kw_only=True)
@@ -96,6 +94,13 @@ class ImageVaeSettings(PipelineSettings):
 
     vae_slicing: bool = False
     vae_tiling: bool = False
+
+
+def check_offload(offload: str, device: str) -> None:
+    """Raise ValueError unless `offload` is one of `OFFLOADS` and is possible on `device`."""
+    check_option("offload", offload, OFFLOADS)
+    if offload != "none" and device == "cpu":
+        raise ValueError(f'offload = "{offload}" moves models between the CPU and a GPU: set device = "cuda"')
 
 
 def check_sides(size: tuple[int, int], multiple: int) -> None:

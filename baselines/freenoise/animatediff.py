@@ -28,6 +28,10 @@ if TYPE_CHECKING:
 
 __all__ = ["FreeNoiseAnimateDiff"]
 
+SPLIT_POSITIONS = 2048
+SPLIT_FRAMES = 64
+"""The batch sizes of the temporal and of the spatial layers, with offloading."""
+
 
 @method(
     name="freenoise_animatediff",
@@ -106,5 +110,32 @@ class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
             pipeline.enable_free_noise(
                 context_length=self.context_length, context_stride=self.context_stride, weighting_scheme="pyramid"
             )
+        if self.offload != "none":
+            _split_layers(pipeline)
+            _run_branches_in_turn(pipeline.unet)
         move_to_device(pipeline, self)
         return pipeline
+
+
+def _split_layers(pipeline: Any) -> None:
+    """Make the UNet's layers work on part of the video at a time, except in the small middle block.
+
+    diffusers' splitting fails in a middle block without motion modules, as in AnimateDiff v3.
+    """
+    middle, pipeline.unet.mid_block = pipeline.unet.mid_block, None
+    pipeline.enable_free_noise_split_inference(SPLIT_POSITIONS, SPLIT_FRAMES)
+    pipeline.unet.mid_block = middle
+
+
+def _run_branches_in_turn(unet: Any) -> None:
+    """Make a `UNetMotionModel` process one guidance branch at a time. The pipeline always passes both."""
+    import torch
+
+    forward = unet.forward
+
+    def forward_in_turn(sample: torch.Tensor, timestep: Any, encoder_hidden_states: Any, **options: Any) -> Any:
+        branches = zip(torch.split(sample, 1), encoder_hidden_states.chunk(len(sample)), strict=True)
+        outputs = [forward(clip, timestep, text, **options) for clip, text in branches]
+        return type(outputs[0])(sample=torch.cat([output.sample for output in outputs]))
+
+    unet.forward = forward_in_turn

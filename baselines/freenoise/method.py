@@ -155,10 +155,9 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
         fps = torch.full((2,), self.fps, device=noise.device)
 
         # Unlike `predict_guided`, this applies guidance even at scales of 1 and below.
-        @torch.no_grad()
         def predict(latents: torch.Tensor, timestep: int) -> torch.Tensor:
             batch = latents.to(text.dtype).expand(2, -1, -1, -1, -1)
-            positive, negative = self.parts.unet(batch, torch.full_like(fps, timestep), text, fps).float().chunk(2)
+            positive, negative = self.predict_branches(batch, torch.full_like(fps, timestep), text, fps).chunk(2)
             return guide(positive, negative, self.guidance_scale)
 
         schedule, prediction = self._ddim_setup

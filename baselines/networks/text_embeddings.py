@@ -14,6 +14,7 @@ import torch
 from torch import Tensor
 
 from generators.missing_keys import require_all_keys
+from generators.offloading import offload_blocks
 from generators.pipelines import quiet_libraries, torch_dtype
 
 
@@ -29,11 +30,14 @@ class TextEmbedding(NamedTuple):
     mask: Tensor
 
 
-def encode_texts(folder: Path, texts: Sequence[str], max_tokens: int, dtype: str, device: str) -> list[TextEmbedding]:
+def encode_texts(
+    folder: Path, texts: Sequence[str], max_tokens: int, dtype: str, device: str, *, offload: bool = False
+) -> list[TextEmbedding]:
     """Load a text encoder, embed each text padded or truncated to `max_tokens`, and unload the encoder.
 
     Args:
         folder: Folder with a transformers encoder (T5, mT5, ...) and its tokenizer. Pickles are loaded as weights only.
+        offload: Keep only one block of the encoder on the device at a time.
     """
     from transformers import AutoModelForTextEncoding, AutoTokenizer
 
@@ -41,7 +45,10 @@ def encode_texts(folder: Path, texts: Sequence[str], max_tokens: int, dtype: str
         tokenizer = AutoTokenizer.from_pretrained(folder, local_files_only=True)
         with require_all_keys(folder):
             encoder = AutoModelForTextEncoding.from_pretrained(folder, dtype=torch_dtype(dtype), local_files_only=True)
-        encoder.to(device).eval()
+        if offload:
+            offload_blocks(encoder.eval().encoder, device)
+        else:
+            encoder.to(device).eval()
         embeddings = []
         for text in texts:
             inputs = tokenizer(

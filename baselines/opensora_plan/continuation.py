@@ -22,6 +22,7 @@ from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig, Tiling
 from generators.api import Frames
 from generators.checkpoints import read_tensors
 from generators.frames import to_frames
+from generators.offloading import GpuSlot
 
 if TYPE_CHECKING:
     from baselines.video_transformer import VideoTransformer
@@ -55,7 +56,9 @@ def continue_frame(
         first: The conditioning frame [1, H, W, 3]. H and W are multiples of 16.
         generator: CPU generator for all noise: first the posterior, then the initial noise.
     """
-    weight = network.proj_out.weight
+    weight = vae.quant_conv.conv.weight  # The autoencoder never leaves the device.
+    slot = GpuSlot.for_setting(settings.offload, settings.device)
+    slot.release(network)
     video = to_video_tensor(first)
     masked = torch.zeros(1, 3, settings.num_frames, *video.shape[3:])
     masked[:, :, :1] = video
@@ -72,7 +75,9 @@ def continue_frame(
         noise: Tensor = negative + settings.guidance_scale * (positive - negative)
         return noise
 
+    slot.hold(network)
     latents = denoise(predict, initial_noise, settings.num_inference_steps)
+    slot.release(network)
     decoded = vae.decode((latents / vae.config.scaling_factor).to(weight.dtype), tiling)
     return to_frames(decoded[0].transpose(0, 1).float() / 2 + 0.5)
 

@@ -1,7 +1,7 @@
 """Keep a method loaded from one video to the next, and recover when it runs out of memory.
 
 After an out-of-memory error, the method uses the next stronger `offload` option for the rest of the run. Offloading
-does not change the frames, and the records mention it.
+changes the frames at most by rounding, and the records mention it.
 """
 
 from __future__ import annotations

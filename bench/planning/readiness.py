@@ -26,6 +26,7 @@ from generators.weights import (
     required_weights,
     resolve_weights,
 )
+from generators.weights.gpu_memory import GpuMemory, find_gpu_memory
 from metrics.registry import BUILT_IN, metric_entry_points
 from metrics.runtime.availability import OptionalPart, is_torch_installed
 
@@ -207,7 +208,11 @@ def explain_skipped_method(missing: MissingWeightsError, method: str, weights_di
 def describe_missing_hardware(name: str, grid: Grid, machine: Machine) -> Iterator[str]:
     """Yield a message if the machine lacks a GPU, GPU memory or disk space for a method."""
     if grid.profile.run.device.startswith("cuda"):
+        needs_start = any(cell.start_key for cell in grid.cells if cell.method == name)
         size, requirement = _gpu_memory(name, grid.methods[name])
+        start_size, start_requirement = _gpu_memory(FIRST_CHUNK, grid.first_chunk) if needs_start else (0.0, "")
+        if start_size > size:
+            size, requirement = start_size, f"for the first chunk, {start_requirement}"
         if not machine.gpu_gb:
             problem = f'no CUDA GPU, but the profile {grid.profile.name} sets device = "{grid.profile.run.device}"'
             yield "; ".join(filter(None, (problem, requirement)))
@@ -247,8 +252,17 @@ def networks_gb(settings: Settings) -> float | None:
     return {"none": sum(sizes), "model": max(sizes), "sequential": 0.0}[settings.get(OFFLOAD, "none")]
 
 
+def simulated_gpu_memory(name: str, settings: Settings) -> GpuMemory | None:
+    """Return the simulated GPU memory of a model of Table 1, or None for other methods and for toy weights."""
+    is_toy = str(settings.get("weights", "")).startswith("mini:")
+    is_replaced = name == FIRST_CHUNK and not settings.get("refiner")  # The refiner needs most of its memory.
+    return None if is_toy or is_replaced else find_gpu_memory(name)
+
+
 def _gpu_memory(name: str, settings: Settings) -> tuple[float, str]:
     """Return the GPU memory in GB that a method is known to need and a description, or (0, "") if it is unknown."""
+    if simulated := simulated_gpu_memory(name, settings):  # A run that lacks memory enables offloading by itself.
+        return simulated.required_gb(offload=True), f"it needs {simulated.describe()}"
     networks = networks_gb(settings)
     if networks is not None:
         return networks, f"its weights need {networks:.1f} GB of GPU memory" if networks else ""

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, ClassVar, Literal
 from generators.api import Frames, InitialChunk, Request, method
 from generators.frames import resize, to_frames, to_tensor
 from generators.load_times import loading_weights
+from generators.offloading import GpuSlot
 from generators.pipelines import DTYPES, PipelineSettings, check_option, check_steps
 from generators.seeds import chunk_seed
 from generators.weights import resolve_weights
@@ -75,6 +76,8 @@ class StreamingT2V(PipelineSettings):
             VAE and text encoder always use `dtype`. The official code uses "float16" here and "float32" for `dtype`.
         vae_batch: number of frames per VAE call at the base resolution. The refiner decodes one frame at a time.
         compile: compile the streaming network with `torch.compile`.
+        offload: with "model" or "sequential", the streaming stage and the refiner take turns on the GPU, and the
+            refiner runs its guidance branches in turn.
     """
 
     short_term: ClassVar[str] = "cam"
@@ -111,8 +114,6 @@ class StreamingT2V(PipelineSettings):
         check_steps("refiner_steps", self.refiner_steps)
         if not 0 <= self.refiner_overlap <= self.refiner_chunk // 2:
             raise ValueError(f"refiner_overlap = {self.refiner_overlap} must be between 0 and half of refiner_chunk")
-        if self.offload != "none":
-            raise ValueError(f'offload = "{self.offload}" is not supported by StreamingT2V: use "none"')
 
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         """Yield the new frames, eight at a time, or one refiner chunk at a time if the video is refined.
@@ -197,6 +198,7 @@ class StreamingT2V(PipelineSettings):
             self.eta,
             self.guidance_scale,
             self.negative_prompt,
+            slot=GpuSlot.for_setting(self.offload, self.device),
         )
 
     @cached_property
@@ -219,6 +221,7 @@ class StreamingT2V(PipelineSettings):
             start=self.refiner_start,
             steps=self.refiner_steps,
             guidance_scale=self.refiner_guidance_scale,
+            slot=stage.slot,
         )
 
 

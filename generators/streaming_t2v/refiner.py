@@ -7,7 +7,7 @@ streamed in and out, and their number does not change.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import torch
 from diffusers import UNet3DConditionModel
@@ -16,6 +16,7 @@ from torch import Tensor, nn
 from torch.nn.functional import interpolate, pad
 
 from generators.components.encoders import LatentCodec, TextEncoder
+from generators.offloading import GpuSlot
 from generators.streaming_t2v.ablations import IndependentNoise
 from generators.streaming_t2v.blending import (
     Blending,
@@ -133,6 +134,7 @@ class Refiner:
         chunk: number of frames in a chunk.
         guidance_rescale: strength of guidance rescaling, 0..1 (see `sdedit.guided_prediction`).
         prompt_suffix: text appended to every prompt.
+        slot: if enabled, the U-Net takes this place on the GPU, and the guidance branches run in turn.
 
     Source: Picsart-AI-Research/StreamingT2V, model_func.py (video2video_randomized) and video_to_video_model.py.
     """
@@ -151,9 +153,11 @@ class Refiner:
     guidance_rescale: float = 0.2
     prompt_suffix: str = ", "
     negative_prompt: str = ""
+    slot: GpuSlot = field(default_factory=GpuSlot, kw_only=True)
 
     def __post_init__(self) -> None:
         share_text_between_frames(self.unet)
+        self.slot.hold(self.unet)
 
     def refine(
         self,
@@ -226,7 +230,10 @@ class Refiner:
             context = next(context for first, context in reversed(contexts) if first <= first_new)
             clip = latents[None].to(context.device, context.dtype, non_blocking=True)
             timestep_tensor = torch.full((), timestep, device=context.device)
-            branches = decode(self.unet, encode(self.unet, clip, timestep_tensor, context), context).float()
+            self.slot.hold(self.unet)
+            batches = torch.split(context, 1) if self.slot.enabled else [context]
+            outputs = [decode(self.unet, encode(self.unet, clip, timestep_tensor, text), text) for text in batches]
+            branches = torch.cat(outputs).float()
             return branches[0], branches[-1]  # without guidance, there is only one branch
 
         return velocity

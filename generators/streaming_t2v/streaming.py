@@ -15,6 +15,7 @@ from diffusers import DDIMScheduler
 from torch import Tensor
 
 from generators.components.encoders import ImageEncoder, LatentCodec, TextEncoder
+from generators.offloading import GpuSlot
 from generators.streaming_t2v.network import Conditioning, StreamingNetwork
 
 __all__ = ["NoiseSampler", "StreamState", "StreamingStage", "Window"]
@@ -57,6 +58,7 @@ class StreamingStage:
     Attributes:
         scheduler: DDIM scheduler with the noise schedule that the network was trained with.
         encode_image: the image encoder; None for a network without APM.
+        slot: the place on the GPU that the network and the image encoder share with the refiner.
 
     Source: Picsart-AI-Research/StreamingT2V, video_ldm.py (predict_step) and its pipeline; defaults as there.
     """
@@ -70,6 +72,10 @@ class StreamingStage:
     eta: float = 1.0
     guidance_scale: float = 7.5
     negative_prompt: str = ""
+    slot: GpuSlot = field(default_factory=GpuSlot, kw_only=True)
+
+    def __post_init__(self) -> None:
+        self._move_to_gpu()
 
     def begin(self, start: Tensor, seed: int) -> StreamState:
         """Return the initial state for a first chunk [T, 3, H, W] in -1..1. Its first frame is the anchor."""
@@ -95,12 +101,18 @@ class StreamingStage:
         Resuming from any yielded state produces the same frames as an uninterrupted run.
         """
         text = self.encode_text([self.negative_prompt, prompt] if self._guided else [prompt])
+        self._move_to_gpu()
         anchors = self._embed_anchor(state.anchor)
         while new_frames > 0:
+            self._move_to_gpu()  # The refiner may have run since the last window.
             window = self._window(text, anchors, state)
             state = window.state
             yield Window(window.frames[:new_frames], state)
             new_frames -= len(window.frames)
+
+    def _move_to_gpu(self) -> None:
+        image_encoders = [] if self.encode_image is None else [self.encode_image.model]
+        self.slot.hold(self.network, *image_encoders)
 
     @property
     def _guided(self) -> bool:

@@ -23,7 +23,8 @@ class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
         files: required file names or patterns, relative to the repository. A single file satisfies a pattern, so
             essential files are also listed by name.
         commercial: whether the license allows commercial use.
-        gpu_gb: peak GPU memory in GB according to the model's authors; 0 if unknown or included in another entry.
+        gpu_gb: peak GPU memory in GB according to the model's authors, or an estimate for a metric. It is 0 if unknown,
+            included in another entry, or measured in `generators.weights.gpu_memory`.
         parameters: billions of parameters by pipeline component; empty if they have not been counted.
         revision: branch, tag or commit.
         sha256: SHA-256, or a prefix of it, by file name, where known.

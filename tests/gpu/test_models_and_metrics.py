@@ -51,11 +51,24 @@ def test_paper_model_generates_on_a_gpu(name: str) -> None:
     profile = quick_profile(plugin)
     settings = method_settings(plugin, profile) | {"device": "cuda", "dtype": "float16"} | FAST_SETTINGS.get(name, {})
     settings |= {key: value for key, value in PAPER.get(name, {}).items() if key.endswith("dtype")}
-    if "offload" in settings and not name.startswith("streaming_t2v"):
+    if "offload" in settings:
         settings["offload"] = "model"
     with real_or_simulated_gpu():
         video = generate_video(construct(plugin.cls, settings, name), profile, seed=0)
     assert video.std() > 0
+
+
+@pytest.mark.parametrize("name", ["streaming_t2v", "freenoise", "freenoise_animatediff", "opensora_plan"])
+def test_offloading_changes_the_frames_only_by_rounding(name: str) -> None:
+    """These methods also split their batches, or move networks by themselves."""
+    plugin = find_plugins().methods[REFINED.get(name, name)]
+    profile = quick_profile(plugin)
+    settings = method_settings(plugin, profile) | FAST_SETTINGS.get(name, {})
+    expected = generate_video(construct(plugin.cls, settings, name), profile, seed=0)
+    with real_or_simulated_gpu():
+        method = construct(plugin.cls, settings | {"device": "cuda", "offload": "model"}, name)
+        offloaded = generate_video(method, profile, seed=0)
+    assert np.abs(offloaded.astype(int) - expected).max() <= 1
 
 
 @pytest.mark.parametrize("name", TINY)

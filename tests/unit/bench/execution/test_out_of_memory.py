@@ -26,7 +26,6 @@ from bench.store.records import Record
 from bench.store.store import Store
 from generators.api import InitialChunk
 from generators.first_chunk import FirstChunk
-from generators.streaming_t2v.method import StreamingT2V
 
 PLUGIN = """
 import weakref
@@ -177,12 +176,6 @@ def test_a_method_is_unloaded_before_the_next_one_unless_all_fit(file: str, tmp_
     run = Worker(replace(spec, together=together), Store(tmp_path / "results"))
     made = [run.run(Task("video", spec.cells[position])).record for position in (0, 1, 3, 2)]
     assert [record.cost["cold"] for record in made] == [1.0, 0.0, 1.0, 0.0 if together else 1.0]
-
-
-def test_streaming_t2v_refuses_to_offload() -> None:
-    settings = next_offload({"offload": StreamingT2V(device="cuda").offload}, "streaming_t2v")
-    with pytest.raises(ValueError, match="not supported by StreamingT2V"):
-        StreamingT2V(device="cuda", **settings)
 
 
 def test_other_errors_are_not_tried_again(file: str, tmp_path: Path) -> None:

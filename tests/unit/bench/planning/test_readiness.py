@@ -54,8 +54,23 @@ def test_a_gpu_that_is_too_small_is_named() -> None:
     assert not [r for r in reasons("svd", "paper", LARGE) if "GPU" in r]
 
 
+@pytest.mark.parametrize("name", [name for name in load_profile("paper").methods if name != "streaming_opensora"])
+def test_every_model_of_the_paper_profile_fits_24_gb_but_not_6(name: str) -> None:
+    assert not [reason for reason in reasons(name, "paper", Machine((24.0,), 1e6)) if "GPU" in reason]
+    assert [reason for reason in reasons(name, "paper", Machine((6.0,), 1e6)) if "(simulated)" in reason]
+
+
+def test_the_first_chunk_can_be_what_does_not_fit() -> None:
+    (found,) = [reason for reason in reasons("seine", "paper", Machine((10.0,), 1e6)) if "GPU" in reason]
+    assert found.startswith("for the first chunk, it needs")
+
+
+def test_toy_models_are_not_given_the_memory_of_the_pretrained_ones() -> None:
+    assert reasons("freenoise", "mini", Machine((2.0,), 1e6), "run.device=cuda") == ()
+
+
 def test_required_gpu_memory_is_reported_without_a_gpu() -> None:
-    for name, profile, memory in (("helios_base", "modern", "weights need 28.6 GB"), ("svd", "paper", "about 20 GB")):
+    for name, profile, memory in (("helios_base", "modern", "weights need 28.6 GB"), ("svd", "paper", "offloading")):
         assert any("no CUDA GPU" in reason and memory in reason for reason in reasons(name, profile, Machine((), 1e6)))
 
 

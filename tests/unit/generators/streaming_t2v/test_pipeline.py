@@ -382,11 +382,6 @@ def test_wrong_or_missing_weights(weights: Path) -> None:
         next(build(weights, image_weights="").generate(request(), start()))
 
 
-def test_offloading_is_rejected() -> None:
-    with pytest.raises(ValueError, match="not supported by StreamingT2V"):
-        StreamingT2V(device="cuda", offload="model")
-
-
 def test_the_refiner_can_run_in_another_precision(weights: Path) -> None:
     """As in the official code, everything except the refiner's U-Net runs in float32."""
     mixed = build(weights, refiner_dtype="bfloat16")

@@ -1,0 +1,62 @@
+"""CPU offloading for networks that are not part of a diffusers pipeline.
+
+Unlike accelerate's hooks, these helpers do not require that a network is entered through its `forward` method.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Self
+
+if TYPE_CHECKING:
+    from torch import nn
+
+
+@dataclass
+class GpuSlot:
+    """A place on the GPU that several networks occupy in turn. The others wait on the CPU.
+
+    Attributes:
+        device: the GPU. If empty, offloading is disabled and no network is ever moved.
+    """
+
+    device: str = ""
+    _held: tuple[nn.Module, ...] = ()
+
+    @classmethod
+    def for_setting(cls, offload: str, device: str) -> Self:
+        """Return the slot for a method's `offload` and `device` settings."""
+        return cls("" if offload == "none" else device)
+
+    @property
+    def enabled(self) -> bool:
+        return bool(self.device)
+
+    def hold(self, *networks: nn.Module) -> None:
+        """Move the slot's current networks to the CPU, and then `networks` to the GPU."""
+        if not self.enabled or networks == self._held:
+            return
+        self.release(*self._held)
+        self._held = networks
+        for network in networks:
+            network.to(self.device)
+
+    def release(self, *networks: nn.Module) -> None:
+        """Move `networks` to the CPU."""
+        if self.enabled:
+            self._held = tuple(network for network in self._held if network not in networks)
+            for network in networks:
+                network.to("cpu")
+
+
+def offload_blocks(network: nn.Module, device: str) -> None:
+    """Move a network to the GPU, except for the blocks in its `ModuleList`s, which are there only while they run."""
+    from torch import nn
+
+    slot = GpuSlot(device)
+    for child in network.children():
+        if isinstance(child, nn.ModuleList):
+            for block in child:
+                block.register_forward_pre_hook(lambda module, inputs: slot.hold(module))
+        else:
+            child.to(device)

@@ -1,0 +1,45 @@
+"""The GPU memory that the models of Table 1 need, from the simulation in `bench.studies.gpu_memory`.
+
+Example:
+    >>> find_gpu_memory("freenoise").describe()
+    'about 33 GB of GPU memory, or 20 GB with offloading (simulated)'
+"""
+
+from __future__ import annotations
+
+from importlib.resources import files as package_files
+
+import msgspec
+
+MARGIN_GB = 4.0
+"""An allowance for what the simulation omits: the CUDA context, workspaces, fragmentation and the metrics' networks."""
+
+SAME_NETWORKS = {"streaming_t2v_refined": "streaming_t2v"}
+"""Methods that run the networks of a measured method at the same size."""
+
+
+class GpuMemory(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The peak size of a method's weights and activations in GB, with the settings of the `paper` profile.
+
+    Attributes:
+        default_gb: without offloading.
+        offloaded_gb: with `offload = "model"`.
+    """
+
+    default_gb: float
+    offloaded_gb: float
+
+    def required_gb(self, *, offload: bool) -> float:
+        """Return the size of the GPU that the method needs, including `MARGIN_GB`."""
+        return (self.offloaded_gb if offload else self.default_gb) + MARGIN_GB
+
+    def describe(self) -> str:
+        """Return both requirements as a phrase."""
+        default, offloaded = self.required_gb(offload=False), self.required_gb(offload=True)
+        return f"about {default:.0f} GB of GPU memory, or {offloaded:.0f} GB with offloading (simulated)"
+
+
+def find_gpu_memory(method: str) -> GpuMemory | None:
+    """Return the memory of a method or of "first_chunk", or None if it has not been measured."""
+    text = package_files("generators.weights").joinpath("gpu_memory.toml").read_bytes()
+    return msgspec.toml.decode(text, type=dict[str, GpuMemory]).get(SAME_NETWORKS.get(method, method))
