@@ -60,7 +60,7 @@ SCHEDULERS = (diffusers.DDIMScheduler, diffusers.DPMSolverMultistepScheduler, di
 
 def build_hollow(build: Callable[[], Any], dtype: torch.dtype) -> Any:
     """Build a network on the CPU whose weights occupy no memory."""
-    with _disable_current_modes():  # type: ignore[no-untyped-call]
+    with _disable_current_modes():
         with torch.device(DEVICE), no_init_weights():
             network: nn.Module = build()
         network._apply(lambda tensor: make_hollow(tensor, dtype if tensor.is_floating_point() else None))  # type: ignore[no-untyped-call]
@@ -73,7 +73,7 @@ def full_size_networks(method: str) -> Iterator[None]:
     sizes = SIZES | {"CLIPTextModel": STABLE_DIFFUSION_TEXT if method in STABLE_DIFFUSION_METHODS else OPEN_CLIP_TEXT}
     add_motion_modules = diffusers.UNetMotionModel.from_unet2d
 
-    def load_library_model(cls: Any, *folder: Path, **options: Any) -> Any:
+    def load_library_model(cls: Any, /, *folder: Path, **options: Any) -> Any:
         dtype = options.get("dtype") or options["torch_dtype"]
         config = sizes.get(cls.__name__, {})
         if issubclass(cls, transformers.PreTrainedModel):
