@@ -221,7 +221,7 @@ def is_alive(pid: int) -> bool:
     [
         ({}, "argv is missing"),
         ({"argv": ["a", "{promt}"]}, r"unknown placeholder \{promt\}; available: prompt"),
-        ({"argv": ["a", "{frames}"]}, "available: prompt, .*, num_frames, .*, work$"),
+        ({"argv": ["a", "{frames}"]}, "available: prompt, .*, num_frames, .*, work, port$"),
         ({"argv": ["a", "{start_image}"]}, r"\{start_image\} needs takes = \"image\""),
         ({"argv": ["a"], "takes": "sound"}, "takes"),
         ({"argv": ["a"], "drop": -1}, "drop"),
