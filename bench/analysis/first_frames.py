@@ -142,7 +142,7 @@ def _update_onset(score: StoredScore, record: Record, frames: int) -> StoredScor
 
 
 def _update_stagnation(score: StoredScore, record: Record, frames: int) -> StoredScore:
-    if frames < stagnation.HORIZON_SECONDS * record.fps:
+    if frames < stagnation.MIN_SECONDS * record.fps:
         return replace(score, value=None, parts={}, series={}, reason=stagnation.TOO_SHORT)
     samples = [int(frame or 0) for frame in score.series["frame"]]
     onset = stagnation.find_stagnation_onset(samples, np.array(score.series["stagnant"], dtype=float), frames)

@@ -1,7 +1,6 @@
 """Show `degradation` and `stable_time` in one variant per table, and name that variant in their titles.
 
-A SigLIP score also stores the `pixels` result. If any video in a table has only the `pixels` result, all videos
-therefore use it.
+A score also stores the results of the simpler variants. A table uses the best variant that all of its videos have.
 """
 
 from __future__ import annotations
@@ -12,13 +11,10 @@ from dataclasses import replace
 from bench.planning.variants import VARIANT_METRICS
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
-from metrics.stability.variants import PIXELS, SIGLIP, pixels_view
-
-LABELS = {PIXELS: "pixels", SIGLIP: "SigLIP"}
-"""The names of the variants in column titles."""
+from metrics.stability.variants import LABELS, PIXELS, list_variants, view_variant
 
 MIXED_VARIANTS = (
-    "Degradation and stable time use the pixels variant for all videos, because only some were scored with SigLIP."
+    "Degradation and stable time use the {} variant for all videos, because they were scored with different variants."
 )
 
 
@@ -34,10 +30,12 @@ def with_common_variant(
     present = set[str]().union(*variants.values())
     if not present:
         return tuple(metrics), tuple(records), ()
-    common = PIXELS if PIXELS in present else SIGLIP
+    scores = [record.scores[name] for record in records for name in VARIANT_METRICS if _variant_of(record, name)]
+    available = {list_variants(score) for score in scores}
+    common = next((variant for variant in LABELS if all(variant in names for names in available)), PIXELS)
     labeled = tuple(_add_label(metric, common) if variants.get(metric.name) else metric for metric in metrics)
     converted = tuple(_convert_record(record, common) for record in records)
-    return labeled, converted, (MIXED_VARIANTS,) if len(present) > 1 else ()
+    return labeled, converted, (MIXED_VARIANTS.format(LABELS[common]),) if len(present) > 1 else ()
 
 
 def _variant_of(record: Record, metric: str) -> str:
@@ -63,6 +61,6 @@ def _convert_record(record: Record, variant: str) -> Record:
 
 def _convert_score(score: StoredScore, variant: str) -> StoredScore:
     """Return a score in a variant. Its `model` setting becomes the variant, wherever the weights were stored."""
-    if variant == PIXELS:
-        score = score.with_score(pixels_view(score))
+    if variant != score.parts["variant"]:
+        score = score.with_score(view_variant(score, variant))
     return replace(score, settings={**score.settings, "model": variant})

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     "overrides",
     multiple=True,
     metavar="KEY=VALUE",
-    help="Download another image-text model for a metric: metrics.clip.model=hub:OWNER/NAME. Repeatable.",
+    help="Download another model for a metric: metrics.clip.model=hub:OWNER/NAME. Repeatable.",
 )
 def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) -> None:
     """Download the pretrained weights of the methods or metrics NAME.
@@ -41,7 +41,7 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
     from bench.planning.variants import VARIANT_METRICS
     from generators.weights import MissingWeightsError, required_weights, weights_table
     from generators.weights.download import fetch_weights
-    from metrics.stability.variants import SIGLIP
+    from metrics.stability.variants import DINOV2, LABELS, SIGLIP
 
     available = sorted({method for entry in weights_table() for method in entry.methods})
     for name in names:
@@ -53,12 +53,18 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
         raise ConfigError(
             "--set must choose a Hugging Face model for a metric that is fetched: metrics.clip.model=hub:OWNER/NAME"
         )
-    for location, name in models.items():
-        if name in VARIANT_METRICS and location != SIGLIP:
-            raise ConfigError(f"{name} reads only {SIGLIP}, not {location}. Run `python -m bench fetch {name}`.")
+    variants = [location for location, name in models.items() if name in VARIANT_METRICS]
+    if unknown := [location for location in variants if location not in (DINOV2, SIGLIP)]:
+        raise ConfigError(f"degradation cannot use {unknown[0]}. Choose {DINOV2} or {SIGLIP}.")
     models = {location: name for location, name in models.items() if name not in VARIANT_METRICS}
     tasks = {location: partial(fetch_model, location, name, weights_dir) for location, name in models.items()}
-    entries = [entry for name in names if name not in models.values() for entry in required_weights(name)]
+    entries = [
+        entry
+        for name in names
+        if name not in models.values()
+        for entry in required_weights(name)
+        if name not in VARIANT_METRICS or not variants or f"hub:{entry.repository}" in variants
+    ]
     tasks |= {entry.repository: partial(fetch_weights, entry, weights_dir) for entry in entries}
     licenses = {entry.repository: entry.licence for entry in entries}
     failed = {}
@@ -70,10 +76,12 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
             failed[repository] = str(missing)
             continue
         print_output(f"{repository}: {path} ({licenses.get(repository, SEE_MODEL_CARD)})")
-    if "degradation" in names and not any(entry.repository in failed for entry in required_weights("degradation")):
-        marker = record_fetch(weights_dir)
+    default = variants[0] if variants else DINOV2
+    if "degradation" in names and default.removeprefix("hub:") not in failed:
+        marker = record_fetch(weights_dir, default)
         log_message(
-            f"`score` now measures degradation with SigLIP in new results folders. To undo this, delete {marker}."
+            f"`score` now measures degradation with {LABELS[default]} in new results folders. "
+            f"To undo this, delete {marker}."
         )
     if failed:
         hints = _suggest_weightless_flow([entry for entry in entries if entry.repository in failed])
@@ -89,7 +97,10 @@ def _suggest_weightless_flow(missing: Sequence[Weights]) -> list[str]:
     affected = [name for entry in missing if entry.known_as in ESTIMATORS for name in entry.methods if name in metrics]
     supported = [name for name in dict.fromkeys(affected) if "dis" in getattr(metrics[name].cls, "flows", ESTIMATORS)]
     return (
-        [f"`score --flow dis` computes {join_words(supported)} without these weights, but less accurately"]
+        [
+            f"`score --flow dis` computes {join_words(supported)} without these weights. "
+            "DIS mistakes flicker for motion, so it can rank models differently"
+        ]
         if supported
         else []
     )

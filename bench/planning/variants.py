@@ -1,12 +1,12 @@
-"""Choose the variant (`pixels` or SigLIP) with which `degradation` and `stable_time` are scored.
+"""Choose the variant with which `degradation` and `stable_time` are scored.
 
 The first rule that applies decides:
 
-1. The command sets the model with `--set`, or its profile names a model other than `pixels`.
+1. The command sets the model with `--set`, or its profile names a model that needs a download.
 2. The results folder already uses a variant.
-3. The profile names `pixels`, as `gate` and `mini` do.
-4. The command is `score`, and the user has run `fetch degradation`: SigLIP.
-5. Otherwise `pixels`.
+3. The profile names a bundled variant, as `gate` and `mini` do.
+4. The command is `score`, and the user has run `fetch degradation`: the fetched model.
+5. Otherwise `texture`.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ import msgspec
 
 from bench._system.console import log_message
 from bench.config.catalog import Catalog
-from bench.config.degradation_default import read_fetched_dir
+from bench.config.degradation_default import read_fetched
 from bench.config.profile import Overrides, Profile, merge_overrides
 from bench.errors import ConfigError
 from bench.store.run_info import RunInfo
 from generators.weights import MissingWeightsError, resolve_weights
 from metrics.registry import BUILT_IN
-from metrics.stability.variants import PIXELS, SIGLIP
+from metrics.stability.variants import BUNDLED, DINOV2, LABELS, SIGLIP, TEXTURE
 
 VARIANT_METRICS = ("degradation", "stable_time")
 """The metrics that have variants. They always use the same one."""
@@ -47,14 +47,14 @@ def select_variant(
     """
     origins = {name: plugin.origin for name, plugin in catalog.metrics.items()}
     names = [name for name in VARIANT_METRICS if origins.get(name) == BUILT_IN[name]]
-    profile = _without_pixels_setting(profile, [name for name in VARIANT_METRICS if name not in names])
+    profile = _without_bundled_setting(profile, [name for name in VARIANT_METRICS if name not in names])
     if not set(names) & set(catalog.choose_metrics(profile.run.metrics)):
         return profile
     model = _requested_model(profile, names, overrides) or _folder_model(run, names) or _profile_model(profile, names)
     if not model:
-        model = SIGLIP if use_fetched and _can_use_fetched(profile) else PIXELS
-    if model == SIGLIP:
-        model = _locate_siglip(profile)
+        model = _choose_default(profile) if use_fetched else TEXTURE
+    if model in (DINOV2, SIGLIP):
+        model = _locate_weights(str(model), profile)
     sections = {name: {**profile.metrics.get(name, {}), "model": model} for name in names}
     devices = [section["device"] for section in sections.values() if "device" in section]
     if devices:  # with equal settings, both metrics share one pass through the network
@@ -62,11 +62,11 @@ def select_variant(
     return msgspec.structs.replace(profile, metrics={**profile.metrics, **sections})
 
 
-def _without_pixels_setting(profile: Profile, plugins: Sequence[str]) -> Profile:
-    """Remove the `model = "pixels"` of packaged profiles from the sections of metrics that plugins replace."""
+def _without_bundled_setting(profile: Profile, plugins: Sequence[str]) -> Profile:
+    """Remove the bundled variant that packaged profiles name from the sections of metrics that plugins replace."""
     sections = dict(profile.metrics)
     for name in plugins:
-        if _profile_model(profile, [name]) == PIXELS:
+        if _profile_model(profile, [name]) in BUNDLED:
             sections[name] = {key: value for key, value in sections[name].items() if key != "model"}
     return msgspec.structs.replace(profile, metrics=sections)
 
@@ -84,7 +84,7 @@ def _requested_model(profile: Profile, names: Sequence[str], overrides: Override
     if requested := _profile_model(profile, overridden):
         return requested
     stated = _profile_model(profile, names)
-    return "" if stated == PIXELS else stated
+    return "" if stated in BUNDLED else stated
 
 
 def _folder_model(run: RunInfo | None, names: Sequence[str]) -> object:
@@ -96,32 +96,35 @@ def _folder_model(run: RunInfo | None, names: Sequence[str]) -> object:
     return next((sections[name]["model"] for name in used if "model" in sections.get(name, {})), "")
 
 
-def _can_use_fetched(profile: Profile) -> bool:
-    """Return whether SigLIP was fetched and can run here. Print a note if it was fetched but cannot."""
-    fetched_dir = read_fetched_dir()
-    if fetched_dir is None:
-        return False
+def _choose_default(profile: Profile) -> str:
+    """Return the fetched variant if it can run here, and otherwise `texture`, with a note on the reason."""
+    fetched = read_fetched()
+    if fetched is None:
+        return TEXTURE
+    variant, fetched_dir = fetched
+    note = f"note: degradation uses the {TEXTURE} variant, because"
     if any(find_spec(package) is None for package in ("torch", "transformers")):
-        log_message("note: degradation uses the pixels variant, because SigLIP needs PyTorch and transformers.")
-        return False
-    if not any(_find_siglip(directory) for directory in (profile.run.weights_dir, fetched_dir)):
+        log_message(f"{note} {LABELS[variant]} needs PyTorch and transformers.")
+        return TEXTURE
+    if not any(_find_weights(variant, directory) for directory in (profile.run.weights_dir, fetched_dir)):
         log_message(
-            "note: degradation uses the pixels variant, because the fetched SigLIP weights are gone. "
+            f"{note} the fetched {LABELS[variant]} weights are gone. "
             "Run `python -m bench fetch degradation` to download them again."
         )
-        return False
-    return True
+        return TEXTURE
+    return variant
 
 
-def _locate_siglip(profile: Profile) -> str:
-    """Return the hub name of SigLIP, or its path if it is only in the directory that `fetch --weights-dir` used."""
-    if _find_siglip(profile.run.weights_dir):
-        return SIGLIP
-    return _find_siglip(read_fetched_dir() or "") or SIGLIP
+def _locate_weights(variant: str, profile: Profile) -> str:
+    """Return a variant's hub name, or its path if it is only in the directory that `fetch --weights-dir` used."""
+    fetched = read_fetched()
+    if fetched is None or _find_weights(variant, profile.run.weights_dir):
+        return variant
+    return _find_weights(variant, fetched[1]) or variant
 
 
-def _find_siglip(weights_dir: str) -> str:
+def _find_weights(variant: str, weights_dir: str) -> str:
     try:
-        return str(resolve_weights(SIGLIP, weights_dir))
+        return str(resolve_weights(variant, weights_dir))
     except MissingWeightsError:
         return ""

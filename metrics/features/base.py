@@ -246,6 +246,8 @@ class _StandaloneAccumulator:
         self._passes = {feature: metric.open(feature, prompt) for feature in dict.fromkeys(metric.features_at(fps))}
 
     def update(self, frames: Frames) -> None:
+        if not len(frames):
+            return
         self._num_frames += len(frames)
         for pass_ in self._passes.values():
             pass_.update(frames)

@@ -11,7 +11,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from types import MappingProxyType
 
-from metrics.stability.variants import PIXELS, SIGLIP
+from metrics.stability.variants import DINOV2, PIXELS, SIGLIP, TEXTURE
 
 
 @dataclass(frozen=True)
@@ -40,6 +40,9 @@ ACCURACY = MappingProxyType(
     {
         (PIXELS, "1"): DetectorAccuracy(21, 50, 9, 118),
         (SIGLIP, "1"): DetectorAccuracy(7, 50, 7, 118),
+        (PIXELS, "2"): DetectorAccuracy(5, 11, 8, 58),
+        (TEXTURE, "2"): DetectorAccuracy(3, 11, 7, 58),
+        (DINOV2, "2"): DetectorAccuracy(1, 11, 10, 58),
     }
 )
 

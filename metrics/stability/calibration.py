@@ -5,15 +5,16 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
 from importlib import resources
 
+import msgspec
 import numpy as np
 
-from metrics.stability.pixel_changes import Curve
+from metrics.stability.damage import DamageModel
+from metrics.stability.sampling import Curve
 from metrics.stability.severity import CLEAR, COLLAPSE
 
 COEFFICIENTS_FILE = "coefficients.json"
@@ -24,26 +25,26 @@ KNOT_SEVERITIES = (0.0, 0.25, CLEAR, 2.75, COLLAPSE)
 
 @dataclass(frozen=True)
 class Calibration:
-    """Coefficients of both variants of `degradation`, and of `stagnation`.
+    """Coefficients of all variants of `degradation`, and of `stagnation`.
 
     Attributes:
-        scales: The typical size of each signal at the end of the training videos. Signals are divided by it.
-        pixels_knots: The pixel distances that map to `KNOT_SEVERITIES`.
-        siglip_knots: The combined distances that map to `KNOT_SEVERITIES`.
+        scales: The typical size of each signal at the end of real videos. Signals are divided by it.
+        knots: By variant, the distances that map to `KNOT_SEVERITIES`.
         stagnant_similarity: The layout similarity above which a video shows no progress.
+        damage_models: The linear models on the features of the texture network and of DINOv2, by variant.
     """
 
     scales: Mapping[str, float]
-    pixels_knots: Sequence[float]
-    siglip_knots: Sequence[float]
+    knots: Mapping[str, Sequence[float]]
     stagnant_similarity: float
+    damage_models: Mapping[str, DamageModel]
 
 
 @cache
 def load_calibration() -> Calibration:
     """Return the shipped coefficients."""
-    text = resources.files("metrics.stability").joinpath(COEFFICIENTS_FILE).read_text(encoding="utf-8")
-    return Calibration(**json.loads(text))
+    data = resources.files("metrics.stability").joinpath(COEFFICIENTS_FILE).read_bytes()
+    return msgspec.json.decode(data, type=Calibration)
 
 
 def compute_distance(signals: Mapping[str, Curve], scales: Mapping[str, float]) -> Curve:
@@ -52,11 +53,6 @@ def compute_distance(signals: Mapping[str, Curve], scales: Mapping[str, float]) 
     On videos from held-out sources, equal weights gave a better ranking than weights fitted to the labels.
     """
     return np.asarray(np.sqrt(np.mean([(curve / scales[name]) ** 2 for name, curve in signals.items()], axis=0)))
-
-
-def combine_distances(pixels: Curve, siglip: Curve) -> Curve:
-    """Return the distance that the SigLIP variant uses: the mean of the pixel and the SigLIP distance."""
-    return (pixels + siglip) / 2
 
 
 def map_to_severity(distance: Curve, knots: Sequence[float]) -> Curve:

@@ -1,6 +1,7 @@
-"""Color, contrast and detail statistics of two small frames per second, shared by all metrics of this package.
+"""Color, contrast, detail and texture of two small frames per second, shared by all metrics of this package.
 
-Every statistic is measured on a 112 x 112 image in CIELAB. At that size, resolution and compression hardly matter.
+Every statistic is measured on a 112 x 112 image in CIELAB. At that size, resolution and compression hardly matter. Bars
+and still images at the border of the frame are left out.
 
 Example:
     >>> values, thumbnail = measure_image(np.zeros((IMAGE_SIZE, IMAGE_SIZE, 3), np.uint8))
@@ -19,7 +20,9 @@ from metrics.api import Frames
 from metrics.decoding import DEFAULT_FPS
 from metrics.features.base import Arrays, PreparingPass
 from metrics.features.buffers import FrameRows
-from metrics.stability.sampling import FrameSampler, Image
+from metrics.stability.picture import PICTURE_NOTES, PictureSampler
+from metrics.stability.sampling import Image, resize_square
+from metrics.stability.texture import Network, describe_texture, load_network
 
 IMAGE_SIZE = 112
 THUMBNAIL_SIZE = 28
@@ -48,27 +51,33 @@ _NEAR_WHITE = _NEAR_BLACK[::-1].copy()
 
 @dataclass(frozen=True)
 class ImageStatistics:
-    """Feature with the arrays `frame` (int64 [N]), `thumbnail` (float32 [N, 28, 28]) and `STATISTICS` (float64 [N])."""
+    """The feature that all stability metrics read.
+
+    Its arrays are `frame` (int64 [N]), `thumbnail` (float32 [N, 28, 28]), `STATISTICS` (float64 [N]), `texture`
+    (float16 [N, features]; see `describe_texture`) and `notes` (bool, one for each of `PICTURE_NOTES`).
+    """
 
     fps: float = DEFAULT_FPS
 
     def identity(self, prompt: str) -> str:
-        return f"image statistics 2 {float(self.fps)!r}"
+        return f"image statistics 3 {float(self.fps)!r}"
 
     def load(self) -> ImageStatistics:
         return self
 
     def begin(self, prompt: str) -> ImageStatisticsPass:
-        return ImageStatisticsPass(self.fps)
+        return ImageStatisticsPass(self.fps, load_network())
 
 
 class ImageStatisticsPass(PreparingPass):
     """Measure the sampled frames of one video."""
 
-    def __init__(self, fps: float) -> None:
-        self._sampler = FrameSampler(fps, IMAGE_SIZE)
+    def __init__(self, fps: float, network: Network) -> None:
+        self._sampler = PictureSampler(fps)
+        self._network = network
         self._values = FrameRows(np.float64)
         self._thumbnails = FrameRows(np.float32)
+        self._textures = FrameRows(np.float16)
 
     def prepare(self, frames: Frames) -> None:
         self._measure(self._sampler.push(frames))
@@ -78,16 +87,26 @@ class ImageStatisticsPass(PreparingPass):
 
     def arrays(self) -> Arrays:
         self._measure(self._sampler.finish())
+        notes = self._sampler.picture.notes if self._sampler.picture else ()
         return {
             "frame": np.array(self._sampler.indices, np.int64),
             "thumbnail": self._thumbnails.array((0, THUMBNAIL_SIZE, THUMBNAIL_SIZE)),
+            "texture": self._textures.array((0, 0)),
+            "notes": np.isin(PICTURE_NOTES, notes),
             **dict(zip(STATISTICS, self._values.array((0, len(STATISTICS))).T, strict=True)),
         }
 
     def _measure(self, images: list[Image]) -> None:
-        for values, thumbnail in map(measure_image, images):
+        for image in images:
+            values, thumbnail = measure_image(resize_square(image, IMAGE_SIZE))
             self._values.append([[values[name] for name in STATISTICS]])
             self._thumbnails.append(thumbnail[None])
+            self._textures.append(describe_texture(image, self._network)[None])
+
+
+def list_picture_notes(statistics: Arrays) -> list[str]:
+    """Return the identifiers of the notes on the picture, given the arrays of `ImageStatistics`."""
+    return [note for note, applies in zip(PICTURE_NOTES, statistics["notes"], strict=True) if applies]
 
 
 def measure_image(image: Image) -> tuple[dict[str, float], NDArray[np.float32]]:

@@ -1,11 +1,13 @@
 """Measure how the image statistics of a video move away from its beginning.
 
-Three rules separate degradation from intended change. The step at a cut to a new, ordinary-looking scene is removed.
-Changes count less once the camera or the subject has moved. A running median removes flashes.
+Four rules separate degradation from intended change. The step at a cut to a new, ordinary-looking scene is removed. A
+new prompt may bring a new look. Changes count less once the camera or the subject has moved. A running median removes
+flashes.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 import numpy as np
@@ -14,20 +16,22 @@ from numpy.typing import NDArray
 from metrics.features.base import Arrays
 from metrics.stability.image_statistics import STATISTICS
 from metrics.stability.layout import layout_vectors
-from metrics.stability.sampling import running_median
-from metrics.stability.scene_changes import CONTENT_VARIATION, find_scene_changes, remove_scene_changes
-
-Curve = NDArray[np.float64]
-"""One value per sample."""
-
-REFERENCE_SAMPLES = 2
-"""Number of samples that represent the beginning of the video."""
+from metrics.stability.opening import find_reference
+from metrics.stability.sampling import Curve, running_median
+from metrics.stability.scene_changes import find_scene_changes, remove_scene_changes
+from metrics.stability.switches import discount_requested_change, mark_transitions
 
 MOTION_DISCOUNT = 0.7
 """The discount for motion. Changes are divided by 1 + this value once the layout no longer resembles the beginning."""
 
-BLANK_CONTRAST = 1.4
-"""Value of `contrast` below which a frame is blank: the standard deviation of its lightness is about 2 of 100."""
+BLANK_CONTRAST = 1.2
+"""Value of `contrast` below which a frame is blank: the standard deviation of its lightness is about 1 of 100."""
+
+RELIT_RATIO = 1.6
+"""Factor by which the mean lightness changes when the light does, as between day and night."""
+
+NEVER_REQUESTED = ("sharpness", "grain")
+"""The statistics of blur and noise. Their changes count even after a new prompt."""
 
 
 @dataclass(frozen=True)
@@ -37,31 +41,50 @@ class PixelChanges:
     Attributes:
         signals: One non-negative curve for each way in which the image can change.
         layout_change: 0 where the layout is the same as at the beginning, and 1 where it is unrelated.
-        reference: Index of the first sample that belongs to the beginning; above 0 after a fade-in.
-        cuts: Whether each sample is the first of a new scene.
+        reference: The samples that represent the beginning. They start above 0 after an unusual opening.
+        cuts: Whether each sample is the first of a new scene, or part of the transition to a new prompt.
+        switches: The first sample of each prompt after the first.
+        is_relit: Whether each sample is much darker or brighter than the beginning.
     """
 
     signals: dict[str, Curve]
     layout_change: Curve
-    reference: int
+    reference: slice
     cuts: NDArray[np.bool_]
+    switches: Sequence[int] = ()
+    is_relit: NDArray[np.bool_] | bool = False
+
+    def discount_new_light(self, damage: Curve) -> Curve:
+        """Discount a network's curve where a new prompt may have changed the light, which networks take for damage."""
+        return np.asarray(np.where(self.is_relit, discount_requested_change(damage, self.switches), damage))
 
 
-def measure_changes(statistics: Arrays) -> PixelChanges:
-    """Return the changes since the beginning, given the arrays of `ImageStatistics` for two or more samples."""
+def measure_changes(statistics: Arrays, switch_frames: Sequence[int] = ()) -> PixelChanges:
+    """Return the changes since the beginning.
+
+    Args:
+        statistics: The arrays of `ImageStatistics`, for two or more samples.
+        switch_frames: The first frame of each prompt after the first.
+    """
     layouts = layout_vectors(statistics["thumbnail"])
-    first = find_reference(statistics["contrast"])
-    reference = slice(first, first + min(REFERENCE_SAMPLES, max(1, len(layouts) // 4)))
+    reference = find_reference(statistics)
+    first = reference.start
     cuts = find_scene_changes(statistics, layouts, first)
     cuts[: first + 1] = False
-    if cuts[reference].any():  # The opening shot is a single sample.
+    if cuts[reference].any():  # The opening shot is a single sample or two.
         reference = slice(first, first + 1)
+    samples = np.searchsorted(statistics["frame"], switch_frames).tolist()
+    switches = sorted({sample for sample in samples if first < sample < len(cuts)})
+    is_blank = statistics["contrast"] < BLANK_CONTRAST
 
     change = {}
     for name in STATISTICS:
-        values = statistics[name] - statistics[name][reference].mean()
+        values = statistics[name] - np.median(statistics[name][reference])
         values[:first] = 0
-        change[name] = running_median(remove_scene_changes(values, cuts))
+        values = remove_scene_changes(values, cuts)
+        if name not in NEVER_REQUESTED:
+            values = np.where(is_blank, values, discount_requested_change(values, switches))
+        change[name] = running_median(values)
 
     signed = {
         "more_chroma": change["chroma"],
@@ -84,16 +107,7 @@ def measure_changes(statistics: Arrays) -> PixelChanges:
     layout_change = np.clip(1 - running_median(layouts @ layouts[reference].mean(axis=0)), 0, 1)
     discount = 1 + MOTION_DISCOUNT * layout_change
     signals = {name: np.maximum(curve, 0) / discount for name, curve in signed.items()}
-    return PixelChanges(signals, layout_change, first, cuts)
-
-
-def find_reference(contrast: Curve) -> int:
-    """Return the first sample that shows the video's content: 0, or the end of a fade-in from a blank frame."""
-    limit = len(contrast) // 4
-    visible = np.flatnonzero(contrast[: limit + 1] >= BLANK_CONTRAST)
-    if len(visible) == 0 or visible[0] == 0:
-        return 0
-    sample = int(visible[0])
-    while sample < limit and contrast[sample + 1] - contrast[sample] > CONTENT_VARIATION["contrast"]:
-        sample += 1
-    return sample
+    light = np.log(statistics["lightness"] + 1)
+    is_relit = (np.abs(light - np.median(light[reference])) > np.log(RELIT_RATIO)) & ~is_blank
+    cuts |= mark_transitions(len(cuts), switches)
+    return PixelChanges(signals, layout_change, reference, cuts, switches, is_relit)

@@ -15,9 +15,16 @@ from numpy.typing import NDArray
 from metrics.api import Frames
 
 SAMPLES_PER_SECOND = 2
+SAMPLE_SIZE = 224
+
+OPENING_SAMPLES = 5 * SAMPLES_PER_SECOND
+"""Number of samples from which the picture and the reference are chosen. A verdict may look at most 5 s ahead."""
 
 Image = NDArray[np.uint8]
 """One RGB frame [H, W, 3]."""
+
+Curve = NDArray[np.float64]
+"""One value per sample."""
 
 
 class FrameSampler:
@@ -74,7 +81,5 @@ def window_values(
 
 
 def running_median(values: NDArray[np.float64]) -> NDArray[np.float64]:
-    """Smooth one value per sample over an eighth of the video, but over at least 1 s and at most 4 s."""
-    radius = min(max(len(values) // 16, 1), 2 * SAMPLES_PER_SECOND) if len(values) > 3 else 0
-    windows = sliding_window_view(np.pad(values, radius, mode="reflect"), 2 * radius + 1)
-    return np.asarray(np.median(windows, axis=1), np.float64)
+    """Return the median of each sample and its two neighbors, which removes flashes."""
+    return np.asarray(np.median(sliding_window_view(np.pad(values, 1, mode="edge"), 3), axis=1), np.float64)

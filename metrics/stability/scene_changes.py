@@ -50,6 +50,11 @@ MIN_STEP_RATIO = 2.0
 """Factor by which the change of the statistics at a cut exceeds their change in the adjacent seconds."""
 
 
+def scale_statistics(statistics: Arrays) -> NDArray[np.float64]:
+    """Return [samples, statistics] in units of `CONTENT_VARIATION`."""
+    return np.array([statistics[name] / unit for name, unit in CONTENT_VARIATION.items()]).T
+
+
 def find_scene_changes(statistics: Arrays, layouts: NDArray[np.float64], reference: int) -> NDArray[np.bool_]:
     """Return, for each of two or more samples, whether a cut to a new scene occurs between it and the previous sample.
 
@@ -61,13 +66,12 @@ def find_scene_changes(statistics: Arrays, layouts: NDArray[np.float64], referen
         layouts: The layout vector of each sample.
         reference: Index of the sample that represents the beginning.
     """
-    scaled = np.array([statistics[name] / unit for name, unit in CONTENT_VARIATION.items()])
-    steps = np.sqrt(np.mean(np.diff(scaled) ** 2, axis=0))
+    steps = np.sqrt(np.mean(np.diff(scale_statistics(statistics), axis=0) ** 2, axis=1))
     padded = np.pad(steps, 2)
-    neighbors = np.max([padded[:-4], padded[1:-3], padded[3:-1], padded[4:]], axis=0)
+    neighbors = np.max([padded[:-4], padded[1:-3], padded[3:-1]], axis=0)  # only one sample ahead
     similarity = np.sum(layouts[:-1] * layouts[1:], axis=1)
     jumps = (similarity < MAX_SIMILARITY) & (steps > np.maximum(1, MIN_STEP_RATIO * neighbors))
-    ordinary = _find_ordinary_frames(statistics, reference)
+    ordinary = find_ordinary_frames(statistics, reference)
     return np.concatenate([[False], jumps & ordinary[:-1] & ordinary[1:]])
 
 
@@ -84,10 +88,13 @@ def remove_scene_changes(change: NDArray[np.float64], cuts: NDArray[np.bool_]) -
     return np.asarray(np.clip(within_scenes, np.minimum(change, 0), np.maximum(change, 0)))
 
 
-def _find_ordinary_frames(statistics: Arrays, reference: int) -> NDArray[np.bool_]:
+def find_ordinary_frames(statistics: Arrays, reference: int | None) -> NDArray[np.bool_]:
+    """Return whether each sample looks like a real scene, or like the sample `reference`."""
     ordinary: NDArray[np.bool_] = statistics["edges"] - statistics["grain"] >= MIN_EDGES_OVER_GRAIN
     for name, (low, high) in ORDINARY_RANGES.items():
         values = statistics[name]
-        like_beginning = np.abs(values - values[reference]) <= BEGINNING_TOLERANCE * CONTENT_VARIATION[name]
-        ordinary &= ((low <= values) & (values <= high)) | like_beginning
+        usual = (low <= values) & (values <= high)
+        if reference is not None:
+            usual |= np.abs(values - values[reference]) <= BEGINNING_TOLERANCE * CONTENT_VARIATION[name]
+        ordinary &= usual
     return ordinary

@@ -1,26 +1,30 @@
-"""Summarize a severity curve: its value over a range of frames, and the onset of degradation.
+"""Summarize a severity curve: its value over a range of frames, and the times at which the video is degraded.
 
-These functions read only stored series, so reports can call them without the video.
+Only damage that lasts counts. A verdict on a moment depends on the next four seconds and on nothing later, so it is the
+same wherever the video ends. These functions read only stored series, so reports can call them without the video.
 
-Example:
-    >>> series = {"frame": [0, 4, 8, 12, 16, 20, 24, 28], "severity": [0, 0, 0.5, 1.25, 1.5, 2, 2, 3]}
-    >>> summarize_severity(series, 0, 32), find_onset(series), find_onset(series, 0, 16)
-    (2.5, 12, None)
+Example: a disturbance of one second, and a failure from 5 s on.
+    >>> severity = [0, 3, 3, 0, 0, 0, 0, 0, 0.5, 1] + [2] * 10
+    >>> series = build_series(list(range(0, 80, 4)), np.array(severity), fps=8.0)
+    >>> summarize_severity(series, 0, 80), find_onset(series), find_onset(series, 0, 40)
+    (2.0, 40, None)
 """
 
 from __future__ import annotations
 
 import numpy as np
-from numpy.typing import NDArray
+from numpy.lib.stride_tricks import sliding_window_view
 
 from metrics.api import Series
-from metrics.stability.sampling import window_values
+from metrics.features.base import to_json_list
+from metrics.stability import severity_version_1
+from metrics.stability.sampling import SAMPLES_PER_SECOND, Curve, window_values
 
 CLEAR = 1.5
 """Minimum severity of clear degradation: halfway between the labels 1 (slight) and 2 (clear)."""
 
 VISIBLE = 1.2
-"""Severity at which degradation becomes noticeable. The onset is traced back to this level."""
+"""Severity at which degradation is noticeable. A degraded video has recovered once it stays below this level."""
 
 COLLAPSE = 3.0
 """The top of the scale."""
@@ -28,44 +32,68 @@ COLLAPSE = 3.0
 BORDERLINE_MARGIN = 0.25
 """A value this close to `CLEAR` is borderline: another seed or encoding can change the verdict."""
 
+LASTING_SECONDS = 4
+"""Time for which damage must last. With the second that the severity looks ahead, a verdict uses the next 5 s."""
+
+FINAL_SECONDS = 2
+"""Time for which damage must last if it continues to the end of the video, where a recovery cannot be ruled out."""
+
 
 def is_borderline(value: float) -> bool:
     """Return whether a value of `degradation` is too close to the threshold for a firm verdict."""
     return abs(value - CLEAR) < BORDERLINE_MARGIN
 
 
-def worst_quarter(values: NDArray[np.float64]) -> NDArray[np.intp]:
-    """Return the positions of the largest quarter of the values, and at least one."""
-    return np.argsort(values, kind="stable")[-max(1, len(values) // 4) :]
+def measure_lasting_level(values: Curve, fps: float) -> Curve:
+    """Return, for each sample, the level that the values keep from that sample on for `LASTING_SECONDS`.
+
+    One lower sample is tolerated. Near the end, the level must be kept to the end, and the samples of the last
+    `FINAL_SECONDS` (at most half of all samples) have no level of their own: they get negative infinity.
+    """
+    rate = min(fps, SAMPLES_PER_SECOND)
+    ahead = int(LASTING_SECONDS * rate)
+    windows = np.sort(sliding_window_view(np.pad(values, (0, ahead), constant_values=np.inf), ahead + 1), axis=1)
+    tolerates_one = np.isfinite(windows[:, -1]) & (rate == SAMPLES_PER_SECOND)
+    level = np.minimum(values, windows[np.arange(len(values)), tolerates_one.astype(int)])
+    undecided = min(max(int(FINAL_SECONDS * rate) - 1, 0), len(values) // 2)
+    level[len(values) - undecided :] = -np.inf
+    return np.asarray(level)
+
+
+def build_series(frames: list[int], severity: Curve, fps: float) -> Series:
+    """Return the series of a score, with the samples at which the video is degraded."""
+    fails = measure_lasting_level(severity, fps) >= CLEAR
+    recovers = -measure_lasting_level(-severity, fps) < VISIBLE
+    last_event = np.maximum.accumulate(np.where(fails | recovers, np.arange(len(severity)), 0))
+    degraded = fails[last_event].astype(int).tolist()
+    return {"frame": list(frames), "severity": to_json_list(severity), "degraded": degraded, "fps": [float(fps)]}
 
 
 def summarize_severity(series: Series, start: int, stop: int) -> float | None:
-    """Return the mean of the worst quarter of the samples in frames start <= i < stop, or None if there are none."""
+    """Return the highest severity that lasts in frames start <= i < stop, or None if there are no such frames."""
     if stop <= start or not series.get("severity"):
         return None
-    values = window_values(np.array(series["frame"], float), np.array(series["severity"], float), start, stop)
-    return float(values[worst_quarter(values)].mean())
+    if "degraded" not in series:
+        return severity_version_1.summarize_severity(series, start, stop)
+    return float(_measure_window(series, start, stop).max())
 
 
 def find_onset(series: Series, start: int = 0, stop: int | None = None) -> int | None:
-    """Return the frame at which clear degradation begins, or None if the severity in the range is below `CLEAR`.
-
-    The onset is the beginning of the first substantial episode. An episode is a run of samples at `VISIBLE` or above.
-    It is substantial if it has at least half as many clear samples as the worst episode, so that a brief disturbance
-    does not set the onset of a later failure.
-    """
+    """Return the first frame in the range from which clear degradation lasts, or None if there is none."""
     if not series.get("severity"):
         return None
-    frames = np.array(series["frame"], float)
+    frames = np.array(series["frame"], int)
     stop = int(frames[-1]) + 1 if stop is None else stop
-    value = summarize_severity(series, start, stop)
-    if value is None or value < CLEAR:
+    if stop <= start:
         return None
-    inside = (frames >= start) & (frames < stop)
-    if not inside.any():
-        return start
-    severity = np.array(series["severity"], float)[inside]
-    episodes = np.flatnonzero(np.diff(severity >= VISIBLE, prepend=False, append=False)).reshape(-1, 2)
-    clear_samples = np.array([np.sum(severity[begin:end] >= CLEAR) for begin, end in episodes])
-    first_sample = episodes[np.argmax(2 * clear_samples >= clear_samples.max()), 0]
-    return start if first_sample == 0 else int(frames[inside][first_sample])
+    if "degraded" not in series:
+        return severity_version_1.find_onset(series, start, stop)
+    clear = np.flatnonzero(_measure_window(series, start, stop) >= CLEAR)
+    if len(clear) == 0:
+        return None
+    return start if clear[0] == 0 else int(frames[frames >= start][clear[0]])
+
+
+def _measure_window(series: Series, start: int, stop: int) -> Curve:
+    values = window_values(np.array(series["frame"], float), np.array(series["severity"], float), start, stop)
+    return measure_lasting_level(values, series["fps"][0] or SAMPLES_PER_SECOND)

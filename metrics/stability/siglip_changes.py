@@ -13,7 +13,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.features.base import Arrays
-from metrics.stability.pixel_changes import Curve, PixelChanges
+from metrics.stability.embeddings import hold_values, locate_embeddings
+from metrics.stability.pixel_changes import PixelChanges
+from metrics.stability.sampling import Curve
 from metrics.stability.scene_changes import remove_scene_changes
 
 DESCRIPTIONS = MappingProxyType(
@@ -55,23 +57,24 @@ def load_directions() -> NDArray[np.float64]:
     return np.asarray(embeddings[:-1] - embeddings[-1])
 
 
-def measure_siglip_changes(embeddings: Arrays, frames: NDArray[np.int64], pixels: PixelChanges) -> dict[str, Curve]:
-    """Return three non-negative signals, interpolated to one value for each of `frames`.
+def measure_siglip_changes(embeddings: Arrays, statistics: Arrays, pixels: PixelChanges) -> dict[str, Curve]:
+    """Return three non-negative signals, with one value per sample.
 
     `description_change` is the movement toward the degraded descriptions within scenes. `description_excess` is the
     part of that movement that leaves the range of clean videos, and also counts at cuts. `content_change` is the cosine
     distance from the beginning within scenes; it responds to a subject that deforms or dissolves.
 
     Args:
-        embeddings: The arrays of `SiglipEmbeddings`.
-        frames: Frame indices of all samples.
+        embeddings: The arrays of `Embeddings`.
+        statistics: The arrays of `ImageStatistics`.
         pixels: Provides the beginning of the video and its cuts.
     """
     vectors = embeddings["embedding"].astype(np.float64)
     vectors /= np.linalg.norm(vectors, axis=1, keepdims=True)
-    scenes = np.cumsum(pixels.cuts)[np.searchsorted(frames, embeddings["frame"])]
+    samples = locate_embeddings(embeddings, statistics)
+    scenes = np.cumsum(pixels.cuts)[samples]
     cuts = np.diff(scenes, prepend=0) > 0
-    first = min(int(np.searchsorted(embeddings["frame"], frames[pixels.reference])), len(vectors) - 1)
+    first = min(int(np.searchsorted(samples, pixels.reference.start)), len(vectors) - 1)
     vectors[:first] = vectors[first]
     count = min(REFERENCE_EMBEDDINGS, max(1, len(vectors) // 3), np.sum(scenes[first:] == scenes[first]))
     beginning = vectors[first : first + count].mean(axis=0)
@@ -84,4 +87,5 @@ def measure_siglip_changes(embeddings: Arrays, frames: NDArray[np.int64], pixels
         "description_excess": resemblance.mean(axis=1) - max(initial.mean(), ORDINARY_RESEMBLANCE),
         "content_change": remove_scene_changes(1 - vectors @ beginning / np.linalg.norm(beginning), cuts),
     }
-    return {name: np.interp(frames, embeddings["frame"], np.maximum(curve, 0)) for name, curve in signals.items()}
+    curves = {name: hold_values(np.maximum(curve, 0), samples, len(pixels.cuts)) for name, curve in signals.items()}
+    return {name: pixels.discount_new_light(curve) for name, curve in curves.items()}

@@ -1,7 +1,7 @@
 """Stable time: how many seconds a video lasts before it clearly degrades.
 
 Example:
-    >>> series = {"frame": [0, 4, 8, 12, 16], "severity": [0.0, 0.0, 2.0, 3.0, 3.0], "fps": [8.0]}
+    >>> series = {"frame": [0, 4, 8, 12, 16], "severity": [0, 0, 2, 3, 3], "degraded": [0, 0, 1, 1, 1], "fps": [8.0]}
     >>> StableTime().window(series, 0, 20), StableTime().window(series, 0, 6)
     (1.0, 0.75)
 """
@@ -12,7 +12,8 @@ from dataclasses import dataclass
 
 from metrics.api import AssumedFps, Part, Score, Series, metric
 from metrics.features.base import VideoFacts
-from metrics.stability.degradation import Assessment, SeverityReader
+from metrics.stability.assessment import Assessment
+from metrics.stability.degradation import SeverityReader
 from metrics.stability.severity import find_onset
 
 __all__ = ["StableTime"]
@@ -25,9 +26,10 @@ UNKNOWN_RATE = "stable time is measured in seconds, but the video states no fram
     title="Stable time",
     unit="s",
     better="higher",
-    version="1",
+    version="2",
     definition="Seconds until the onset of degradation, or the whole length if the video does not clearly degrade.",
-    reads="fps",
+    reads="fps, switches",
+    same_series=("1",),
 )
 @dataclass
 class StableTime(SeverityReader):
@@ -36,7 +38,7 @@ class StableTime(SeverityReader):
     Give it the same settings as `degradation`. The two metrics then share their features.
 
     `parts` contains `variant`, `capped` (true if the value is the length, and therefore only a lower bound),
-    `length_seconds` and `onset_frame`. Series: `frame` and `severity` as in `degradation`, and `fps` (a single value).
+    `length_seconds`, `onset_frame` and `notes`. The series are those of `degradation`.
     """
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
@@ -49,12 +51,13 @@ class StableTime(SeverityReader):
     def build_score(self, assessment: Assessment, video: VideoFacts) -> Score:
         if isinstance(video.fps, AssumedFps):
             return Score(None, {"variant": assessment.variant}, reason=UNKNOWN_RATE)
-        series = {**assessment.series, "fps": [float(video.fps)]}
+        series = assessment.series
         onset = find_onset(series)
         parts: dict[str, Part] = {
             "variant": assessment.variant,
             "capped": onset is None,
             "length_seconds": video.num_frames / video.fps,
             "onset_frame": onset,
+            "notes": assessment.notes,
         }
         return Score(self.window(series, 0, video.num_frames), parts, series)

@@ -16,20 +16,23 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
 
 from metrics.api import AssumedFps, Part, Score, Series, metric
 from metrics.decoding import DEFAULT_FPS
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.stability.calibration import load_calibration
-from metrics.stability.image_statistics import ImageStatistics
+from metrics.stability.image_statistics import ImageStatistics, list_picture_notes
 from metrics.stability.layout import layout_vectors
-from metrics.stability.pixel_changes import Curve
-from metrics.stability.sampling import SAMPLES_PER_SECOND, running_median, window_values
+from metrics.stability.sampling import SAMPLES_PER_SECOND, Curve, window_values
 
 __all__ = ["Stagnation"]
 
 HORIZON_SECONDS = 5
-"""Maximum time in seconds between two samples that are compared."""
+"""Length of the segments within which the layout is compared. It is the same for videos of every length."""
+
+MIN_SECONDS = HORIZON_SECONDS + 1
+"""Shorter videos get no score."""
 
 STAGNANT = 0.5
 """A sampled frame counts as stagnant if its value in the series `stagnant` is at least this."""
@@ -44,7 +47,7 @@ It need not include the very last sample, because the last chunk often has artif
 """
 
 UNKNOWN_RATE = "stagnation is measured over seconds, but the video states no frame rate; pass one with --fps"
-TOO_SHORT = "stagnation compares frames with each other, which needs at least two frames"
+TOO_SHORT = f"the video is too short: stagnation compares frames {HORIZON_SECONDS} s apart, and needs {MIN_SECONDS} s"
 
 
 @metric(
@@ -52,16 +55,17 @@ TOO_SHORT = "stagnation compares frames with each other, which needs at least tw
     title="Stagnation",
     unit="% of the video",
     better="lower",
-    version="1",
+    version="2",
     definition="Percentage of the video in which the layout of the image does not change over several seconds.",
     reads="fps",
+    same_series=("1",),
 )
 @dataclass
 class Stagnation(FeatureReader):
     """Percentage of a video that shows no progress.
 
     `parts` contains `onset_frame` and `onset_seconds`. They are None unless the video ends in a stagnant segment of at
-    least a third of its length.
+    least a third of its length. `notes` says if a part of the frame was left out; see `metrics.stability.notes`.
 
     Series, two samples per second: `frame` (the frame index of each sample) and `stagnant` (0 to 1).
     """
@@ -79,40 +83,45 @@ class Stagnation(FeatureReader):
         return 100 * float(values.mean())
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        if video.num_frames < 2:
-            return Score(None, reason=TOO_SHORT)
-        if isinstance(video.fps, AssumedFps):
-            return Score(None, reason=UNKNOWN_RATE)
-        statistics = tables[ImageStatistics(video.fps)]
-        similarity = measure_similarity(statistics, video.fps)
-        return self.build_score(statistics["frame"].tolist(), similarity, load_calibration().stagnant_similarity, video)
+        return score_stagnation(tables[ImageStatistics(video.fps)], load_calibration().stagnant_similarity, video)
 
-    def build_score(self, frames: list[int], similarity: Curve, threshold: float, video: VideoFacts) -> Score:
-        """Return the score for the result of `measure_similarity` and a similarity threshold."""
-        # A soft threshold on the log ratio of the layout change, so that the score does not jump with small changes.
-        stagnant = (1 / (1 + ((1 - similarity) / (1 - threshold)) ** 4)).round(4)
-        series: Series = {"frame": list(frames), "stagnant": to_json_list(stagnant)}
-        onset = find_stagnation_onset(frames, stagnant, video.num_frames)
-        parts: dict[str, Part] = {"onset_frame": onset, "onset_seconds": None if onset is None else onset / video.fps}
-        return Score(self.window(series, 0, video.num_frames), parts, series)
+
+def score_stagnation(statistics: Arrays, threshold: float, video: VideoFacts) -> Score:
+    """Return the score for the arrays of `ImageStatistics` and a threshold on the result of `measure_similarity`."""
+    if isinstance(video.fps, AssumedFps):
+        return Score(None, reason=UNKNOWN_RATE)
+    if video.num_frames < max(2, MIN_SECONDS * video.fps):
+        return Score(None, reason=TOO_SHORT)
+    frames = statistics["frame"].tolist()
+    # A soft threshold on the log ratio of the layout change, so that the score does not jump with small changes.
+    stagnant = (1 / (1 + ((1 - measure_similarity(statistics, video.fps)) / (1 - threshold)) ** 4)).round(4)
+    series: Series = {"frame": frames, "stagnant": to_json_list(stagnant)}
+    onset = find_stagnation_onset(frames, stagnant, video.num_frames)
+    parts: dict[str, Part] = {
+        "onset_frame": onset,
+        "onset_seconds": None if onset is None else onset / video.fps,
+        "notes": ",".join(list_picture_notes(statistics)),
+    }
+    return Score(Stagnation().window(series, 0, video.num_frames), parts, series)
 
 
 def measure_similarity(statistics: Arrays, fps: float) -> Curve:
-    """Return, for each sample, the layout similarity to the samples a few seconds away.
+    """Return, for each sample, the layout similarity within the segment that starts or ends at that sample.
 
-    Each sample is compared both backward and forward in time, and the higher similarity counts. A stagnant segment is
-    therefore recognized from its first sample to its last. The horizon is at most a third of the video.
+    A segment's similarity is the mean over its pairs of samples that are at least half the horizon apart. Of the two
+    segments, the higher similarity counts, so a stagnant segment is recognized from its first sample to its last. For
+    the last samples, the last segment takes the place of the one that would start there.
     """
     layouts = layout_vectors(statistics["thumbnail"])
-    count = len(layouts)
-    horizon = max(1, min(round(HORIZON_SECONDS * min(fps, SAMPLES_PER_SECOND)), count // 3))
-    lags = range((horizon + 1) // 2, horizon + 1)
-    pairs = {lag: np.sum(layouts[:-lag] * layouts[lag:], axis=1) for lag in lags}
-    forward = np.full(count, -1.0)
-    backward = np.full(count, -1.0)
-    forward[:-horizon] = np.mean([pairs[lag][: count - horizon] for lag in lags], axis=0)
-    backward[horizon:] = np.mean([pairs[lag][horizon - lag :] for lag in lags], axis=0)
-    return running_median(np.maximum(forward, backward))
+    horizon = max(1, int(HORIZON_SECONDS * min(fps, SAMPLES_PER_SECOND)))
+    pairs = [
+        sliding_window_view(np.sum(layouts[:-lag] * layouts[lag:], axis=1), horizon - lag + 1)
+        for lag in range((horizon + 1) // 2, horizon + 1)
+    ]
+    segments = np.hstack(pairs).mean(axis=1)
+    starting = np.pad(segments, (0, horizon), mode="edge")
+    ending = np.pad(segments, (horizon, 0), constant_values=-1)
+    return np.asarray(np.maximum(starting, ending))
 
 
 def find_stagnation_onset(frames: list[int], stagnant: Curve, num_frames: int) -> int | None:

@@ -1,15 +1,17 @@
-"""The two variants of `degradation` and `stable_time`, and how to read the `pixels` result from a SigLIP score.
+"""The variants of `degradation` and `stable_time`, and how to read a simpler variant's result from a score.
 
 Example:
     >>> score = Score(2.0, {"variant": SIGLIP, "kinds": "blur", "pixels_value": 1.0, "pixels_kinds": ""})
-    >>> pixels_view(score)
-    Score(value=1.0, parts={'variant': 'pixels', 'kinds': ''}, reason='')
+    >>> list_variants(score), view_variant(score, PIXELS).parts
+    (('hub:google/siglip-base-patch16-224', 'pixels'), {'variant': 'pixels', 'kinds': ''})
 """
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
 from pathlib import Path
+from types import MappingProxyType
 from typing import Protocol, TypeVar
 
 from metrics.api import Part, Score, Series
@@ -17,20 +19,28 @@ from metrics.errors import SettingError
 from metrics.features.hub_models import HUB_PREFIX
 
 PIXELS = "pixels"
+TEXTURE = "texture"
+DINOV2 = "hub:facebook/dinov2-small"
 SIGLIP = "hub:google/siglip-base-patch16-224"
 
-SIGLIP_REVISION = "7fd15f0689c79d79e38b1c2e2e2370a7bf2761ed"
-SIGLIP_FILES = ("config.json", "model.safetensors")
-"""The files that the metrics need. They use only the image encoder."""
+LABELS = MappingProxyType({DINOV2: "DINOv2", SIGLIP: "SigLIP", TEXTURE: "texture", PIXELS: "pixels"})
+"""The display name of each variant, in order of preference."""
 
-SIGLIP_SHA256 = "2c63cb7d1f2e95ba501893cbb8faeb4ea9a3af295498d35097126228659c2af8"
-"""Hash of `model.safetensors`. The fitted coefficients are valid for this checkpoint only."""
+BUNDLED = (TEXTURE, PIXELS)
+"""The variants that need no download. A score also stores the results of those that follow its own variant."""
 
-PIXELS_PREFIX = "pixels_"
-"""Prefix of the keys in `Score.parts` and `Score.series` under which a SigLIP score stores the `pixels` result."""
+CHECKPOINT_FILES = ("config.json", "model.safetensors")
 
-SHARED_KEYS = ("variant", "frame", "fps", "length_seconds")
-"""Keys of `Score.parts` and `Score.series` that are stored only once in a SigLIP score."""
+CHECKPOINT_SHA256 = MappingProxyType(
+    {
+        DINOV2: "ae1e99fcefd534ed978cdeb8326f08030c96e28b7a81ffcbc98a857c84d14be1",
+        SIGLIP: "2c63cb7d1f2e95ba501893cbb8faeb4ea9a3af295498d35097126228659c2af8",
+    }
+)
+"""Hashes of `model.safetensors`. The fitted coefficients are valid for these checkpoints only."""
+
+SHARED_KEYS = ("variant", "frame", "fps", "length_seconds", "notes")
+"""Keys of `Score.parts` and `Score.series` that are the same for all variants, and are stored only once."""
 
 Value = TypeVar("Value")
 
@@ -49,45 +59,64 @@ class ScoreLike(Protocol):
 
 
 def variant_of(model: str) -> str:
-    """Return `PIXELS` or `SIGLIP` for a value of the `model` setting.
+    """Return the variant for a value of the `model` setting.
 
     Raises:
-        SettingError: `model` is neither a variant nor the path of a local copy of SigLIP.
+        SettingError: `model` is neither a variant nor the path of a local copy of a variant's checkpoint.
     """
-    if model == PIXELS:
-        return PIXELS
-    is_path = not model.startswith(HUB_PREFIX) and (
-        Path(model).is_absolute() or (Path(model) / "config.json").is_file()
-    )
-    if is_path or model.partition("@")[0] == SIGLIP:
-        return SIGLIP
+    if (name := model.partition("@")[0] if model.startswith(HUB_PREFIX) else model) in LABELS:
+        return name
+    folder = Path(model)
+    if not model.startswith(HUB_PREFIX) and (folder.is_absolute() or (folder / "config.json").is_file()):
+        config = folder / "config.json"
+        # Results can be opened on a machine that lacks the folder, and then only its name is known.
+        description = config.read_text("utf-8", errors="replace") if os.access(config, os.R_OK) else model
+        return DINOV2 if "dinov2" in description else SIGLIP
     raise SettingError(
-        f"Unknown degradation model {model!r}. Use {PIXELS!r}, {SIGLIP!r}, or a folder that contains that checkpoint."
+        f"Unknown degradation model {model!r}. Use one of {', '.join(LABELS)}, or a folder with such a checkpoint."
     )
 
 
-def attach_pixels_result(score: Score, pixels: Score) -> Score:
-    """Return a SigLIP score that also stores the `pixels` score of the same video."""
-    parts = {**score.parts, **_add_prefix({"value": pixels.value, **pixels.parts})}
-    return Score(score.value, parts, {**score.series, **_add_prefix(pixels.series)}, score.reason)
+def list_simpler_variants(variant: str) -> tuple[str, ...]:
+    """Return the variants whose results are computed and stored together with this one."""
+    return BUNDLED[BUNDLED.index(variant) + 1 :] if variant in BUNDLED else BUNDLED
+
+
+def attach_variants(score: Score, others: Mapping[str, Score]) -> Score:
+    """Return a score that also stores other variants' scores of the same video, under keys such as `pixels_value`."""
+    parts, series = dict(score.parts), dict(score.series)
+    for variant, other in others.items():
+        parts |= _add_prefix({"value": other.value, **other.parts}, f"{variant}_")
+        series |= _add_prefix(other.series, f"{variant}_")
+    return Score(score.value, parts, series, score.reason)
+
+
+def list_variants(score: ScoreLike) -> tuple[str, ...]:
+    """Return the variants whose results a `degradation` or `stable_time` score has, starting with its own."""
+    return (str(score.parts.get("variant")), *(name for name in BUNDLED if f"{name}_value" in score.parts))
+
+
+def view_variant(score: ScoreLike, variant: str) -> Score:
+    """Return the result of one of `list_variants`. For any other variant, return the score as it is."""
+    if f"{variant}_value" not in score.parts:
+        return Score(score.value, score.parts, score.series, score.reason)
+    parts = _remove_prefix(score.parts, f"{variant}_") | {"variant": variant}
+    value = parts.pop("value")
+    view = Score(None if value is None else float(value), parts, _remove_prefix(score.series, f"{variant}_"))
+    simpler = {name: view_variant(score, name) for name in list_simpler_variants(variant)}
+    return attach_variants(view, simpler)
 
 
 def pixels_view(score: ScoreLike) -> Score:
     """Return the score that the `pixels` variant gives, from a `degradation` or `stable_time` score of any variant."""
-    if f"{PIXELS_PREFIX}value" not in score.parts:
-        return Score(score.value, score.parts, score.series, score.reason)
-    parts = _remove_prefix(score.parts) | {"variant": PIXELS}
-    value = parts.pop("value")
-    return Score(None if value is None else float(value), parts, _remove_prefix(score.series), score.reason)
+    return view_variant(score, PIXELS)
 
 
-def _add_prefix(items: Mapping[str, Value]) -> dict[str, Value]:
-    return {PIXELS_PREFIX + key: value for key, value in items.items() if key not in SHARED_KEYS}
+def _add_prefix(items: Mapping[str, Value], prefix: str) -> dict[str, Value]:
+    return {prefix + key: value for key, value in items.items() if key not in SHARED_KEYS}
 
 
-def _remove_prefix(items: Mapping[str, Value]) -> dict[str, Value]:
+def _remove_prefix(items: Mapping[str, Value], prefix: str) -> dict[str, Value]:
     return {
-        key.removeprefix(PIXELS_PREFIX): value
-        for key, value in items.items()
-        if key in SHARED_KEYS or key.startswith(PIXELS_PREFIX)
+        key.removeprefix(prefix): value for key, value in items.items() if key in SHARED_KEYS or key.startswith(prefix)
     }

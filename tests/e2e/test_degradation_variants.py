@@ -11,19 +11,19 @@ from bench.errors import ConfigError
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from generators.weights import required_weights
-from metrics.stability.variants import PIXELS, SIGLIP
+from metrics.stability.variants import DINOV2, PIXELS, SIGLIP, TEXTURE
 from tests.support.hub import Hub, use_hub
 from tests.support.tiny_grid import call
 
 STABILITY = ["degradation", "stagnation", "stable_time"]
 SERIAL = {"executor": "serial", "cache": False}
-(WEIGHTS,) = required_weights("degradation")
+WEIGHTS = required_weights("degradation")
 
 
 def make_frames(seed=0):
-    """Return four seconds of a moving texture that fades to black."""
+    """Return eight seconds of a moving texture that fades to black."""
     texture = np.random.default_rng(seed).integers(0, 256, (8, 16, 3)).repeat(8, axis=0).repeat(8, axis=1)
-    return np.stack([texture[:, at : at + 64] * (1 - at / 32) for at in range(32)]).astype(np.uint8)
+    return np.stack([texture[:, at : at + 64] * (1 - at / 64) for at in range(64)]).astype(np.uint8)
 
 
 def variants_in(folder):
@@ -35,13 +35,15 @@ def variants_in(folder):
 
 
 @pytest.fixture(autouse=True)
-def _hub_with_a_fake_siglip(tmp_path, monkeypatch):
-    def encode(images):
-        return np.tile(images.mean(axis=(1, 2)) + 1, 256).astype(np.float32)
+def _hub_with_fake_models(tmp_path, monkeypatch):
+    def encode(image):
+        return np.tile(image.mean(axis=(0, 1)) / 255 + 0.01, 256).astype(np.float32)
 
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    monkeypatch.setattr("metrics.stability.siglip.load_encoder", lambda model, device: encode)
-    with use_hub(Hub({WEIGHTS.repository: dict.fromkeys(WEIGHTS.files, b"{}")}), tmp_path / "hub"):
+    monkeypatch.setattr("metrics.stability.embeddings.load_encoder", lambda model, device: encode)
+    config = {entry.repository: f'{{"name": "{entry.repository}"}}'.encode() for entry in WEIGHTS}
+    repositories = {entry.repository: dict.fromkeys(entry.files, config[entry.repository]) for entry in WEIGHTS}
+    with use_hub(Hub(repositories), tmp_path / "hub"):
         yield
 
 
@@ -59,39 +61,47 @@ def score_into(tmp_path):
     return score_video
 
 
-def test_only_fetch_makes_siglip_the_default_and_only_of_score(tmp_path, score_into):
+def test_only_fetch_makes_dinov2_the_default_and_only_of_score(tmp_path, score_into):
     assert call("fetch", "stable_time") == 0  # puts the same weights into the hub cache
-    assert variants_in(score_into("before")) == {PIXELS}
+    assert variants_in(score_into("before")) == {TEXTURE}
     assert call("fetch", "degradation") == 0
-    assert variants_in(score_into("after")) == {SIGLIP}
-    assert variants_in(score_into("gate", profile="gate", metrics=())) == {PIXELS}
+    assert variants_in(score_into("after")) == {DINOV2}
+    assert variants_in(score_into("gate", profile="gate", metrics=())) == {TEXTURE}
     means = Monitor(tmp_path / "training", metrics=STABILITY).log(1, make_frames())
     assert set(means) == set(STABILITY)
-    assert variants_in(tmp_path / "training") == {PIXELS}
+    assert variants_in(tmp_path / "training") == {TEXTURE}
+
+
+def test_siglip_stays_the_default_of_users_who_fetched_it(score_into):
+    assert call("fetch", "degradation", "--set", f"metrics.degradation.model={SIGLIP}") == 0
+    assert marker_path(SIGLIP).name == "degradation-siglip"  # as release 1b9c80b3 wrote it
+    assert variants_in(score_into("siglip")) == {SIGLIP}
+    assert call("fetch", "degradation") == 0
+    assert variants_in(score_into("dinov2")) == {DINOV2}
 
 
 def test_a_folder_keeps_its_variant(score_into):
-    score_into("pixels")
+    score_into("bundled")
     assert call("fetch", "degradation") == 0
-    assert variants_in(score_into("pixels", "second")) == {PIXELS}
-    assert variants_in(score_into("pixels", "third", profile="paper")) == {PIXELS}
-    score_into("siglip")
+    assert variants_in(score_into("bundled", "second")) == {TEXTURE}
+    assert variants_in(score_into("bundled", "third", profile="paper")) == {TEXTURE}
+    score_into("fetched")
     marker_path().unlink()
-    score_into("siglip", metrics=["scuts"])
-    assert variants_in(score_into("siglip", "second", profile="gate")) == {SIGLIP}
+    score_into("fetched", metrics=["scuts"])
+    assert variants_in(score_into("fetched", "second", profile="gate")) == {DINOV2}
 
 
 def test_weights_in_another_directory_are_found_and_their_loss_is_reported(tmp_path, score_into, capsys):
     assert call("fetch", "degradation", "--weights-dir", str(tmp_path / "weights")) == 0
-    assert variants_in(score_into("found")) == {SIGLIP}
+    assert variants_in(score_into("found")) == {DINOV2}
     (tmp_path / "weights").rename(tmp_path / "elsewhere")
-    assert variants_in(score_into("lost")) == {PIXELS}
-    assert "the fetched SigLIP weights are gone" in capsys.readouterr().err
+    assert variants_in(score_into("lost")) == {TEXTURE}
+    assert "the fetched DINOv2 weights are gone" in capsys.readouterr().err
 
 
 def test_an_explicit_model_applies_to_both_metrics(score_into):
     assert call("fetch", "degradation") == 0
-    assert variants_in(score_into("pixels", set={"metrics.degradation.model": PIXELS})) == {PIXELS}
+    assert variants_in(score_into("bundled", set={"metrics.degradation.model": PIXELS})) == {PIXELS}
     assert variants_in(score_into("gate", profile="gate", set={"metrics.degradation.model": SIGLIP})) == {SIGLIP}
     with pytest.raises(ConfigError, match="same model"):
         score_into("both", set={"metrics.degradation.model": PIXELS, "metrics.stable_time.model": SIGLIP})
@@ -99,23 +109,23 @@ def test_an_explicit_model_applies_to_both_metrics(score_into):
 
 
 def test_tables_use_and_name_the_variant_that_all_videos_have(score_into):
-    pixels = score_into("pixels")
+    bundled = score_into("bundled")
     assert call("fetch", "degradation") == 0
-    siglip = score_into("siglip")
-    mixed = compare(pixels, siglip)
+    fetched = score_into("fetched")
+    mixed = compare(bundled, fetched)
     assert [(row.title, row.verdict) for row in mixed.rows if row.metric != "stagnation"] == [
-        ("Degradation (pixels)", "equal"),
-        ("Stable time (pixels)", "equal"),
+        ("Degradation (texture)", "equal"),
+        ("Stable time (texture)", "equal"),
     ]
-    assert MIXED_VARIANTS in mixed.notes
-    same = compare(siglip, siglip)
-    assert same.rows[0].title == "Degradation (SigLIP)"
+    assert MIXED_VARIANTS.format("texture") in mixed.notes
+    same = compare(fetched, fetched)
+    assert same.rows[0].title == "Degradation (DINOv2)"
     assert same.rows[0].old != mixed.rows[0].old
 
-    score_into("siglip", "other", set={"metrics.degradation.model": PIXELS})
-    joined = gather([Store(siglip), Store(pixels)])
+    score_into("fetched", "other", set={"metrics.degradation.model": TEXTURE})
+    joined = gather([Store(fetched), Store(bundled)])
     assert {video.scores["degradation"].value for video in joined.records} == {mixed.rows[0].old}
-    assert compare(f"{siglip}:model", f"{siglip}:model").rows[0].title == "Degradation (SigLIP)"
+    assert compare(f"{fetched}:model", f"{fetched}:model").rows[0].title == "Degradation (DINOv2)"
 
 
 def test_a_plugin_named_degradation_keeps_its_own_settings(tmp_path):
@@ -132,4 +142,4 @@ def test_a_plugin_named_degradation_keeps_its_own_settings(tmp_path):
     run("still", 1, frames=24, metrics=["degradation", "stable_time"], plugins=[plugin], out=tmp_path / "run")
     (video,) = Store(tmp_path / "run").records()
     assert "luma" in video.scores["degradation"].series
-    assert video.scores["stable_time"].parts["variant"] == PIXELS
+    assert video.scores["stable_time"].parts["variant"] == TEXTURE

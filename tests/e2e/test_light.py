@@ -120,7 +120,7 @@ def test_flow_metrics_are_scored_with_dis(videos: Path) -> None:
     scored = command(videos, *line.split(), "--fps", "8", "--chunk", "8", "--out", "dis", "--json", "dis.json")
     assert scored.returncode == 0, scored.stderr
     (video,) = json.loads((videos / "dis.json").read_text())["videos"]
-    assert [name for name, value in video["values"].items() if value is None] == ["clip"]
+    assert [name for name, value in video["values"].items() if value is None] == ["clip", "stagnation"]  # under 6 s
 
 
 def test_missing_weights_are_detected_without_importing_torch(videos: Path, tmp_path: Path) -> None:

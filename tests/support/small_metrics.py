@@ -25,7 +25,6 @@ from metrics.motion.mawe import Mawe
 from metrics.motion.stillness import Stillness
 from metrics.stability.degradation import Degradation
 from metrics.stability.stable_time import StableTime
-from metrics.stability.stagnation import Stagnation
 from metrics.vbench.consistency import BackgroundConsistency, SubjectConsistency
 from metrics.vbench.dynamic_degree import DynamicDegree
 from metrics.vbench.flickering import Flickering
@@ -35,8 +34,16 @@ from metrics.vbench.text import AppearanceStyle, OverallConsistency
 
 CLIP, ENCODER, RAFT = (str(resolve_weights(f"mini:{name}")) for name in ("clip_score", "svd/image_encoder", "raft"))
 
-TESTED_SEPARATELY = {"motion_smoothness", "motion_drift", "chunk_discontinuity", "color_drift", *GROUPS["fidelity"]}
-"""Metrics with tests of their own: they need larger frames, given motion or a second video."""
+TESTED_SEPARATELY = {
+    "motion_smoothness",
+    "motion_drift",
+    "chunk_discontinuity",
+    "color_drift",
+    "mawe_fast",
+    "stagnation",
+    *GROUPS["fidelity"],
+}
+"""Metrics with tests of their own: they need larger frames, longer videos, given motion or a second video."""
 
 
 def small_metrics(folder: Path) -> Mapping[str, Metric]:
@@ -64,7 +71,6 @@ def small_metrics(folder: Path) -> Mapping[str, Metric]:
         Exposure(),
         Degradation(),
         StableTime(),
-        Stagnation(),
         Flickering(),
         SinkCollapse(),
         Repetition(),

@@ -25,7 +25,6 @@ from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.stats.survival import RestrictedMean, SurvivalStep, estimate_survival, median_survival
 from bench.analysis.temporal.switch_scores import CUTS_MADE, RESPONSE
-from bench.analysis.variants import LABELS
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo, Score
@@ -33,6 +32,7 @@ from metrics.stability.accuracy import DetectorAccuracy, detector_accuracy
 from metrics.stability.kinds import parse_kinds
 from metrics.stability.notes import describe_notes
 from metrics.stability.severity import COLLAPSE, is_borderline
+from metrics.stability.variants import LABELS
 
 MAX_KINDS = 2
 """Kinds of degradation that are named for a model."""

@@ -15,70 +15,89 @@ import metrics.stability
 from bench._system.console import track_progress
 from bench.errors import BenchError, ConfigError
 from bench.studies.stability.accuracy import summarize_degradation, summarize_ranking, summarize_stagnation
+from bench.studies.stability.baselines import score_baselines
 from bench.studies.stability.descriptions import embed_descriptions
-from bench.studies.stability.fitting import cross_validate, fit_calibration, predict
+from bench.studies.stability.fitting import fit_calibration, predict
 from bench.studies.stability.labels import SHIPPED_LABELS, Label, read_labels
-from bench.studies.stability.measuring import MeasuredVideo, measure_video, score_baselines
+from bench.studies.stability.measuring import MeasuredVideo, Measurer, select_embedded_images
+from bench.studies.stability.samples import load_samples
 from bench.validation.markdown import markdown_table
 from metrics.errors import SettingError, VideoError, WeightsError
-from metrics.features.cache import FeatureCache, default_folder
 from metrics.stability.calibration import COEFFICIENTS_FILE, load_calibration
-from metrics.stability.degradation import Degradation
 from metrics.stability.siglip_changes import EMBEDDINGS_FILE
-from metrics.stability.variants import PIXELS, SIGLIP, variant_of
+from metrics.stability.texture import NETWORK_FILE
+from metrics.stability.variants import DINOV2, SIGLIP, TEXTURE, list_simpler_variants, variant_of
 
 PACKAGE_FOLDER = Path(metrics.stability.__file__).parent
+TRAINING_STEPS = 6000
+CROSS_VALIDATED = "Each source is scored with linear models that were fitted on the other sources.\n"
+
+
+def run_train(options: argparse.Namespace) -> None:
+    """Train the texture network on the training videos, and write its weights."""
+    from bench.studies.stability.training import TrainingVideo, train_network
+
+    measurer = Measurer(options.videos, options.work, DINOV2, options.device)
+    labels = _select_labels(options, "train")
+    videos = []
+    for label in track_progress(labels, "Videos", len(labels)):
+        video = load_samples(options.videos / label.path, options.work)
+        videos.append(TrainingVideo(select_embedded_images(video), measurer.load_tokens(video), label.severity == 0))
+    network = train_network(videos, options.steps)
+    np.savez(options.out, allow_pickle=False, **{name: array.astype(np.float16) for name, array in network.items()})
+    print(f"Wrote {options.out}. Change the identity of `ImageStatistics`, and run `fit` next.")
+
+
+def run_fit(options: argparse.Namespace) -> None:
+    """Fit the coefficients on the training videos, print their cross-validated accuracy, and write them."""
+    calibration, tables = fit_calibration(_measure_videos(options, "train"), variant_of(options.model))
+    print(CROSS_VALIDATED)
+    _print_accuracy(tables)
+    options.out.write_text(json.dumps(asdict(calibration), indent=1) + "\n", encoding="utf-8")
+    print(f"\nWrote {options.out}. If the coefficients changed, increase the versions of the three metrics.")
 
 
 def run_evaluate(options: argparse.Namespace) -> None:
-    """Print the accuracy of degradation and stagnation on labelled videos."""
-    videos = _measure_videos(options)
-    tables = {
-        variant: cross_validate(videos, variant)
-        if options.cross_validate
-        else predict(videos, variant, load_calibration())
-        for variant in dict.fromkeys([variant_of(options.model), PIXELS])
-    }
+    """Print the accuracy of degradation and stagnation on the test videos, or on all videos if there is no split."""
+    variant = variant_of(options.model)
     if options.cross_validate:
-        print("Each source is scored with coefficients that were fitted on the other sources.\n")
+        _, tables = fit_calibration(_measure_videos(options, "train"), variant)
+        print(CROSS_VALIDATED)
     else:
-        print("Shipped coefficients. For videos that they were fitted on, use --cross-validate instead.\n")
-    degradation = pd.DataFrame({variant: summarize_degradation(table) for variant, table in tables.items()})
-    stagnation = pd.DataFrame({"result": summarize_stagnation(tables[PIXELS])})
-    print(markdown_table(degradation.rename_axis("degradation")), end="\n\n")
-    print(markdown_table(stagnation.rename_axis("stagnation")))
+        videos = _measure_videos(options, "test")
+        variants = (variant, *list_simpler_variants(variant))
+        tables = {name: predict(videos, name, load_calibration()) for name in variants}
+    _print_accuracy(tables)
     if options.out:
         pd.concat(tables, names=["variant"]).to_csv(options.out)
 
 
 def run_baselines(options: argparse.Namespace) -> None:
-    """Print how well the other weight-free metrics rank labelled videos."""
-    labels = _read_existing_labels(options)
-    cache = FeatureCache(options.cache)
-    scores = pd.DataFrame(
-        [score_baselines(options.videos / label.path, cache) for label in track_progress(labels, "Videos", len(labels))]
-    )
+    """Print how well the other weight-free metrics rank the test videos."""
+    labels = _select_labels(options, "test")
+    paths = [options.videos / label.path for label in labels]
+    scores = pd.DataFrame([score_baselines(path) for path in track_progress(paths, "Videos", len(paths))])
     table = scores.join(pd.DataFrame(labels))
     print(markdown_table(pd.DataFrame({name: summarize_ranking(table, name) for name in scores}).T))
 
 
-def run_fit(options: argparse.Namespace) -> None:
-    """Fit the coefficients of both variants on all labelled videos, and write them."""
-    if variant_of(options.model) == PIXELS:
-        raise ConfigError(f"The coefficients of both variants are fitted together. Use --model {SIGLIP}.")
-    calibration = fit_calibration(_measure_videos(options))
-    options.out.write_text(json.dumps(asdict(calibration), indent=2) + "\n", encoding="utf-8")
-    print(f"Wrote {options.out}. If the coefficients changed, increase the versions of the three metrics.")
-
-
 def run_descriptions(options: argparse.Namespace) -> None:
-    """Compute the text embeddings of the descriptions, and write them."""
+    """Compute the text embeddings of the descriptions that the SigLIP variant uses, and write them."""
     np.save(options.out, embed_descriptions(options.model), allow_pickle=False)
-    print(f"Wrote {options.out}. If the descriptions changed, run `fit` next.")
+    print(f"Wrote {options.out}.")
 
 
-def _read_existing_labels(options: argparse.Namespace) -> list[Label]:
+def _print_accuracy(tables: dict[str, pd.DataFrame]) -> None:
+    degradation = pd.DataFrame({variant: summarize_degradation(table) for variant, table in tables.items()})
+    stagnation = pd.DataFrame({"result": summarize_stagnation(next(iter(tables.values())))})
+    print(markdown_table(degradation.rename_axis("degradation")), end="\n\n")
+    print(markdown_table(stagnation.rename_axis("stagnation")))
+
+
+def _select_labels(options: argparse.Namespace, split: str) -> list[Label]:
     labels = read_labels(options.labels)
+    if any(label.is_test for label in labels):
+        labels = [label for label in labels if label.is_test == (split == "test")]
     if missing := [label.path for label in labels if not (options.videos / label.path).exists()]:
         raise ConfigError(
             f"{len(missing)} of the {len(labels)} videos in {options.labels} are not in {options.videos}, "
@@ -87,42 +106,44 @@ def _read_existing_labels(options: argparse.Namespace) -> list[Label]:
     return labels
 
 
-def _measure_videos(options: argparse.Namespace) -> list[MeasuredVideo]:
-    metric = Degradation(options.model, options.device)
-    cache = FeatureCache(options.cache)
-    labels = _read_existing_labels(options)
-    return [
-        measure_video(options.videos, label, metric, cache) for label in track_progress(labels, "Videos", len(labels))
-    ]
+def _measure_videos(options: argparse.Namespace, split: str) -> list[MeasuredVideo]:
+    measurer = Measurer(options.videos, options.work, options.model, options.device)
+    labels = _select_labels(options, split)
+    return [measurer.measure(label) for label in track_progress(labels, "Videos", len(labels))]
 
 
 def build_parser() -> argparse.ArgumentParser:
-    """Return the parser of the four subcommands."""
+    """Return the parser of the subcommands."""
     parser = argparse.ArgumentParser(
-        prog="python -m bench.studies.stability", description="Fit and evaluate degradation and stagnation."
+        prog="python -m bench.studies.stability", description="Train, fit and evaluate degradation and stagnation."
     )
     commands = parser.add_subparsers(required=True)
+    train = commands.add_parser("train", help=run_train.__doc__)
+    fit = commands.add_parser("fit", help=run_fit.__doc__)
     evaluate = commands.add_parser("evaluate", help=run_evaluate.__doc__)
     baselines = commands.add_parser("baselines", help=run_baselines.__doc__)
-    fit = commands.add_parser("fit", help=run_fit.__doc__)
     descriptions = commands.add_parser("descriptions", help=run_descriptions.__doc__)
-    for command in (evaluate, baselines, fit):
+    for command in (train, fit, evaluate, baselines):
         command.add_argument("videos", type=Path, help="folder that the paths in the label file are relative to")
         command.add_argument(
             "--labels", type=Path, default=SHIPPED_LABELS, help="label file (default: the shipped one)"
         )
-        command.add_argument("--cache", type=Path, default=default_folder(), help="folder of the feature cache")
-    for command in (evaluate, fit):
-        command.add_argument("--device", default="cpu", help="PyTorch device for SigLIP")
-    for command in (evaluate, fit, descriptions):
-        command.add_argument("--model", help="variant of degradation, or a SigLIP folder (default: %(default)s)")
-    evaluate.add_argument("--cross-validate", action="store_true", help="refit, leaving out one source at a time")
-    evaluate.add_argument("--out", type=Path, help="CSV file for the result of every video")
+        command.add_argument(
+            "--work", "--cache", type=Path, default=Path("results/stability"), help="folder for samples and features"
+        )
+        command.add_argument("--device", default="cpu", help="PyTorch device for DINOv2 and SigLIP")
+    for command in (fit, evaluate, descriptions):
+        command.add_argument("--model", help="variant of degradation, or a model's folder (default: %(default)s)")
+    train.add_argument("--steps", type=int, default=TRAINING_STEPS, help="training steps (default: %(default)s)")
+    train.add_argument("--out", type=Path, default=PACKAGE_FOLDER / NETWORK_FILE, help="file to write")
     fit.add_argument("--out", type=Path, default=PACKAGE_FOLDER / COEFFICIENTS_FILE, help="file to write")
+    evaluate.add_argument("--cross-validate", action="store_true", help="refit on the training videos instead")
+    evaluate.add_argument("--out", type=Path, help="CSV file for the result of every video")
     descriptions.add_argument("--out", type=Path, default=PACKAGE_FOLDER / EMBEDDINGS_FILE, help="file to write")
-    evaluate.set_defaults(run=run_evaluate, model=PIXELS)
     baselines.set_defaults(run=run_baselines)
-    fit.set_defaults(run=run_fit, model=SIGLIP)
+    train.set_defaults(run=run_train)
+    fit.set_defaults(run=run_fit, model=DINOV2)
+    evaluate.set_defaults(run=run_evaluate, model=TEXTURE)
     descriptions.set_defaults(run=run_descriptions, model=SIGLIP)
     return parser
 

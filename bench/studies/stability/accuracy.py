@@ -19,7 +19,7 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
-from metrics.stability.pixel_changes import Curve
+from metrics.stability.sampling import Curve
 
 RESAMPLES = 2000
 Z_95 = 1.96
@@ -87,6 +87,7 @@ def summarize_degradation(table: pd.DataFrame) -> dict[str, str]:
 
 def summarize_stagnation(table: pd.DataFrame) -> dict[str, str]:
     """Return the accuracy of `stagnation` in a table from `predict`."""
+    table = table[table.stagnation.notna()]
     values = table.stagnation.to_numpy(float)
     reported = table.stagnation_onset.notna().to_numpy()
     static = (table.static == 1).to_numpy()

@@ -1,85 +1,123 @@
-"""Fit the coefficients of `degradation` and `stagnation`, and predict with them."""
+"""Fit the coefficients of `degradation` and `stagnation`, and predict with them.
+
+The scales of the signals are not fitted here. Each is the root mean square of its signal over the last quarter of the
+136 videos under `videos/` and `originals/`. `more_grain` was set with synthetic noise, and `content_change` is doubled.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 import numpy as np
 import pandas as pd
+from numpy.typing import NDArray
 
 from bench.errors import ConfigError
 from bench.studies.stability.measuring import MeasuredVideo
-from metrics.stability.calibration import Calibration
+from metrics.stability.calibration import Calibration, load_calibration
+from metrics.stability.damage import DamageModel
 from metrics.stability.degradation import Degradation
-from metrics.stability.pixel_changes import Curve
-from metrics.stability.severity import worst_quarter
-from metrics.stability.stagnation import Stagnation
-from metrics.stability.variants import PIXELS, SIGLIP
+from metrics.stability.sampling import Curve
+from metrics.stability.severity import measure_lasting_level
+from metrics.stability.stagnation import MIN_SECONDS, measure_similarity, score_stagnation
+from metrics.stability.variants import DINOV2, TEXTURE, list_simpler_variants
 
-CLEAN_QUANTILE = 0.92
-DEGRADED_QUANTILES = {PIXELS: 0.35, SIGLIP: 0.15}
-"""The goal is an onset for at most 8 % of the clean videos, and for 65 % (pixels) or 85 % (SigLIP) of the clearly
-degraded ones. The threshold is the geometric mean of these two quantiles, which leaves the same margin to both."""
+SAMPLES_PER_VIDEO = 10
+RIDGE_PENALTIES = {TEXTURE: 0.5, DINOV2: 1.5}
+"""The penalty per standardized feature. With some sixty failed videos, only a strongly regularized model transfers."""
 
-GRAIN_SCALE = 0.4
-"""The scale of `more_grain` is not fitted. Few labelled videos show plain noise, so a fitted scale would be so small
-that a camera move onto a textured surface would count as noise. This value was chosen with synthetic noise."""
+ABSOLUTE_WEIGHT = 0.3
+"""Weight of the frames themselves, beside their differences from the beginning. It makes scenes comparable."""
 
-SCALE_FACTORS = {"content_change": 2.0}
-"""Signals that count less. Camera motion also changes the content, so at full weight this one raises false alarms."""
+DAMAGE_GAIN = 2.5
+"""Brings the damage of clean videos to the size of their pixel distance, so that the two count about equally."""
 
-MOVING_QUANTILE = 0.9
-STATIC_QUANTILE = 0.25
-"""The same for `stagnation`: an onset for at most 10 % of the moving videos, and for 75 % of the static ones."""
+CLEAN_QUANTILE = 0.93
+"""The threshold gives an onset to 7 % of the clean training videos, each scored by a model of the other sources."""
+
+ORDINARY_QUANTILE = 0.8
+"""The fraction of the clean videos whose frames get a damage below 0."""
+
+MOVING_QUANTILE = 0.91
+"""The threshold of `stagnation` gives an onset to about 9 % of the moving training videos."""
 
 
-def fit_calibration(videos: Sequence[MeasuredVideo]) -> Calibration:
-    """Fit one scale per signal, the knots of each variant, and the stagnation threshold.
+def fit_calibration(videos: Sequence[MeasuredVideo], variant: str) -> tuple[Calibration, dict[str, pd.DataFrame]]:
+    """Fit the damage models on all videos, and the knots on distances that leave out one source at a time.
 
-    Without SigLIP features, `siglip_knots` is empty.
+    The simpler variants are fitted together with `variant`. All other coefficients keep their shipped values.
+
+    Returns:
+        The calibration, and for each variant the result of `predict` with the damage models of the other sources.
     """
-    signals = [{**video.changes.pixels.signals, **video.changes.siglip} for video in videos]
-    scales = {"more_grain": GRAIN_SCALE}
-    for name in sorted(signals[0].keys() - scales.keys()):
-        late_values = np.array([_mean_of_last_quarter(curves[name]) for curves in signals])
-        scales[name] = _round(SCALE_FACTORS.get(name, 1) * np.sqrt(np.mean(late_values**2)))
-        if scales[name] == 0:
-            raise ConfigError(f"No video shows the change {name!r}, so its scale cannot be fitted. Add more videos.")
-    siglip_knots = _fit_knots(videos, SIGLIP, scales) if videos[0].changes.siglip else []
-    return Calibration(scales, _fit_knots(videos, PIXELS, scales), siglip_knots, _fit_stagnant_similarity(videos))
+    sources = sorted({video.label.source for video in videos})
+    if len(sources) < 2:
+        raise ConfigError("Fitting leaves out one source at a time, so it needs two or more sources.")
+    shipped = load_calibration()
+    variants = (variant, *list_simpler_variants(variant))
+
+    def fit_models(training: Sequence[MeasuredVideo]) -> Calibration:
+        models = {name: fit_damage_model(training, name) for name in variants if name in (TEXTURE, DINOV2)}
+        return replace(shipped, damage_models={**shipped.damage_models, **models})
+
+    folds = {source: fit_models([video for video in videos if video.label.source != source]) for source in sources}
+    knots = {**shipped.knots, **{name: _fit_knots(videos, name, folds) for name in variants}}
+    similarity = _fit_stagnant_similarity(videos)
+    folds = {source: replace(fold, knots=knots, stagnant_similarity=similarity) for source, fold in folds.items()}
+    tables = {
+        name: pd.concat([predict([video], name, folds[video.label.source]) for video in videos]) for name in variants
+    }
+    return replace(fit_models(videos), knots=knots, stagnant_similarity=similarity), tables
 
 
-def _fit_knots(videos: Sequence[MeasuredVideo], variant: str, scales: dict[str, float]) -> list[float]:
-    curves = [video.changes.distance(variant, scales) for video in videos]
-    distances = np.array([curve[worst_quarter(curve)].mean() for curve in curves])
+def fit_damage_model(videos: Sequence[MeasuredVideo], variant: str) -> DamageModel:
+    """Fit a ridge regression from the features of a variant to the labelled severity over time."""
+    frames, differences, targets = map(np.concatenate, zip(*(_select_rows(v, variant) for v in videos), strict=True))
+    scale = np.sqrt(np.mean(differences**2, axis=0)) + 1e-4
+    center = frames[targets == 0].mean(axis=0)
+    rows = np.vstack([differences, np.sqrt(ABSOLUTE_WEIGHT) * (frames - center)]) / scale
+    values = np.concatenate([targets, np.sqrt(ABSOLUTE_WEIGHT) * targets])
+    penalty = RIDGE_PENALTIES[variant] * SAMPLES_PER_VIDEO * len(scale) * np.eye(len(scale))
+    weights = DAMAGE_GAIN * np.linalg.solve(rows.T @ rows + penalty, rows.T @ values) / scale
+    clean = [video.changes.features(variant).values for video in videos if video.label.severity == 0]
+    levels = _require(np.array([np.median(features @ weights) for features in clean]), "severity 0")
+    return DamageModel([_round(weight) for weight in weights], -_round(np.quantile(levels, ORDINARY_QUANTILE)))
+
+
+def _select_rows(video: MeasuredVideo, variant: str) -> tuple[NDArray[np.float64], NDArray[np.float64], Curve]:
+    """Return the features of evenly spaced samples, their differences from the beginning, and their severities."""
+    features = video.changes.features(variant)
+    values = features.values.astype(np.float64)
+    rows = np.linspace(0, len(values) - 1, SAMPLES_PER_VIDEO + 1)[1:].round().astype(int)
+    beginning = np.median(values[features.select_reference(video.changes.pixels)], axis=0)
+    seconds = video.changes.statistics["frame"][features.samples] / video.facts.fps
+    # The severity is slight at the labelled onset, and reaches the label before the end.
+    length, severity = seconds[-1], video.label.severity
+    onset = length / 2 if np.isnan(video.label.onset_seconds) else min(video.label.onset_seconds, length)
+    times = [max(0, onset - max(length / 8, onset / 2)), onset, onset + 0.6 * (length - onset)]
+    targets = np.interp(seconds[rows], times, [0, min(1, 0.7 * severity), severity])
+    return values[rows], values[rows] - beginning, targets
+
+
+def _fit_knots(videos: Sequence[MeasuredVideo], variant: str, folds: dict[str, Calibration]) -> list[float]:
+    curves = [video.changes.distance(variant, folds[video.label.source]) for video in videos]
+    distances = np.array([measure_lasting_level(c, v.facts.fps).max() for c, v in zip(curves, videos, strict=True)])
     severity = np.array([video.label.severity for video in videos])
     clean = _require(distances[severity == 0], "severity 0")
-    collapsed = _require(distances[severity == 3], "severity 3")
-    degraded = distances[severity >= 2]
-    threshold = np.sqrt(np.quantile(clean, CLEAN_QUANTILE) * np.quantile(degraded, DEGRADED_QUANTILES[variant]))
-    knots = [
-        0.0,
-        _round(np.median(clean)),
-        _round(threshold),
-        _round(np.median(collapsed)),
-        _round(2 * np.median(collapsed)),
-    ]
+    collapse = np.median(_require(distances[severity == 3], "severity 3"))
+    knots = [_round(knot) for knot in (0, np.median(clean), np.quantile(clean, CLEAN_QUANTILE), collapse, 2 * collapse)]
     if np.any(np.diff(knots) <= 0):
         raise ConfigError(f"The distances do not increase with the labelled severity ({knots}). Check the labels.")
     return knots
 
 
 def _fit_stagnant_similarity(videos: Sequence[MeasuredVideo]) -> float:
+    moving = [video for video in videos if video.label.static == 0 and video.seconds >= MIN_SECONDS]
+    curves = [measure_similarity(video.changes.statistics, video.facts.fps) for video in moving]
     # A video gets an onset if nearly all of its last third is above the threshold.
-    change = 1 - np.array([np.quantile(video.similarity[2 * len(video.similarity) // 3 :], 0.1) for video in videos])
-    static = np.array([video.label.static for video in videos])
-    moving_limit = np.quantile(_require(change[static == 0], "static 0"), 1 - MOVING_QUANTILE)
-    static_limit = np.quantile(_require(change[static == 1], "static 1"), 1 - STATIC_QUANTILE)
-    return _round(1 - np.sqrt(moving_limit * static_limit))
-
-
-def _mean_of_last_quarter(curve: Curve) -> float:
-    return float(curve[-max(1, len(curve) // 4) :].mean())
+    levels = np.array([np.quantile(curve[2 * len(curve) // 3 :], 0.1) for curve in curves])
+    return _round(np.quantile(_require(levels, "static 0"), MOVING_QUANTILE))
 
 
 def _round(value: float) -> float:
@@ -88,7 +126,7 @@ def _round(value: float) -> float:
 
 def _require(values: Curve, label: str) -> Curve:
     if len(values) == 0:
-        raise ConfigError(f"Fitting needs videos with {label}; cross-validation needs them from two or more sources.")
+        raise ConfigError(f"Fitting needs videos with {label} from two or more sources. Add such videos.")
     return values
 
 
@@ -97,30 +135,18 @@ def predict(videos: Sequence[MeasuredVideo], variant: str, calibration: Calibrat
     rows = []
     for video in videos:
         degradation = Degradation().build_score(video.changes.assess(variant, calibration), video.facts)
-        stagnation = Stagnation().build_score(
-            video.changes.frames, video.similarity, calibration.stagnant_similarity, video.facts
-        )
+        stagnation = score_stagnation(video.changes.statistics, calibration.stagnant_similarity, video.facts)
         rows.append(
             {
                 **vars(video.label),
-                "seconds": video.facts.num_frames / video.facts.fps,
+                "seconds": video.seconds,
                 "degradation": degradation.value,
                 "degradation_onset": degradation.parts["onset_seconds"],
                 "kinds": degradation.parts["kinds"],
+                "notes": degradation.parts["notes"],
                 "stagnation": stagnation.value,
-                "stagnation_onset": stagnation.parts["onset_seconds"],
+                "stagnation_onset": stagnation.parts.get("onset_seconds"),
             }
         )
-    return pd.DataFrame(rows).astype({"degradation_onset": float, "stagnation_onset": float}).set_index("path")
-
-
-def cross_validate(videos: Sequence[MeasuredVideo], variant: str) -> pd.DataFrame:
-    """Return `predict` for every source, with coefficients that were fitted on all other sources."""
-    sources = sorted({video.label.source for video in videos})
-    if len(sources) < 2:
-        raise ConfigError("Cross-validation leaves out one source at a time, so it needs two or more sources.")
-    folds = []
-    for source in sources:
-        calibration = fit_calibration([video for video in videos if video.label.source != source])
-        folds.append(predict([video for video in videos if video.label.source == source], variant, calibration))
-    return pd.concat(folds).loc[[video.label.path for video in videos]]
+    numbers = dict.fromkeys(("degradation_onset", "stagnation", "stagnation_onset"), float)
+    return pd.DataFrame(rows).astype(numbers).set_index("path")

@@ -6,6 +6,7 @@ Required columns:
     severity: 0 holds up, 1 slight, 2 clear, 3 collapse. The mean of several passes may lie in between.
 
 Optional columns:
+    split: "test" for a video that is set aside for evaluation. All other videos are used for training.
     onset_seconds: When the degradation first shows.
     static: 1 if the image is practically the same for the last third or more, and 0 if it is not.
 
@@ -37,6 +38,7 @@ class Label:
     severity: float
     onset_seconds: float = math.nan
     static: float = math.nan
+    is_test: bool = False
 
 
 def read_labels(file: Path) -> list[Label]:
@@ -55,7 +57,7 @@ def read_labels(file: Path) -> list[Label]:
     if len(rows) < 2:
         raise ConfigError(f"{file} lists no videos. It needs a header and one row per video.")
     header = ["_".join(name.lower().replace("-", " ").split()) for name in rows[0][1]]
-    for name in (*REQUIRED_COLUMNS, "onset_seconds", "static"):
+    for name in (*REQUIRED_COLUMNS, "split", "onset_seconds", "static"):
         if header.count(name) > 1 or (name in REQUIRED_COLUMNS and name not in header):
             raise ConfigError(f"{file} must have exactly one column {name!r}, named in its first line.")
 
@@ -68,6 +70,9 @@ def read_labels(file: Path) -> list[Label]:
         if label.path in labels:
             raise ConfigError(f"{location}: {label.path} is listed twice. Keep one row per video.")
         labels[label.path] = label
+    tested = {label.source for label in labels.values() if label.is_test}
+    if shared := tested & {label.source for label in labels.values() if not label.is_test}:
+        raise ConfigError(f"{file}: the source {min(shared)!r} is in both splits. Set whole sources aside.")
     return list(labels.values())
 
 
@@ -75,6 +80,9 @@ def _parse_row(row: Mapping[str, str], location: str) -> Label:
     for name in REQUIRED_COLUMNS:
         if not row[name]:
             raise ConfigError(f"{location}: {name} is empty. Fill it in or remove the row.")
+    split = row.get("split", "").lower()
+    if split not in ("", "train", "test"):
+        raise ConfigError(f"{location}: split must be train or test, got {row['split']!r}.")
     path = Path(row["path"])
     if path.is_absolute() or ".." in path.parts:
         raise ConfigError(f"{location}: {row['path']} is outside the folder of the videos. Use a relative path.")
@@ -84,6 +92,7 @@ def _parse_row(row: Mapping[str, str], location: str) -> Label:
         _parse_number(row, "severity", 3, location),
         _parse_number(row, "onset_seconds", math.inf, location),
         _parse_number(row, "static", 1, location),
+        split == "test",
     )
 
 

@@ -1,31 +1,26 @@
-"""Measure labelled videos. Features are cached, so fitting and evaluating again takes seconds."""
+"""Compute the features of labelled videos from their samples. The expensive ones are kept in the work folder."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 
 import numpy as np
+from numpy.typing import NDArray
 
-from bench.errors import ConfigError
 from bench.studies.stability.labels import Label
-from metrics.api import Metric
-from metrics.decoding import VideoReader
+from bench.studies.stability.samples import SampledVideo, load_samples
+from metrics.api import Frames
 from metrics.features.base import VideoFacts
-from metrics.features.cache import CachedFeatures, FeatureCache, content_hash
-from metrics.files import score_file
-from metrics.motion.stillness import Stillness
-from metrics.registry import resolve_metrics
-from metrics.scoring import VideoScorer
-from metrics.stability.degradation import Degradation, VideoChanges
-from metrics.stability.pixel_changes import Curve
-from metrics.stability.stagnation import measure_similarity
-
-BASELINES = ("exposure", "color_drift", "scuts", "flickering", "collapse", "repetition")
-"""With `stillness`, the other metrics that need no weights, optical flow, chunk boundaries or reference video."""
-
-FRAME_COUNT = "frame count 1"
-"""Cache key of a video's length, which saves decoding a video whose features are cached."""
+from metrics.stability.assessment import VideoChanges
+from metrics.stability.dinov2 import TokenEncoder, load_token_encoder, pool_tokens
+from metrics.stability.embeddings import Encoder, find_checkpoint, is_embedded, load_encoder
+from metrics.stability.image_statistics import ImageStatisticsPass
+from metrics.stability.picture import find_picture
+from metrics.stability.sampling import OPENING_SAMPLES, SAMPLES_PER_SECOND
+from metrics.stability.texture import load_network
+from metrics.stability.variants import BUNDLED, DINOV2, variant_of
 
 
 @dataclass(frozen=True)
@@ -35,48 +30,67 @@ class MeasuredVideo:
     label: Label
     facts: VideoFacts
     changes: VideoChanges
-    similarity: Curve
+
+    @property
+    def seconds(self) -> float:
+        """The length of the video."""
+        return self.facts.num_frames / self.facts.fps
 
 
-def measure_video(folder: Path, label: Label, metric: Degradation, cache: FeatureCache) -> MeasuredVideo:
-    """Compute the features that `metric` reads from one video, or load them from the cache."""
-    path = folder / label.path
-    reader = VideoReader(path)
-    probe = reader.probe()
-    if not probe.fps_known:
-        raise ConfigError(f"{path} has no frame rate, so its onset cannot be compared with a label. Use a video file.")
-    cached = CachedFeatures(cache, content_hash(path), prompt="")
-    features = metric.features_at(probe.fps)
-    tables = cached.find({"degradation": metric}, probe.fps)
-    length = cache.get(cached.content, FRAME_COUNT)
-    if length is None or len(tables) < len(features):
-        scorer = VideoScorer({}, "", probe.fps)
-        scorer.tables |= tables
-        scorer.add("degradation", metric)
-        length = {"frames": np.array(scorer.read(reader.frames()))}
-        scorer.compute()
-        cached.keep(scorer.tables, tables)
-        cache.put(cached.content, FRAME_COUNT, length)
-        tables = scorer.tables
-    if length["frames"] < 2:
-        raise ConfigError(f"{path} is a single image. Remove it from the label file.")
-    arrays = [tables[feature] for feature in features]
-    facts = VideoFacts("", probe.fps, int(length["frames"]))
-    return MeasuredVideo(label, facts, VideoChanges.measure(*arrays), measure_similarity(arrays[0], probe.fps))
+@dataclass
+class Measurer:
+    """Measure the videos of one folder.
+
+    Attributes:
+        folder: The folder that the paths of the labels are relative to.
+        work: The folder for samples and embeddings.
+        model: The `model` setting of `degradation`.
+        device: The PyTorch device for that model.
+    """
+
+    folder: Path
+    work: Path
+    model: str
+    device: str = "cpu"
+
+    def measure(self, label: Label) -> MeasuredVideo:
+        """Return the features that the variant reads."""
+        video = load_samples(self.folder / label.path, self.work)
+        statistics_pass = ImageStatisticsPass(SAMPLES_PER_SECOND, load_network())  # It takes every image at this rate.
+        statistics_pass.update(video.images)
+        statistics = {**statistics_pass.arrays(), "frame": np.array(video.frames)}
+        embeddings = None
+        if variant_of(self.model) not in BUNDLED:
+            frames = [frame for sample, frame in enumerate(video.frames) if is_embedded(sample)]
+            embeddings = {"frame": np.array(frames), "embedding": self._embed(video)}
+        return MeasuredVideo(label, video.facts, VideoChanges.measure(video.facts, statistics, embeddings))
+
+    def load_tokens(self, video: SampledVideo) -> NDArray[np.float16]:
+        """Return DINOv2's tokens for `select_embedded_images`, mapped from a file."""
+        file = self.work / f"{video.key}.tokens.npy"
+        if not file.exists():
+            np.save(file, np.array([self._encode_tokens(image) for image in select_embedded_images(video)], np.float16))
+        return np.load(file, mmap_mode="r")  # type: ignore[no-any-return]
+
+    def _embed(self, video: SampledVideo) -> NDArray[np.float32]:
+        is_dinov2 = variant_of(self.model) == DINOV2
+        file = self.work / f"{video.key}.{'dinov2' if is_dinov2 else 'siglip'}.npy"
+        if not file.exists() and is_dinov2:
+            np.save(file, [pool_tokens(tokens.astype(np.float32)) for tokens in self.load_tokens(video)])
+        elif not file.exists():
+            np.save(file, [self._encode(image) for image in select_embedded_images(video)])
+        return np.asarray(np.load(file), np.float32)
+
+    @cached_property
+    def _encode_tokens(self) -> TokenEncoder:
+        return load_token_encoder(find_checkpoint(self.model), self.device)
+
+    @cached_property
+    def _encode(self) -> Encoder:
+        return load_encoder(self.model, self.device)
 
 
-def score_baselines(path: Path, cache: FeatureCache) -> dict[str, float]:
-    """Return the values of the other weight-free metrics, with signs chosen so that larger is worse."""
-    metrics = resolve_metrics([*BASELINES, Stillness(flow="")])
-    scores = score_file(path, metrics, cache=cache).scores
-    return {
-        name: _orient(metric, scores[name].value)
-        for name, metric in metrics.items()
-        if not isinstance(metric, Exception)
-    }
-
-
-def _orient(metric: Metric, value: float | None) -> float:
-    if value is None:
-        return np.nan
-    return -value if metric.info.better == "higher" else value
+def select_embedded_images(video: SampledVideo) -> Frames:
+    """Return the samples that go through a downloaded model, cropped to the picture."""
+    picture = find_picture(video.images[:OPENING_SAMPLES])
+    return np.array([picture.crop(image) for sample, image in enumerate(video.images) if is_embedded(sample)])

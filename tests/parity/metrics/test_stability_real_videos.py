@@ -7,10 +7,14 @@ import pytest
 import metrics
 from bench.studies.stability.labels import SHIPPED_LABELS, read_labels
 from bench.validation.invariances import write_h264
+from metrics.api import PromptSchedule
 from metrics.decoding import probe
 from metrics.stability.degradation import Degradation
 from metrics.stability.kinds import parse_kinds
+from metrics.stability.sampling import FrameSampler
+from metrics.stability.severity import BORDERLINE_MARGIN
 from metrics.stability.stagnation import Stagnation
+from metrics.stability.variants import pixels_view
 from tests.conftest import shared_data
 from tests.support.synthetic_scenes import score_frames
 
@@ -48,8 +52,54 @@ def test_scores_agree_with_the_labels(name, kind):
     assert (scores["stagnation"].parts["onset_seconds"] is not None) == (label.static == 1)
 
 
+def read_samples(name):
+    """Return the frames of a video at two frames per second."""
+    path = REAL / "videos" / f"{name}.mp4"
+    sampler = FrameSampler(probe(path).fps, 224)
+    return np.array([image for chunk in metrics.read_frames(path) for image in sampler.push(chunk)])
+
+
+@pytest.mark.parametrize("name", ["resampling/self-forcing/rockman", "resampling/longlive/balloon"])
+def test_no_prefix_changes_a_verdict(name):
+    frames = read_samples(name)
+    whole = score_frames(Degradation(), frames, 2.0).series
+    for count in range(11, len(frames), 3):
+        prefix = score_frames(Degradation(), frames[:count], 2.0).series
+        assert prefix["severity"][: count - 2] == whole["severity"][: count - 2]
+        assert prefix["degraded"][: count - 10] == whole["degraded"][: count - 10]
+
+
+def test_a_balloon_that_passes_the_camera_is_no_failure():
+    score = score_frames(Degradation(), read_samples("resampling/longlive/balloon"), 2.0)
+    assert max(score.series["severity"]) > 2
+    assert score.parts["onset_seconds"] is None
+
+
+def find_onset_with_switches(frames, *seconds):
+    accumulator = Degradation().begin(PromptSchedule("first", tuple((2 * at, "next") for at in seconds)), 2.0)
+    accumulator.update(frames)
+    return accumulator.compute().parts["onset_seconds"]
+
+
+@pytest.mark.parametrize("name", ["resampling/longlive/rockman", "resampling/magi-1/sheep"])
+def test_nightfall_counts_only_if_no_new_prompt_precedes_it(name):
+    day = read_samples(name)
+    light = np.interp(np.arange(len(day)), [12, 20], [1, 0.25])[:, None, None, None]
+    night = (day * light ** np.array([1.2, 1, 0.65])).astype(np.uint8)
+    assert find_onset_with_switches(night) is not None
+    assert find_onset_with_switches(night, 6) is None
+
+
+@pytest.mark.parametrize(
+    "name", ["resampling/causvid/sheep", "resampling/pyramid-flow/rockman", "resampling/nova/balloon"]
+)
+def test_real_damage_is_found_across_switches(name):
+    assert find_onset_with_switches(read_samples(name), 5, 10) is not None
+
+
 def score_both(frames, fps):
-    return score_frames(Degradation(), frames, fps).value, score_frames(Stagnation(), frames, fps).value
+    texture = score_frames(Degradation(), frames, fps)
+    return pixels_view(texture).value, score_frames(Stagnation(), frames, fps).value, texture.value
 
 
 @pytest.fixture(scope="module", params=["piano", "western"])
@@ -69,6 +119,7 @@ def resize(frames, height):
 def assert_close(scores, expected):
     assert scores[0] == pytest.approx(expected[0], abs=0.1)
     assert scores[1] == pytest.approx(expected[1], abs=2)
+    assert scores[2] == pytest.approx(expected[2], abs=BORDERLINE_MARGIN)  # no firm verdict flips
 
 
 @pytest.mark.parametrize("height", [240, 720])

@@ -72,7 +72,7 @@ def test_single_frame_is_scored_only_by_per_frame_metrics(metrics):
 def test_time_based_metrics_are_undefined_without_a_frame_rate(metrics):
     reasons = collect_undefined_reasons(metrics, make_moving_frames(NUM_FRAMES), AssumedFps(10.0))
     vbench = {"dynamic_degree", "subject_consistency_long", "background_consistency_long"}
-    assert set(reasons) == vbench | {"stable_time", "stagnation"}
+    assert set(reasons) == vbench | {"stable_time"}
     for name, reason in reasons.items():
         assert "states no frame rate" in reason, name
 

@@ -8,7 +8,7 @@ from metrics.api import AssumedFps
 from metrics.errors import SettingError, WeightsError
 from metrics.features.cache import CachedFeatures, FeatureCache
 from metrics.scoring import VideoScorer
-from metrics.stability import siglip
+from metrics.stability import embeddings
 from metrics.stability.degradation import Degradation
 from metrics.stability.kinds import parse_kinds
 from metrics.stability.sampling import FrameSampler
@@ -16,7 +16,7 @@ from metrics.stability.severity import find_onset
 from metrics.stability.siglip_changes import load_directions
 from metrics.stability.stable_time import StableTime
 from metrics.stability.stagnation import Stagnation
-from metrics.stability.variants import SIGLIP, pixels_view
+from metrics.stability.variants import DINOV2, PIXELS, SIGLIP, TEXTURE, pixels_view, view_variant
 from tests.support.synthetic_scenes import FAULTS, FPS, SIZE, degrade, make_pan, make_still, score_frames
 
 METRICS = (Degradation, StableTime, Stagnation)
@@ -51,7 +51,8 @@ def test_a_sudden_collapse_is_not_mistaken_for_a_new_scene(grain):
 
 def test_degradation_is_detected_across_many_cuts():
     frames = np.concatenate([make_still(seed, 2) for seed in range(8)])
-    assert score_frames(Degradation(), frames).value < 0.5
+    assert score_frames(Degradation(PIXELS), frames).value < 0.5
+    assert score_frames(Degradation(), frames).parts["onset_seconds"] is None
     assert score_frames(Degradation(), degrade(frames, "darkening", 4, 12)).value >= 1.5
 
 
@@ -68,7 +69,7 @@ def test_a_flash_and_a_fade_in_are_not_degradation():
     assert score_frames(Degradation(), frames).value < 0.1
 
 
-def test_a_brief_disturbance_does_not_set_the_onset_of_a_later_failure():
+def test_a_series_of_version_1_keeps_its_onset():
     severity = [0, 2, 0, 0, 0, 1.3, 2, 2, 3, 3]
     assert find_onset({"frame": list(range(0, 40, 4)), "severity": severity}) == 20
 
@@ -102,11 +103,14 @@ def test_stagnation_has_an_onset_only_for_a_long_segment_at_the_end():
 
 
 @pytest.mark.parametrize("metric", METRICS)
-@pytest.mark.parametrize("count", [2, 3, 5, 9, 13, 40])
+@pytest.mark.parametrize("count", [2, 3, 5, 9, 13, 40, 50])
 def test_chunking_does_not_matter_and_the_whole_window_is_the_score(metric, count):
-    frames = degrade(make_pan(0, 5), "darkening", 0, 1)[:count]
+    frames = degrade(make_pan(0, 7), "darkening", 0, 1)[:count]
     score = score_frames(metric(), frames)
     assert score == score_frames(metric(), frames, chunk=1)
+    if metric is Stagnation and count < 48:
+        assert score.value is None
+        return
     assert score.value == metric().window(score.series, 0, count)
     assert np.isfinite(score.value)
     assert metric().window(score.series, 1, 2) is not None
@@ -117,7 +121,7 @@ def test_chunking_does_not_matter_and_the_whole_window_is_the_score(metric, coun
 def test_a_single_frame_has_a_reason_and_no_value(metric):
     score = score_frames(metric(), make_still(0, 1)[:1])
     assert score.value is None
-    assert "two frames" in score.reason
+    assert "needs" in score.reason
 
 
 def test_without_a_frame_rate_nothing_is_reported_in_seconds():
@@ -154,34 +158,35 @@ def encoder_calls(monkeypatch):
     degraded = load_directions().mean(axis=0)
     neutral = np.random.default_rng(0).normal(0, 768**-0.5, 768)
 
-    def encode(images):
-        calls["images"] += len(images)
-        return np.array([neutral + (image[0, 0, 0] == 255) * degraded for image in images], np.float32)
+    def encode(image):
+        calls["images"] += 1
+        return (neutral + (image[0, 0, 0] == 255) * degraded).astype(np.float32)
 
     def load(model, device):
         calls["loads"] += 1
         return encode
 
-    monkeypatch.setattr(siglip, "load_encoder", load)
+    monkeypatch.setattr(embeddings, "load_encoder", load)
     return calls
 
 
-def test_siglip_runs_once_for_both_metrics_and_stores_the_pixels_result(encoder_calls):
+def test_siglip_runs_once_for_both_metrics_and_stores_the_bundled_variants(encoder_calls):
     frames = make_still(0, 12)
     frames[48:, :2, :2] = 255
     scorer = VideoScorer({"degradation": Degradation(SIGLIP), "stable_time": StableTime(SIGLIP)}, "", FPS)
     scorer.update(frames)
     scores = scorer.compute()
-    assert encoder_calls == {"loads": 1, "images": 8}  # at 0, 1, 2, 4, 6, 8, 10 and 11.5 s
+    assert encoder_calls == {"loads": 1, "images": 7}  # at 0, 1, 2, 4, 6, 8 and 10 s
     assert scores["degradation"].parts["variant"] == SIGLIP
     assert 4 < scores["stable_time"].value == scores["degradation"].parts["onset_seconds"] <= 6
-    assert pixels_view(scores["degradation"]) == score_frames(Degradation(), frames)
-    assert pixels_view(scores["stable_time"]) == score_frames(StableTime(), frames)
+    assert pixels_view(scores["degradation"]) == score_frames(Degradation(PIXELS), frames)
+    assert view_variant(scores["stable_time"], TEXTURE) == score_frames(StableTime(), frames)
     assert scores["stable_time"].parts["pixels_capped"]
 
 
-def test_siglip_is_loaded_once_for_videos_of_any_rate_and_length(encoder_calls):
-    metric = Degradation(SIGLIP)
+@pytest.mark.parametrize("model", [SIGLIP, DINOV2])
+def test_a_model_is_loaded_once_for_videos_of_any_rate_and_length(encoder_calls, model):
+    metric = Degradation(model)
     for fps, count in ((8.0, 2), (16.0, 9), (24.0, 40)):
         assert score_frames(metric, make_still(0, 5)[:count], fps).value == 0
     assert encoder_calls["loads"] == 1
@@ -195,4 +200,7 @@ def test_another_model_is_rejected(tmp_path):
     (tmp_path / "config.json").write_text("{}")
     (tmp_path / "model.safetensors").write_bytes(b"other weights")
     with pytest.raises(WeightsError, match="is not the SigLIP checkpoint"):
+        Degradation(str(tmp_path)).begin("", FPS)
+    (tmp_path / "config.json").write_text('{"model_type": "dinov2"}')
+    with pytest.raises(WeightsError, match="is not the DINOv2 checkpoint"):
         Degradation(str(tmp_path)).begin("", FPS)

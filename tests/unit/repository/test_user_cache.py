@@ -14,10 +14,10 @@ from tests.conftest import REPOSITORY
 INNER_TESTS = """
 import os, subprocess, sys
 from pathlib import Path
-from bench.config.degradation_default import read_fetched_dir, record_fetch
+from bench.config.degradation_default import read_fetched, record_fetch
 
 def test_the_marker_is_hidden_from_subprocesses():
-    code = "from bench.config.degradation_default import read_fetched_dir; assert read_fetched_dir() is None"
+    code = "from bench.config.degradation_default import read_fetched; assert read_fetched() is None"
     subprocess.run([sys.executable, "-c", code], check=True)
 
 def test_other_caches_are_visible():
@@ -25,10 +25,10 @@ def test_other_caches_are_visible():
 
 def test_a_fetch_is_recorded():
     record_fetch("")
-    assert read_fetched_dir() == ""
+    assert read_fetched()[1] == ""
 
 def test_the_next_test_does_not_see_that_fetch():
-    assert read_fetched_dir() is None
+    assert read_fetched() is None
 """
 
 

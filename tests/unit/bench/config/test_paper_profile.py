@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from pathlib import Path
 
 import huggingface_hub
@@ -20,6 +19,7 @@ from bench.planning.grid import Grid, plan
 from bench.planning.task import Task
 from bench.store.store import Store
 from generators.api import InitialChunk
+from generators.weights.gpu_memory import find_gpu_memory
 from tests.conftest import REPOSITORY
 
 PROFILE = load_profile("paper")
@@ -107,11 +107,9 @@ def test_first_chunk_without_weights_reports_the_fetch_command(tmp_path: Path) -
 
 
 def test_expected_memory_matches_the_documentation() -> None:
-    profile = (REPOSITORY / "bench" / "config" / "profiles" / "paper.toml").read_text(encoding="utf-8")
-    stated = dict(re.findall(r"^\[methods\.(\w+)\] # expected peak: ([\d.]+) GB", profile, re.MULTILINE))
-    released = [method for method in METHODS if method != UNRELEASED]
-    assert sorted(stated) == released
     guide = (REPOSITORY / "docs" / "studies" / "table-1.md").read_text(encoding="utf-8")
     rows = [[cell.strip() for cell in line.split("|")] for line in guide.splitlines() if line.startswith("| `")]
-    listed = {cells[1].strip("`"): cells[6] for cells in rows if len(cells) > 6}
-    assert {method: listed.get(method) for method in released} == stated
+    listed = {cells[1].strip("`"): cells[2:4] for cells in rows if len(cells) == 6}
+    for method in (method for method in METHODS if method != UNRELEASED):
+        memory = find_gpu_memory(method)
+        assert listed[method] == [f"{memory.default_gb:.1f}", f"{memory.offloaded_gb:.1f}"]

@@ -1,25 +1,31 @@
 """The command that fits and evaluates degradation and stagnation on labelled videos."""
 
+from dataclasses import replace
+
 import numpy as np
 import pandas as pd
 import pytest
 
 from bench.errors import ConfigError
 from bench.studies.stability.__main__ import main
-from bench.studies.stability.fitting import cross_validate, fit_calibration, predict
+from bench.studies.stability.fitting import fit_calibration, fit_damage_model, predict
 from bench.studies.stability.labels import SHIPPED_LABELS, Label, read_labels
 from bench.studies.stability.measuring import MeasuredVideo
 from bench.validation.invariances import write_h264
 from metrics.features.base import VideoFacts
+from metrics.stability.assessment import VideoChanges
 from metrics.stability.calibration import load_calibration
-from metrics.stability.degradation import VideoChanges
+from metrics.stability.normalization import normalize_exposure
 from metrics.stability.pixel_changes import PixelChanges
+from metrics.stability.sampling import resize_square
+from metrics.stability.texture import INPUT_SIZE, describe_texture, load_network
+from metrics.stability.variants import TEXTURE
 from tests.support.synthetic_scenes import degrade, make_pan, make_still
 
 
 def test_the_shipped_labels_identify_every_video():
     table = pd.read_csv(SHIPPED_LABELS)
-    assert len(read_labels(SHIPPED_LABELS)) == 136
+    assert len(read_labels(SHIPPED_LABELS)) == table.original_sha256.nunique() == 368
     assert table.original_sha256.str.fullmatch("[0-9a-f]{64}").all()
     assert table.commit.str.fullmatch("[0-9a-f]{40}").all()
 
@@ -33,6 +39,8 @@ def test_the_shipped_labels_identify_every_video():
         ("path,source,severity\na.mp4,x,nan\n", "line 2: severity must be a number"),
         ("path,source,severity\na.mp4,x\n", "line 2: expected 3 fields"),
         ("path,source,severity\n../a.mp4,x,1\n", "outside the folder"),
+        ("path,source,severity,split\na.mp4,x,1,dev\n", "line 2: split must be train or test"),
+        ("path,source,severity,split\na.mp4,x,1,test\nb.mp4,x,1,\n", "'x' is in both splits"),
         ("path,source,severity\na.mp4,x,1\na.mp4,x,2\n", "line 3: a.mp4 is listed twice"),
     ],
 )
@@ -49,26 +57,52 @@ def test_a_label_file_from_a_spreadsheet_is_read(tmp_path):
     assert read_labels(tmp_path / "labels.csv") == [Label("a.mp4", "x", 2, 1.5, 0)]
 
 
-def make_measured(source, severity, size):
-    """Return a video in which every signal grows linearly to `size`. Clean videos are static, and the others move."""
-    ramp = np.linspace(0, size, 20)
-    pixels = PixelChanges(dict.fromkeys(load_calibration().scales, ramp), np.zeros(20), 0, np.zeros(20, bool))
-    label = Label(f"{source}-{severity}.mp4", source, severity, static=float(severity == 0))
-    changes = VideoChanges(list(range(0, 80, 4)), pixels, {})
-    return MeasuredVideo(label, VideoFacts("", 8.0, 80), changes, np.full(20, 0.95 if severity == 0 else 0.2))
+def make_measured(source, severity, feature):
+    """Return a moving video in which the signals and one of two texture features grow with the severity."""
+    ramp = np.linspace(0, 1 + 2 * severity + ord(source) / 100, 20)
+    pixels = PixelChanges(dict.fromkeys(load_calibration().scales, ramp), np.zeros(20), slice(0, 1), np.zeros(20, bool))
+    statistics = {
+        "frame": np.arange(0, 80, 4),
+        "texture": np.outer(ramp, np.eye(2)[feature]),
+        "thumbnail": np.random.default_rng(0).uniform(0, 100, (20, 28, 28)).astype(np.float32),
+        "notes": np.zeros(3, bool),
+    }
+    label = Label(f"{source}-{severity}.mp4", source, severity, static=0)
+    return MeasuredVideo(label, VideoFacts("", 8.0, 80), VideoChanges(statistics, {}, pixels, 8.0))
 
 
 def test_cross_validation_never_fits_on_the_source_that_it_scores():
-    usual = [make_measured(source, severity, 1 + 2 * severity) for source in "ab" for severity in (0, 2, 3)]
-    unusual = [make_measured("c", severity, 6 + severity) for severity in (0, 2, 3)]
-    table = cross_validate(usual + unusual, "pixels")
-    pd.testing.assert_frame_equal(table[table.source == "c"], predict(unusual, "pixels", fit_calibration(usual)))
-    assert table.degradation["c-0.mp4"] > 1.5
+    usual = [make_measured(source, severity, 0) for source in "ab" for severity in (0, 2, 3)]
+    unusual = [make_measured("c", severity, 1) for severity in (0, 2, 3)]
+    calibration, tables = fit_calibration(usual + unusual, TEXTURE)
+    assert min(calibration.damage_models[TEXTURE].weights) > 0
+    fold = replace(calibration, damage_models={TEXTURE: fit_damage_model(usual, TEXTURE)})
+    assert fold.damage_models[TEXTURE].weights[1] == 0
+    pd.testing.assert_frame_equal(tables[TEXTURE].query("source == 'c'"), predict(unusual, TEXTURE, fold))
+
+
+@pytest.mark.slow
+def test_the_numpy_network_computes_what_was_trained():
+    import torch
+
+    from bench.studies.stability.training import TextureNetwork, TrainingVideo, train_network
+
+    images = np.array([resize_square(frame, 224) for frame in make_pan(0, 1)[:2]])
+    tokens = np.random.default_rng(0).normal(size=(2, 1, 256, 128)).astype(np.float16)
+    trained = train_network([TrainingVideo(images, tokens, True), TrainingVideo(images, -tokens, False)], steps=2)
+    assert {name: array.shape for name, array in trained.items()} == {n: a.shape for n, a in load_network().items()}
+
+    network = TextureNetwork()
+    pixels = torch.from_numpy(normalize_exposure(resize_square(images[0], INPUT_SIZE)))[None]
+    network(pixels)  # updates the statistics of the batch normalization
+    features = describe_texture(images[0], network.export())
+    damage = network.damage(network(pixels)).sigmoid().flatten(0, 2).detach().numpy()
+    np.testing.assert_allclose(features[-16:], [*damage.mean(axis=0), *damage.std(axis=0)], atol=1e-5)
 
 
 def test_evaluate_scores_any_label_file(tmp_path, capsys):
-    write_h264(tmp_path / "clean.mp4", make_pan(0, 6))
-    write_h264(tmp_path / "dark.mp4", degrade(make_still(0, 6), "darkening", 2, 3))
+    write_h264(tmp_path / "clean.mp4", make_pan(0, 8))
+    write_h264(tmp_path / "dark.mp4", degrade(make_still(0, 8), "darkening", 2, 3))
     labels = tmp_path / "labels.csv"
     labels.write_text("path,source,severity,onset_seconds,static\nclean.mp4,a,0,,0\ndark.mp4,a,3,2.5,1\n")
     command = ["evaluate", str(tmp_path), "--labels", str(labels), "--cache", str(tmp_path / "cache")]

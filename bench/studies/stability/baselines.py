@@ -1,0 +1,32 @@
+"""Score videos with the other metrics that need no weights, for comparison with `degradation` and `stagnation`."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import numpy as np
+
+from metrics.api import Metric
+from metrics.files import score_file
+from metrics.motion.stillness import Stillness
+from metrics.registry import resolve_metrics
+
+BASELINES = ("exposure", "color_drift", "scuts", "flickering", "collapse", "repetition")
+"""With `stillness`, the other metrics that need no weights, optical flow, chunk boundaries or reference video."""
+
+
+def score_baselines(path: Path) -> dict[str, float]:
+    """Return the values of the other weight-free metrics, with signs chosen so that larger is worse."""
+    metrics = resolve_metrics([*BASELINES, Stillness(flow="")])
+    scores = score_file(path, metrics).scores
+    return {
+        name: _orient(metric, scores[name].value)
+        for name, metric in metrics.items()
+        if not isinstance(metric, Exception)
+    }
+
+
+def _orient(metric: Metric, value: float | None) -> float:
+    if value is None:
+        return np.nan
+    return -value if metric.info.better == "higher" else value

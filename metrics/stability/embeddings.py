@@ -1,0 +1,131 @@
+"""Embeddings of a frame every two seconds by a downloaded model. PyTorch is imported only when a model is loaded.
+
+Source: Zhai et al., Sigmoid Loss for Language Image Pre-Training (arXiv:2303.15343).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import numpy as np
+from numpy.typing import NDArray
+
+from metrics.api import Frames
+from metrics.decoding import DEFAULT_FPS
+from metrics.errors import WeightsError
+from metrics.features.base import Arrays
+from metrics.features.buffers import FrameRows
+from metrics.features.hub_models import find_model_folder
+from metrics.runtime.threads import at_most_one_thread_per_core
+from metrics.runtime.weights import fingerprint_files, load_pretrained
+from metrics.stability.dinov2 import load_token_encoder, pool_tokens
+from metrics.stability.picture import PictureSampler
+from metrics.stability.sampling import SAMPLES_PER_SECOND, Curve, Image
+from metrics.stability.variants import CHECKPOINT_FILES, CHECKPOINT_SHA256, DINOV2, LABELS, TEXTURE, variant_of
+
+Encoder = Callable[[Image], NDArray[np.float32]]
+"""Maps one sample to a vector. A network's rounding may depend on the batch size, so there are no batches."""
+
+
+def is_embedded(sample: int) -> bool:
+    """Return whether the sample with this index goes through the encoder: at 0 s, 1 s, 2 s, and then every 2 s."""
+    return sample == SAMPLES_PER_SECOND or sample % (2 * SAMPLES_PER_SECOND) == 0
+
+
+def locate_embeddings(embeddings: Arrays, statistics: Arrays) -> NDArray[np.intp]:
+    """Return the index of the sample to which each embedding belongs."""
+    return np.asarray(np.searchsorted(statistics["frame"], embeddings["frame"]))
+
+
+def hold_values(values: Curve, samples: NDArray[np.intp], count: int) -> Curve:
+    """Extend values at some samples to `count` samples, by repeating the latest. Interpolation would look ahead."""
+    return values[np.searchsorted(samples, np.arange(count), side="right") - 1]
+
+
+def find_checkpoint(model: str) -> Path:
+    """Return the folder of a variant's checkpoint.
+
+    Raises:
+        WeightsError: The checkpoint is missing, or is not the one that the coefficients were fitted for.
+    """
+    variant = variant_of(model)
+    label = LABELS[variant]
+    advice = f"Run `python -m bench fetch degradation`, or set the metric's `model` to {TEXTURE!r}."
+    folder = find_model_folder(model)
+    if folder is None or not all((folder / name).is_file() for name in CHECKPOINT_FILES):
+        raise WeightsError(f"The {label} weights were not found ({model}). {advice}")
+    if fingerprint_files(folder / "model.safetensors") != CHECKPOINT_SHA256[variant]:
+        raise WeightsError(f"{folder} is not the {label} checkpoint that `degradation` was fitted for. {advice}")
+    return folder
+
+
+def load_encoder(model: str, device: str) -> Encoder:
+    """Load DINOv2 or the image encoder of SigLIP onto a device."""
+    folder = find_checkpoint(model)
+    if variant_of(model) == DINOV2:
+        encode_tokens = load_token_encoder(folder, device)
+        return lambda image: pool_tokens(encode_tokens(image))
+    import torch
+    from transformers import SiglipVisionModel
+
+    network = load_pretrained(SiglipVisionModel, folder, use_safetensors=True).float().to(device)
+
+    def encode(image: Image) -> NDArray[np.float32]:
+        pixels = torch.from_numpy(image[None]).to(device).permute(0, 3, 1, 2).float() / 127.5 - 1
+        with torch.inference_mode(), at_most_one_thread_per_core():
+            return np.asarray(network(pixel_values=pixels).pooler_output[0].cpu().numpy(), np.float32)
+
+    return encode
+
+
+@dataclass(frozen=True)
+class Embeddings:
+    """Feature with the arrays `frame` (int64 [N]) and `embedding` (float32 [N, features], not normalized)."""
+
+    model: str
+    device: str = "cpu"
+    fps: float = DEFAULT_FPS
+
+    def identity(self, prompt: str) -> str:
+        return f"stability embeddings 1 {CHECKPOINT_SHA256[variant_of(self.model)]} {float(self.fps)!r}"
+
+    def load(self) -> LoadedEncoder:
+        return LoadedEncoder(load_encoder(self.model, self.device), self.fps)
+
+
+@dataclass(frozen=True)
+class LoadedEncoder:
+    """A loaded encoder, and the frame rate of the videos that it samples."""
+
+    encoder: Encoder
+    fps: float
+
+    def begin(self, prompt: str) -> EmbeddingPass:
+        return EmbeddingPass(self.encoder, self.fps)
+
+
+class EmbeddingPass:
+    """Embed the samples that `is_embedded` selects."""
+
+    def __init__(self, encoder: Encoder, fps: float) -> None:
+        self._encoder = encoder
+        self._sampler = PictureSampler(fps)
+        self._num_samples = 0
+        self._frames: list[int] = []
+        self._embeddings = FrameRows(np.float32)
+
+    def update(self, frames: Frames) -> None:
+        self._embed(self._sampler.push(frames))
+
+    def arrays(self) -> Arrays:
+        self._embed(self._sampler.finish())
+        return {"frame": np.array(self._frames, np.int64), "embedding": self._embeddings.array((0, 0))}
+
+    def _embed(self, images: list[Image]) -> None:
+        for image in images:
+            if is_embedded(self._num_samples):
+                self._embeddings.append(self._encoder(image)[None])
+                self._frames.append(self._sampler.indices[self._num_samples])
+            self._num_samples += 1

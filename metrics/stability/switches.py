@@ -1,0 +1,45 @@
+"""Discount the changes that a new prompt may have requested.
+
+The prompts themselves are not read. Any switch may change the look of the video within a short transition, and one
+prompt may change it slowly, as for nightfall. Drift that continues through several prompts is not discounted.
+
+Example:
+    >>> drift = np.arange(30.0)
+    >>> float(discount_requested_change(drift, [10])[-1]), float(discount_requested_change(drift, [10, 20])[-1])
+    (9.0, 15.0)
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+from numpy.typing import NDArray
+
+from metrics.stability.sampling import SAMPLES_PER_SECOND, Curve
+from metrics.stability.scene_changes import remove_scene_changes
+
+TRANSITION_SAMPLES = 2 * SAMPLES_PER_SECOND
+
+
+def mark_transitions(count: int, switches: Sequence[int]) -> NDArray[np.bool_]:
+    """Return whether each of `count` samples is part of a transition, given the first sample of each later prompt."""
+    transitions = np.zeros(count, bool)
+    for switch in switches:
+        transitions[switch : switch + TRANSITION_SAMPLES] = True
+    return transitions
+
+
+def discount_requested_change(change: Curve, switches: Sequence[int]) -> Curve:
+    """Return a change since the beginning without its transitions, and without the largest part due to one prompt."""
+    if not switches:
+        return change
+    change = remove_scene_changes(change, mark_transitions(len(change), switches))
+    samples = np.arange(len(change))
+    stops = [*switches[1:], len(change)]
+    by_prompt = [
+        change[np.clip(samples, start - 1, stop - 1)] - change[start - 1]
+        for start, stop in zip(switches, stops, strict=True)
+    ]
+    largest = np.maximum(np.max(np.sign(change) * by_prompt, axis=0), 0)
+    return np.asarray(np.sign(change) * np.maximum(np.abs(change) - largest, 0))

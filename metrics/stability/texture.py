@@ -1,0 +1,69 @@
+"""A small convolutional network that describes the texture and structure of an image. It runs on NumPy alone.
+
+`python -m bench.studies.stability train` trains its weights to imitate DINOv2 and to recognize synthetic damage.
+
+Example:
+    >>> describe_texture(np.zeros((224, 224, 3), np.uint8), load_network()).shape
+    (752,)
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import cache
+from importlib import resources
+from typing import Any
+
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+from numpy.typing import NDArray
+
+from metrics.stability.normalization import normalize_exposure
+from metrics.stability.sampling import Image, resize_square
+
+NETWORK_FILE = "texture_network.npz"
+INPUT_SIZE = 168
+
+LAYERS = ((24, 5, 3), (48, 3, 2), (96, 3, 2), (96, 3, 1), (128, 3, 1))
+"""The output channels, kernel size and stride of each convolution. Each is padded by one pixel and ends in a ReLU."""
+
+Network = Mapping[str, NDArray[np.float32]]
+"""The arrays `weightN` [kernel, kernel, inputs, outputs] and `biasN` of each layer, and those of the layer `damage`."""
+
+
+@cache
+def load_network() -> Network:
+    """Return the bundled weights."""
+    with resources.files("metrics.stability").joinpath(NETWORK_FILE).open("rb") as stream, np.load(stream) as arrays:
+        return {name: array.astype(np.float32) for name, array in arrays.items()}
+
+
+def describe_texture(image: Image, network: Network) -> NDArray[np.float32]:
+    """Return the mean and the standard deviation of each channel, for all layers but the first.
+
+    The last channels are the estimated strengths of the kinds of synthetic damage.
+    """
+    activations = normalize_exposure(resize_square(image, INPUT_SIZE))
+    outputs: list[NDArray[Any]] = []
+    for layer, (_, _, stride) in enumerate(LAYERS):
+        activations = _convolve(activations, network[f"weight{layer}"], network[f"bias{layer}"], stride)
+        outputs.append(activations.reshape(-1, activations.shape[-1]))
+    logits = outputs[-1] @ network["weight_damage"] + network["bias_damage"]
+    outputs.append((1 + np.tanh(logits / 2)) / 2)
+    return np.concatenate([statistic(output, axis=0) for output in outputs[1:] for statistic in (np.mean, np.std)])
+
+
+def sum_synthetic_damage(features: NDArray[np.float16]) -> NDArray[np.float64]:
+    """Return the total estimated strength of synthetic damage, for each row of results of `describe_texture`."""
+    kinds = len(load_network()["bias_damage"])
+    return np.asarray(features[:, -2 * kinds : -kinds].sum(axis=1, dtype=np.float64))
+
+
+def _convolve(
+    inputs: NDArray[np.float32], weight: NDArray[np.float32], bias: NDArray[np.float32], stride: int
+) -> NDArray[np.float32]:
+    padded = np.pad(inputs, ((1, 1), (1, 1), (0, 0)))
+    patches = sliding_window_view(padded, weight.shape[:3])[::stride, ::stride, 0]
+    rows, columns = patches.shape[:2]
+    outputs = patches.reshape(rows * columns, -1) @ weight.reshape(-1, len(bias)) + bias
+    return np.asarray(np.maximum(outputs, 0).reshape(rows, columns, -1))
