@@ -19,7 +19,6 @@ from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
-from PIL import Image
 
 ValueRange = tuple[float, float]
 """The values that stand for black and for white."""
@@ -212,6 +211,8 @@ def _split_parts(video: Any) -> Iterator[Any]:
 
 def _to_array(part: Any, position: int) -> Any:
     """Return a frame or a chunk as an array or a tensor. `position` is the index of its first frame."""
+    from PIL import Image  # Imported late, because the decoder imports this module.
+
     if isinstance(part, Image.Image):
         return np.asarray(part)[..., None] if part.mode.startswith(("I", "F")) else np.asarray(part.convert("RGB"))
     if not _is_array(part):

@@ -40,7 +40,7 @@ MEASURED_READINGS = ("sliding", "seam")
 MAX_NAMED_VIDEOS = 5
 
 HOW_BROKEN_VIDEOS_COUNT = (
-    "A broken video counts as failed at 0 s, and on every metric as no better than the worst intact video."
+    "A broken video counts as failed at 0 s. In means, the score of the worst intact video replaces any better one."
 )
 
 

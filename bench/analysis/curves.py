@@ -11,6 +11,7 @@ import pandas as pd
 
 from bench.analysis.broken import fail_if_broken
 from bench.analysis.temporal.windows import restore_metric
+from bench.analysis.titles import display_title
 from bench.analysis.variants import with_common_variant
 from bench.config.catalog import find_plugins, is_trusted_plugin
 from bench.errors import ConfigError
@@ -35,8 +36,6 @@ def tabulate_curves(rows: pd.DataFrame, stores: Sequence[Store]) -> pd.DataFrame
 
 def plot_model_curves(rows: pd.DataFrame, stores: Sequence[Store], ax: Axes | None) -> Axes:
     """Plot the mean curve of each model in the rows of one metric, under the title that the report uses."""
-    from bench.analysis.leaderboard.columns import display_title  # The leaderboard imports this module's caller.
-
     metric_class = _find_metric_class(rows, stores)
     by_title: dict[str, list[pd.DataFrame]] = {}
     for curve in _compute_curves(rows, metric_class):

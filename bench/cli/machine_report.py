@@ -20,6 +20,7 @@ from bench.planning.readiness import (
     list_obstacles,
     methods_without_torch,
     missing_weights,
+    simulated_gpu_memory,
 )
 from bench.reporting.terminal.scores_table import suggest_substitutes
 from bench.reporting.terminal.text_table import format_text_table
@@ -98,6 +99,8 @@ def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str])
         reasons = _list_obstacles(name, grid, catalog, machine)
         yield f"{name}: " + ("cannot run here" if reasons else "can run here")
         yield from (f"  {reason}" for reason in reasons)
+        if memory := simulated_gpu_memory(name, grid.methods[name]):
+            yield f"  it needs {memory.describe()}"
         yield f"  its videos need at most {disk_gb(name, grid):.3g} GB of disk space"
 
 

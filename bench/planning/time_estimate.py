@@ -92,7 +92,7 @@ def estimate_time(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Ta
     estimate = TimeEstimate()
     for (method, kind, names), similar in _group_tasks(grid, tasks).items():
         records = finished[method]
-        shapes = _sample_shapes(similar)
+        shapes = _sample_shapes(similar) if records or raft_metrics else []
         modeled = {name: raft_metrics[name] for name in names if name in raft_metrics} if shapes else {}
         timed = [name for name in names if name not in modeled and name not in skipped]
         seconds, unmeasured = _time_metrics(timed, records, planner, shapes)

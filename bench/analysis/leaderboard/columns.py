@@ -7,12 +7,11 @@ from dataclasses import replace
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.results import Results
 from bench.analysis.temporal.switch_scores import find_excused_metrics
-from bench.analysis.temporal.windows import VBENCH, VIDEO, column_metric, column_name
-from bench.analysis.variants import LABELS
+from bench.analysis.temporal.windows import VBENCH, VIDEO, column_name
 from bench.errors import ConfigError
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
-from metrics.cards import load_cards, metrics_with_trait
+from metrics.cards import metrics_with_trait
 from metrics.vbench.scale import RANGES
 
 STABLE_TIME, DEGRADATION, STAGNATION = "stable_time", "degradation", "stagnation"
@@ -26,28 +25,10 @@ STABILITY_METRICS = metrics_with_trait("stability")
 GUARD_METRICS = frozenset(metrics_with_trait("guard"))
 """Metrics that only expose a failure. A video that dissolves into noise scores perfectly, so no winner is named."""
 
-CARDS = load_cards()
-
 
 def is_stable_time(column: MetricInfo) -> bool:
     """Return whether a column is the built-in stable time. The version of a plugin file's metric contains a "+"."""
     return column.name == STABLE_TIME and "+" not in column.version
-
-
-def display_title(column: MetricInfo) -> str:
-    """Return a column's title for the page and the terminal. Data files keep the stored title.
-
-    A title that the user or a plugin chose is kept. The variant is left out, because a note names it once.
-
-    Example:
-        >>> display_title(MetricInfo("stillness@std_2s", "Still, std_2s", "%", "lower", "1"))
-        'Frozen frames, std_2s'
-    """
-    title, comma, reading = column.title.partition(", ")
-    card = CARDS.get(column_metric(column.name))
-    if card is None or title not in (card.stored_title, *(f"{card.stored_title} ({v})" for v in LABELS.values())):
-        return column.title
-    return (card.column_title or card.stored_title) + comma + reading
 
 
 def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:

@@ -10,7 +10,7 @@ import pandas as pd
 
 from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import significant_pairs
-from bench.analysis.leaderboard.columns import ONSET_METRICS, display_title
+from bench.analysis.leaderboard.columns import ONSET_METRICS
 from bench.analysis.leaderboard.footnotes import LOWER_BOUND
 from bench.analysis.leaderboard.outcomes import (
     describe_broken,
@@ -24,6 +24,7 @@ from bench.analysis.leaderboard.outcomes import (
 from bench.analysis.leaderboard.ranking import describe_tested_prompts, describe_unranked, plan_prompts
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.temporal.stability import ModelStability, Outcome, is_comparable
+from bench.analysis.titles import display_title
 from metrics.api import MetricInfo
 
 MAX_NAMED = 4

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from bench._system.console import join_words
-from bench.analysis.leaderboard.columns import display_title
+from bench.analysis.titles import display_title
 from metrics.api import MetricInfo
 
 MAX_NAMED_MODELS = 3

@@ -16,7 +16,7 @@ import pandas as pd
 
 from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import holm_family_size, significant_pairs
-from bench.analysis.leaderboard.columns import GUARD_METRICS, display_title, is_stable_time
+from bench.analysis.leaderboard.columns import GUARD_METRICS, is_stable_time
 from bench.analysis.leaderboard.flags import (
     FlagKind,
 )
@@ -24,6 +24,7 @@ from bench.analysis.leaderboard.names import MAX_NAMED_MODELS, format_metric_lis
 from bench.analysis.leaderboard.rows import BLOCKS, TableRow
 from bench.analysis.sample_size import describe_prompts_needed
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, fewest_prompts
+from bench.analysis.titles import display_title
 from metrics.api import MetricInfo
 
 MAX_TIED_FRACTION = 0.5

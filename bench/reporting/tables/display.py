@@ -6,11 +6,12 @@ import math
 from collections.abc import Sequence
 from dataclasses import replace
 
-from bench.analysis.leaderboard.columns import STABILITY_METRICS, STABLE_TIME, display_title
+from bench.analysis.leaderboard.columns import STABILITY_METRICS, STABLE_TIME
 from bench.analysis.leaderboard.flags import Flag
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import BLOCKS, TableRow
 from bench.analysis.temporal.stability import ModelStability, Outcome
+from bench.analysis.titles import display_title
 from metrics.api import MetricInfo
 
 

@@ -207,7 +207,7 @@ def test_videos_that_cannot_be_compared_are_not_read_to_the_end() -> None:
 
 def test_color_and_motion_drift_are_reported_with_their_baselines(rows: Path, blank_figures: None) -> None:
     score([rows / "bf16"], metrics="color_drift", out=rows / "out")
-    assert "(the noise floor of that column): bf16 100 %." in (report(rows / "out").parent / "table1.txt").read_text()
+    assert "(the noise floor of that column): bf16 100 %." in report(rows / "out").read_text()
     video = Record("key", "row", "Row", Prompt("p", "a fox"), 0, "ok")
     moved = [StoredScore(100.0, {"first_moves": moves}) for moves in (True, False, False, False)]
     (sentence,) = describe_context([replace(video, scores={"motion_drift": one}) for one in moved])

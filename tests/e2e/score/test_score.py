@@ -72,7 +72,7 @@ def test_plugin_metric_is_scored_unless_other_metrics_are_requested(
                 ]
             )
         captured = capsys.readouterr()
-        assert ("brightness" in captured.out) == scored
+        assert ("Brightness ↑" in captured.out) == scored
         assert ("plugin metric brightness is not scored" in captured.err) != scored
 
 
@@ -315,7 +315,7 @@ def test_report_states_and_shows_only_the_frames_that_were_read(here: Path) -> N
     main(["report", "--out", "results/scores"])
     with Path("results/scores/report/table1.csv").open() as file:
         flags = {row["title"]: row["flags"] for row in csv.DictReader(file)}
-    assert flags["whole"] == "other prompts"
+    assert flags["whole"] == ""  # It is paired with `limited` by file name, and was read completely.
     assert flags["raw"].endswith("completeness unknown 1/1; rate assumed 1/1")
     assert "first 8 frames" in flags["limited"]
     page = Path("results/scores/report/index.html").read_text()

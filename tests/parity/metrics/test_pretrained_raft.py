@@ -1,4 +1,4 @@
-"""The RAFT authors' pretrained checkpoint on real frames. These tests are skipped without `../shared`."""
+"""The RAFT authors' pretrained checkpoint on real frames. These tests are skipped without the shared data."""
 
 import numpy as np
 import pytest

@@ -107,7 +107,7 @@ def test_package_installed_at_runtime_is_found(tmp_path: Path, monkeypatch: pyte
         ("misnamed", "must be a class with @metric"),
         ("absent", "cannot be imported"),
         ("homeless", "cannot be imported"),
-        ("lenght", r"unknown metric 'lenght'\. Available: .*length, .*mawe, misnamed"),
+        ("lenght", r"unknown metric 'lenght'\. Available: .*length, .*mawe, .*misnamed"),
     ],
 )
 def test_unavailable_metric_is_named_in_the_error(name: str, message: str) -> None:
