@@ -228,6 +228,7 @@ def test_a_bundle_path_that_is_taken_or_not_a_zip_is_rejected(
     assert not (store.path / "report").exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", ["changed", "extra", "upward", "no zip"])
 def test_a_corrupt_bundle_is_rejected(store: Store, tmp_path: Path, damage: str) -> None:
     write_report(store, options=ReportOptions(bundle=tmp_path / "run.zip"))
@@ -303,6 +304,7 @@ def test_judge_adds_exported_answers_to_the_report(
     assert (first[0], second[0]) == ("one", "two")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("all_videos", [True, False])
 def test_judge_keeps_the_video_selection_of_the_report(
     store: Store, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, all_videos: bool
@@ -366,6 +368,7 @@ def test_a_bundle_contains_only_the_files_of_this_report(store: Store, tmp_path:
     assert packed == there - {*own, FILE_LIST, "one.zip"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", ["{", "{}", '{"files": 3}'])
 def test_a_corrupt_file_list_is_rewritten(store: Store, damage: str) -> None:
     listing = write_report(store).parent / FILE_LIST
@@ -375,6 +378,7 @@ def test_a_corrupt_file_list_is_rewritten(store: Store, damage: str) -> None:
     assert listing.read_text() == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("says", [{}, {"taken_back": f"{1:016x}"}], ids=["earlier page", "today's page"])
 @pytest.mark.parametrize("shared", [True, False])
 def test_an_undone_answer_is_removed_by_the_next_export(
@@ -395,6 +399,7 @@ def test_an_undone_answer_is_removed_by_the_next_export(
     assert [judgement.answer for judgement in loaded] == ["a"] * (1 + shared)
 
 
+@pytest.mark.slow
 def test_the_answers_of_a_file_can_be_removed(store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     answers = [{"a": f"one-{p.id}", "b": f"two-{p.id}", "answer": "a"} for p in PROMPTS[:2]]
     named = write_export(tmp_path / "named.json", {"id": "1", **answers[0]})
@@ -408,6 +413,7 @@ def test_the_answers_of_a_file_can_be_removed(store: Store, tmp_path: Path, caps
         assert len(load_saved_judgements([store.path], store.records())[0]) == left
 
 
+@pytest.mark.slow
 def test_judgements_of_hidden_videos_are_excluded_and_reported(
     store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -41,6 +41,8 @@ from metrics.api import MetricInfo
 from tests.report.sample import NUM_FRAMES, PROMPTS, read_csv, record, row, run_info
 from tests.support.reports import make_report
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_carriage_return_does_not_split_a_row_of_videos_csv() -> None:
     told = pd.DataFrame({"text": ["one\rtwo"], "value": [1.5], "video": [""], "record": ["a/k1.json"]})

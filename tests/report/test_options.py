@@ -14,7 +14,7 @@ from tests.conftest import REPOSITORY
 
 STORED = REPOSITORY / "tests" / "releases" / "3d66d7f"
 
-pytestmark = pytest.mark.usefixtures("blank_figures")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("blank_figures")]
 
 
 @pytest.fixture(scope="module")

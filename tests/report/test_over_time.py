@@ -30,6 +30,8 @@ from metrics.aggregation.drift import PREFIX_LENGTHS
 from tests.report.sample import NUM_FRAMES, PLUGIN, PROMPTS, read_csv, record, run_info
 from tests.support.reports import make_report
 
+pytestmark = pytest.mark.slow
+
 
 def test_seam_profile_averages_each_seam_over_videos() -> None:
     def seamed(prompt: Prompt, contrasts: list[float | None]) -> Record:

@@ -12,6 +12,7 @@ from html.parser import HTMLParser
 from pathlib import Path
 
 import numpy as np
+import pytest
 from PIL import Image
 
 from bench.analysis.dataframes.problems import list_missing_results
@@ -26,6 +27,8 @@ from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.report.sample import NUM_FRAMES, PROMPTS, record, run_info
 from tests.support.reports import make_report
+
+pytestmark = pytest.mark.slow
 
 
 def test_missing_results_are_grouped_by_reason() -> None:

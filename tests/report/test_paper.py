@@ -25,6 +25,8 @@ from bench.reporting.tables.paper_table import format_paper_table
 from bench.reporting.templates import format_results_markdown
 from tests.report.stable_runs import stability_report, stability_scores
 
+pytestmark = pytest.mark.slow
+
 DOCUMENT = r"""
 \documentclass[twocolumn,10pt]{article}
 \usepackage[textwidth=6.875in,columnsep=0.375in]{geometry}

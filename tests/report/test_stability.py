@@ -28,6 +28,8 @@ from tests.report.sample import NUM_FRAMES, read_csv, write_video
 from tests.report.stable_runs import stability_report, stability_run, stability_scores
 from tests.support.reports import make_report, make_sources
 
+pytestmark = pytest.mark.slow
+
 HOLDS, STAGNATES = stability_scores(), stability_scores(stagnation=4.0)
 VIDEOS = {
     "blurry": [stability_scores(onset) for onset in (2.0, 3.0, 4.0, 9.0)],

@@ -179,6 +179,7 @@ def test_prompt_schedule_survives_copying_and_pickling() -> None:
         assert (duplicate, duplicate.changes) == (text, text.changes)
 
 
+@pytest.mark.slow
 def test_profile_gives_the_same_scores_as_bench(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     frames = make_moving_frames(20)

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import numpy as np
+import pytest
 import torch
 from safetensors.torch import save_file
 
@@ -46,6 +47,7 @@ def write_tiny_viclip(folder: Path) -> str:
     return str(folder / "viclip.safetensors")
 
 
+@pytest.mark.slow
 def test_metrics_copy_results_from_the_gpu_only_at_the_end(tmp_path: Path) -> None:
     flow = {"flow": "mini", "flow_weights": RAFT, "size": 64, "device": "cuda"}
     metrics = {
@@ -91,6 +93,7 @@ def test_samplers_upload_noise_without_synchronizing() -> None:
         )
 
 
+@pytest.mark.slow
 def test_streaming_t2v_does_not_synchronize_per_step_or_window() -> None:
     mini = {"weights": "mini:streaming_t2v", "base_weights": "mini:text_to_video", "image_weights": "mini:svd"}
     method = StreamingT2VRefined(**mini, refiner_weights="mini:refiner", device="cuda", refiner_dtype="float16")

@@ -70,6 +70,7 @@ def test_noise_gives_no_boundary_guess():
     assert sum(guess is not None for guess in guesses) <= 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("file", "seams", "control"),
     [

@@ -36,6 +36,7 @@ def test_no_severity_curve_has_a_verdict_that_depends_on_its_end(segments, data)
     assert (find_onset(whole) is not None) == (summarize_severity(whole, 0, 4 * len(severity)) >= 1.5)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_a_prefix_of_a_video_has_the_same_verdicts(seed):
     generator = np.random.default_rng(seed)
@@ -146,6 +147,7 @@ def test_damage_that_starts_at_a_switch_is_found(kind):
     assert score_with_switches(frames, 5).parts["onset_seconds"] == 5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["darkening", "oversaturation", "blur"])
 def test_damage_that_builds_up_across_switches_is_found(kind):
     frames = degrade(make_still(0, 44), kind, 0, 40)

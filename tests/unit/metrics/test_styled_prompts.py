@@ -61,6 +61,7 @@ def test_prompt_schedule_with_a_style_is_rejected(tmp_path: Path) -> None:
         load_prompts(str(tmp_path / "list.jsonl"))
 
 
+@pytest.mark.slow
 def test_adding_a_style_triggers_rescoring(tmp_path: Path) -> None:
     clip = golden("metrics", "clips", "zoom.mkv")
     manifest = tmp_path / "videos.jsonl"

@@ -206,6 +206,7 @@ def test_the_report_links_breaks_and_summarizes_them(tmp_path: Path) -> None:
     assert len(rows) == 4
 
 
+@pytest.mark.slow
 def test_a_subject_change_is_found_from_subsampled_frames(tmp_path: Path) -> None:
     with VideoWriter(tmp_path / "clip.mkv", 16.0) as video:
         video.write(frames_of(Fault("identity", 1.0, at=16)))

@@ -247,6 +247,7 @@ def sound() -> dict[VideoSpec, dict[str, StoredScore]]:
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "seen"),
     [

@@ -80,6 +80,7 @@ def test_openclip_pads_short_prompts_with_token_0() -> None:
     assert set(trained.values()) == {"tokenizer"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", METHODS)
 def test_model_without_weights_is_skipped_with_the_fetch_command(method: str, tmp_path: Path) -> None:
     spec, store = spec_of(method), Store(tmp_path / "results")

@@ -308,6 +308,7 @@ def test_canonical_column_name_wins_over_a_synonym(tmp_path: Path) -> None:
     assert row.columns == {"video": "x", "path": "a.mp4", "caption": "a cat"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "name", "words"),
     [

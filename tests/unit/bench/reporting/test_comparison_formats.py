@@ -4,6 +4,7 @@ import json
 from typing import get_args
 from xml.etree import ElementTree
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -55,6 +56,7 @@ def reject_constant(name):
     raise AssertionError(f"{name} is not valid JSON")
 
 
+@pytest.mark.slow
 @settings(max_examples=60)
 @given(st.lists(COMPARISONS, min_size=1, max_size=3, unique_by=lambda one: one.metric.name), st.booleans())
 def test_every_format_shows_every_metric_and_the_same_outcome(metrics, gate):

@@ -260,6 +260,7 @@ def close(a: float | None, b: float | None) -> bool:
     return a == b or (a is not None and b is not None and math.isclose(a, b, rel_tol=1e-12, abs_tol=1e-12))
 
 
+@pytest.mark.slow
 @settings(max_examples=25)
 @given(commands(), st.randoms(use_true_random=False))
 def test_every_mean_matches_the_stored_records(

@@ -31,6 +31,8 @@ from metrics.motion.stillness import Stillness
 from tests.conftest import REPOSITORY
 from tests.unit.bench.validation.test_verdicts import classify_curves
 
+pytestmark = pytest.mark.slow
+
 CARDS = REPOSITORY / "docs" / "metric-cards"
 
 

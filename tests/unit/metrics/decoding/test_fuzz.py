@@ -18,6 +18,7 @@ from typing import Any
 
 import av
 import numpy as np
+import pytest
 from hypothesis import event, example, given, settings
 from hypothesis import strategies as st
 from PIL import Image
@@ -162,6 +163,7 @@ def apply_corruption(data: bytes, step: tuple[Any, ...]) -> bytes:
     return bytes(flipped)
 
 
+@pytest.mark.slow
 @settings(max_examples=EXAMPLES)
 @given(case=corruptions())
 @example(case=("moving.webp", [("zeros", 4224)]))
