@@ -8,7 +8,7 @@ from bench.config.pretrained_weights import fetch_model
 from generators.weights import find_entry, resolve_weights
 from generators.weights.download import fetch_weights
 from metrics.features.hub_models import PINNED_REVISIONS, find_model_folder
-from metrics.stability.variants import SIGLIP, SIGLIP_REVISION
+from metrics.stability.variants import SIGLIP
 from tests.support.hub import Hub, use_hub
 
 
@@ -27,5 +27,5 @@ def test_siglip_fetched_for_clip_is_the_commit_that_degradation_needs(tmp_path):
     files = dict.fromkeys(entry.files, json.dumps({"model_type": "siglip"}).encode())
     with use_hub(Hub({entry.repository: files}), tmp_path):
         folder = fetch_model(SIGLIP, "clip", "")
-        assert folder.name == SIGLIP_REVISION
+        assert folder.name == PINNED_REVISIONS[entry.repository]
         assert resolve_weights(SIGLIP) == folder
