@@ -13,7 +13,7 @@ Example: the same image throughout, under changing noise.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
@@ -85,6 +85,15 @@ class Stagnation(FeatureReader):
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         return score_stagnation(tables[ImageStatistics(video.fps)], load_calibration().stagnant_similarity, video)
 
+    def build_score(self, frames: list[int], similarity: Curve, threshold: float, video: VideoFacts) -> Score:
+        """Return the score for the result of `measure_similarity` and a similarity threshold."""
+        # A soft threshold on the log ratio of the layout change, so that the score does not jump with small changes.
+        stagnant = (1 / (1 + ((1 - similarity) / (1 - threshold)) ** 4)).round(4)
+        series: Series = {"frame": list(frames), "stagnant": to_json_list(stagnant)}
+        onset = find_stagnation_onset(frames, stagnant, video.num_frames)
+        parts: dict[str, Part] = {"onset_frame": onset, "onset_seconds": None if onset is None else onset / video.fps}
+        return Score(self.window(series, 0, video.num_frames), parts, series)
+
 
 def score_stagnation(statistics: Arrays, threshold: float, video: VideoFacts) -> Score:
     """Return the score for the arrays of `ImageStatistics` and a threshold on the result of `measure_similarity`."""
@@ -92,17 +101,9 @@ def score_stagnation(statistics: Arrays, threshold: float, video: VideoFacts) ->
         return Score(None, reason=UNKNOWN_RATE)
     if video.num_frames < max(2, MIN_SECONDS * video.fps):
         return Score(None, reason=TOO_SHORT)
-    frames = statistics["frame"].tolist()
-    # A soft threshold on the log ratio of the layout change, so that the score does not jump with small changes.
-    stagnant = (1 / (1 + ((1 - measure_similarity(statistics, video.fps)) / (1 - threshold)) ** 4)).round(4)
-    series: Series = {"frame": frames, "stagnant": to_json_list(stagnant)}
-    onset = find_stagnation_onset(frames, stagnant, video.num_frames)
-    parts: dict[str, Part] = {
-        "onset_frame": onset,
-        "onset_seconds": None if onset is None else onset / video.fps,
-        "notes": ",".join(list_picture_notes(statistics)),
-    }
-    return Score(Stagnation().window(series, 0, video.num_frames), parts, series)
+    similarity = measure_similarity(statistics, video.fps)
+    score = Stagnation().build_score(statistics["frame"].tolist(), similarity, threshold, video)
+    return replace(score, parts={**score.parts, "notes": ",".join(list_picture_notes(statistics))})
 
 
 def measure_similarity(statistics: Arrays, fps: float) -> Curve:
