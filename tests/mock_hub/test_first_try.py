@@ -32,6 +32,7 @@ from tests.mock_hub.scorers import METRIC_REPOSITORIES, patch_small_metric_model
 from tests.mock_hub.table1 import REPOSITORIES, Files, patch_toy_sizes, table1_files
 from tests.support import tiny_modern
 from tests.support.hub import Hub, use_hub
+from tests.support.synthetic_scenes import make_pan
 
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
 
@@ -174,7 +175,7 @@ def test_metric_scores_a_video_with_fetched_weights(
 
 
 def test_breaks_detects_subject_changes_after_fetch(hub: Hub, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    write_clip(tmp_path / "video.mp4", np.full((16, 128, 128, 3), 90, np.uint8), 8)
+    write_clip(tmp_path / "video.mp4", make_pan(0, 2), 8)
     assert f"fetch {COMMAND}" in bench(COMMAND, str(tmp_path / "video.mp4"))
     bench("fetch", COMMAND)
     monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
