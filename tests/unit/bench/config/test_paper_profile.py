@@ -19,7 +19,7 @@ from bench.planning.grid import Grid, plan
 from bench.planning.task import Task
 from bench.store.store import Store
 from generators.api import InitialChunk
-from generators.weights.gpu_memory import find_gpu_memory
+from generators.weights.gpu_memory import SAME_NETWORKS, find_gpu_memory
 from tests.conftest import REPOSITORY
 
 PROFILE = load_profile("paper")
@@ -113,4 +113,4 @@ def test_expected_memory_matches_the_documentation() -> None:
     listed = {cells[1].split("`")[1]: cells[2:4] for cells in rows if len(cells) == 6}
     for method in (method for method in METHODS if method != UNRELEASED):
         memory = find_gpu_memory(method)
-        assert listed[method] == [f"{memory.default_gb:.1f}", f"{memory.offloaded_gb:.1f}"]
+        assert listed[SAME_NETWORKS.get(method, method)] == [f"{memory.default_gb:.1f}", f"{memory.offloaded_gb:.1f}"]
