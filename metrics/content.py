@@ -25,7 +25,7 @@ from numpy.typing import NDArray
 from metrics.api import Frames
 
 BrokenKind = Literal["", "blank", "noise", "unrelated"]
-"""How a video is broken. Empty if it is not. The identifiers are stored in results and never change."""
+"""The kind of broken video, or empty if intact. The identifiers are stored in results and never change."""
 
 KINDS: Mapping[str, str] = MappingProxyType({"blank": "blank", "noise": "noise", "unrelated": "unrelated frames"})
 """Display names by identifier."""

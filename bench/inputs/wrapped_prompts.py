@@ -1,6 +1,6 @@
 """Find a prompt that runs over two lines of a list by accident. It shifts the prompts of all later numbered videos.
 
-Published lists mix capitalization and punctuation, so the text alone is no proof. A line is reported only if the list
+Published lists mix capitalization and punctuation, so the text cannot prove it. A line is reported only if the list
 also has more lines than the videos use.
 
 Example:

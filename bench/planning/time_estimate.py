@@ -50,7 +50,7 @@ FASTER_OPTIONS = {
     "seams": "leave out seams",
     "stillness": "add `--set metrics.stillness.flow=`, which does not change its score",
 }
-"""How to avoid the full optical flow of a metric."""
+"""Faster options for each metric that uses the full optical flow."""
 
 RaftMetric = FlowSettings | VBenchFlow
 

@@ -13,8 +13,7 @@ from numpy.typing import NDArray
 
 from metrics.runtime.threads import at_most_one_thread_per_core
 from metrics.runtime.weights import load_pretrained
-from metrics.stability.normalization import normalize_exposure
-from metrics.stability.sampling import Image
+from metrics.stability.sampling import Image, normalize_exposure
 
 LAYERS = (2, 4, 6, 9)
 """The layers that the texture network imitates. The DINOv2 variant reads the last of them; later ones are not run."""

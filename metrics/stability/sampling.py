@@ -1,4 +1,4 @@
-"""Select frames by time, so that scores and cost do not depend on the frame rate.
+"""Select frames by time and normalize them, so that scores do not depend on the frame rate or the resolution.
 
 Example:
     >>> sampler = FrameSampler(fps=8.0, size=4)
@@ -19,6 +19,10 @@ SAMPLE_SIZE = 224
 
 OPENING_SAMPLES = 5 * SAMPLES_PER_SECOND
 """Number of samples from which the picture and the reference are chosen. A verdict may look at most 5 s ahead."""
+
+TARGET_LEVEL = 0.5
+MIN_LEVEL = 0.1
+"""Darker images are not brightened further, because that would only amplify compression artifacts."""
 
 Image = NDArray[np.uint8]
 """One RGB frame [H, W, 3]."""
@@ -70,6 +74,18 @@ def resize_square(frame: Image, size: int) -> Image:
 
     interpolation = cv2.INTER_AREA if min(frame.shape[:2]) >= size else cv2.INTER_LINEAR
     return np.asarray(cv2.resize(frame, (size, size), interpolation=interpolation), np.uint8)
+
+
+def normalize_exposure(image: Image) -> NDArray[np.float32]:
+    """Scale an image to a fixed root mean square level, and then to about zero mean and unit variance.
+
+    The networks then judge texture and structure, and not darkness.
+    """
+    import cv2
+
+    level = cv2.norm(image) / np.sqrt(image.size) / 255
+    gain = TARGET_LEVEL / max(level, MIN_LEVEL) / 255
+    return np.asarray(image * np.float32(gain / 0.225) - np.float32(0.45 / 0.225), np.float32)
 
 
 def window_values(

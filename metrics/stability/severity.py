@@ -15,9 +15,9 @@ from __future__ import annotations
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
+from metrics._compat import severity_version_1
 from metrics.api import Series
 from metrics.features.base import to_json_list
-from metrics.stability import severity_version_1
 from metrics.stability.sampling import SAMPLES_PER_SECOND, Curve, window_values
 
 CLEAR = 1.5

@@ -18,8 +18,7 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-from metrics.stability.normalization import normalize_exposure
-from metrics.stability.sampling import Image, resize_square
+from metrics.stability.sampling import Image, normalize_exposure, resize_square
 
 NETWORK_FILE = "texture_network.npz"
 INPUT_SIZE = 168

@@ -27,7 +27,7 @@ import numpy as np
 from bench.analysis.stats.intervals import Array, Interval, bootstrap_statistic, cluster_codes
 
 MIN_AT_RISK = 3
-"""Number of videos that must still be running to stand in for the videos that ended earlier."""
+"""Number of videos that must still be running to represent the videos that ended earlier."""
 
 Z_95 = NormalDist().inv_cdf(0.975)
 
@@ -101,7 +101,7 @@ def median_survival(steps: Sequence[SurvivalStep]) -> float | None:
     """Return the time by which half of the videos have degraded.
 
     The result is None if the curve stays above one half. It is also None if the median would rest on one video: only
-    one has degraded by then, or fewer than `MIN_AT_RISK` videos stand in for those that ended earlier.
+    one has degraded by then, or fewer than `MIN_AT_RISK` videos represent those that ended earlier.
     """
     degraded = censored = 0
     for step in steps:

@@ -37,7 +37,7 @@ MAX_BANDS = 4
 """Maximum number of models whose confidence bands share one panel. With more models, each gets its own panel."""
 
 MAX_NARROW_PANELS = 10
-"""Up to this many panels stand in pairs, in one column of a paper. More panels stand in rows of four."""
+"""Up to this many panels are drawn in pairs, in one column of a paper. More panels are drawn in rows of four."""
 
 PANEL_INCHES = (2.1, 1.05)
 PANEL_TITLE_LENGTH = 22

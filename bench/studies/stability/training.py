@@ -21,8 +21,7 @@ from torch.nn import functional
 from bench._system.console import log_message
 from bench.studies.stability.synthetic_damage import DAMAGES, add_damage, vary_harmlessly
 from metrics.api import Frames
-from metrics.stability.normalization import normalize_exposure
-from metrics.stability.sampling import resize_square
+from metrics.stability.sampling import normalize_exposure, resize_square
 from metrics.stability.texture import INPUT_SIZE, LAYERS, Network
 
 CELL = 12
