@@ -26,7 +26,7 @@ from tests.conftest import REPOSITORY
 BLOCK = re.compile(r"(?:Save this as `([^`]+)`[^\n]*\n\n)?^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 """Matches the name under which a code block is saved, if any, its language, and its code."""
 
-SLOW = re.compile(r"bench (fetch|run|doctor)\b|results/(toy|table1|published)")
+SLOW = re.compile(r"bench (fetch|run|doctor)\b|results/(toy|table1|published)|raft-sintel\.pth")
 """Matches the commands that download, generate or load models, and those that read generated videos."""
 
 PROMPTS = [prompt.text for prompt in load_prompts("mini").prompts[:12]]
