@@ -45,9 +45,9 @@ ACCURACY = MappingProxyType(
     {
         (PIXELS, "1"): DetectorAccuracy(21, 50, 9, 118),
         (SIGLIP, "1"): DetectorAccuracy(7, 50, 7, 118),
-        (PIXELS, "2"): DetectorAccuracy(9, 35, 6, 93),
-        (TEXTURE, "2"): DetectorAccuracy(8, 35, 5, 93),
-        (DINOV2, "2"): DetectorAccuracy(5, 35, 4, 93),
+        (PIXELS, "2"): DetectorAccuracy(13, 46, 12, 236),
+        (TEXTURE, "2"): DetectorAccuracy(15, 46, 11, 236),
+        (DINOV2, "2"): DetectorAccuracy(8, 46, 8, 236),
     }
 )
 

@@ -30,7 +30,7 @@ class Calibration:
     Attributes:
         scales: The typical size of each signal at the end of real videos. Signals are divided by it.
         knots: By variant, the distances that map to `KNOT_SEVERITIES`.
-        stagnant_similarity: The layout similarity above which a video shows no progress.
+        stagnant_similarity: The similarity above which a video shows no progress.
         damage_models: The linear models on the features of the texture network and of DINOv2, by variant.
     """
 

@@ -53,14 +53,15 @@ _NEAR_WHITE = _NEAR_BLACK[::-1].copy()
 class ImageStatistics:
     """The feature that all stability metrics read.
 
-    Its arrays are `frame` (int64 [N]), `thumbnail` (float32 [N, 28, 28]), `STATISTICS` (float64 [N]), `texture`
-    (float16 [N, features]; see `describe_texture`) and `notes` (bool, one for each of `PICTURE_NOTES`).
+    Its arrays are `frame` (int64 [N]), `thumbnail` (float32 [N, 28, 28]), `colors` (float16 [N, 196, 3]; see
+    `measure_tile_colors`), `STATISTICS` (float64 [N]), `texture` (float16 [N, features]; see `describe_texture`) and
+    `notes` (bool, one for each of `PICTURE_NOTES`).
     """
 
     fps: float = DEFAULT_FPS
 
     def identity(self, prompt: str) -> str:
-        return f"image statistics 4 {float(self.fps)!r}"
+        return f"image statistics 5 {float(self.fps)!r}"
 
     def load(self) -> ImageStatistics:
         return self
@@ -77,6 +78,7 @@ class ImageStatisticsPass(PreparingPass):
         self._network = network
         self._values = FrameRows(np.float64)
         self._thumbnails = FrameRows(np.float32)
+        self._colors = FrameRows(np.float16)
         self._textures = FrameRows(np.float16)
 
     def prepare(self, frames: Frames) -> None:
@@ -91,6 +93,7 @@ class ImageStatisticsPass(PreparingPass):
         return {
             "frame": np.array(self._sampler.indices, np.int64),
             "thumbnail": self._thumbnails.array((0, THUMBNAIL_SIZE, THUMBNAIL_SIZE)),
+            "colors": self._colors.array((0, TILES_PER_SIDE**2, 3)),
             "texture": self._textures.array((0, 0)),
             "notes": np.isin(PICTURE_NOTES, notes),
             **dict(zip(STATISTICS, self._values.array((0, len(STATISTICS))).T, strict=True)),
@@ -98,15 +101,25 @@ class ImageStatisticsPass(PreparingPass):
 
     def _measure(self, images: list[Image]) -> None:
         for image in images:
-            values, thumbnail = measure_image(resize_square(image, IMAGE_SIZE))
+            small = resize_square(image, IMAGE_SIZE)
+            values, thumbnail = measure_image(small)
             self._values.append([[values[name] for name in STATISTICS]])
             self._thumbnails.append(thumbnail[None])
+            self._colors.append(measure_tile_colors(small)[None])
             self._textures.append(describe_texture(image, self._network)[None])
 
 
 def list_picture_notes(statistics: Arrays) -> list[str]:
     """Return the identifiers of the notes on the picture, given the arrays of `ImageStatistics`."""
     return [note for note, applies in zip(PICTURE_NOTES, statistics["notes"], strict=True) if applies]
+
+
+def measure_tile_colors(image: Image) -> NDArray[np.float32]:
+    """Return the mean color of each of 14 x 14 tiles in CIELAB, as [196, 3]."""
+    import cv2
+
+    tiles = cv2.resize(image.astype(np.float32) / 255, (TILES_PER_SIDE, TILES_PER_SIDE), interpolation=cv2.INTER_AREA)
+    return np.asarray(cv2.cvtColor(tiles, cv2.COLOR_RGB2Lab).reshape(-1, 3), np.float32)
 
 
 def measure_image(image: Image) -> tuple[dict[str, float], NDArray[np.float32]]:

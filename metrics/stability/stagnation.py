@@ -41,6 +41,12 @@ TREND_PIXELS = 8
 TREND_WEIGHT = 2.25
 """Brings the steady change in static videos to the size of their loss of correlation."""
 
+ACTION_TILES = 8
+"""Number of tiles (4 % of the frame) whose change of color indicates action in a fixed shot, such as a dancer."""
+
+FLAT_COLOR_AMPLITUDE = 2.0
+"""Color variation in CIELAB that is barely visible. Changes in flatter images are not amplified further."""
+
 STAGNANT = 0.5
 """A sampled frame counts as stagnant if its value in the series `stagnant` is at least this."""
 
@@ -94,7 +100,7 @@ class Stagnation(FeatureReader):
 
     def build_score(self, frames: list[int], similarity: Curve, threshold: float, video: VideoFacts) -> Score:
         """Return the score for the result of `measure_similarity` and a similarity threshold."""
-        # A soft threshold on the log ratio of the layout change, so that the score does not jump with small changes.
+        # A soft threshold on the log ratio of the change, so that the score does not jump with small changes.
         stagnant = (1 / (1 + ((1 - similarity) / (1 - threshold)) ** 4)).round(4)
         series: Series = {"frame": list(frames), "stagnant": to_json_list(stagnant)}
         onset = find_stagnation_onset(frames, stagnant, video.num_frames)
@@ -114,23 +120,46 @@ def score_stagnation(statistics: Arrays, threshold: float, video: VideoFacts) ->
 
 
 def measure_similarity(statistics: Arrays, fps: float) -> Curve:
-    """Return, for each sample, the layout similarity within the segment that starts or ends at that sample.
+    """Return, for each sample, the similarity (at most 1) within the segment that starts or ends at that sample.
 
-    A segment's similarity is the mean correlation of its pairs of samples that are at least half the horizon apart. It
-    is lower if a small region changes steadily. Of the two segments, the higher similarity counts, so a stagnant
-    segment is recognized from its first sample to its last. For the last samples, the last segment takes the place of
-    the one that would start there.
+    A segment's similarity is 1 minus the geometric mean of two changes. The layout changes more when the camera moves
+    or the water ripples. The colors of a few tiles change more when a subject moves in a fixed shot.
+
+    Of the two segments, the higher similarity counts, so a stagnant segment is recognized from its first sample to its
+    last. For the last samples, the last segment takes the place of the one that would start there.
     """
-    layouts = layout_vectors(statistics["thumbnail"])
     horizon = max(1, int(HORIZON_SECONDS * min(fps, SAMPLES_PER_SECOND)))
+    layout_change = _measure_layout_change(layout_vectors(statistics["thumbnail"]), horizon)
+    segments = 1 - np.sqrt(layout_change * _measure_local_color_change(statistics["colors"], horizon))
+    starting = np.pad(segments, (0, horizon), mode="edge")
+    ending = np.pad(segments, (horizon, 0), constant_values=-np.inf)
+    return np.asarray(np.maximum(starting, ending))
+
+
+def _measure_layout_change(layouts: NDArray[np.float64], horizon: int) -> Curve:
+    """Return, for each segment, the loss of correlation or the steady change of a small region, whichever is larger."""
+    correlation_loss = _average_squared_distances(layouts, horizon) / 2
+    return np.asarray(np.maximum(correlation_loss, TREND_WEIGHT * _measure_local_trend(layouts, horizon)))
+
+
+def _measure_local_color_change(colors: NDArray[np.float16], horizon: int) -> Curve:
+    """Return, for each segment, the change of the tiles that change most, regardless of exposure and color cast."""
+    centered = colors - colors.mean(axis=1, keepdims=True, dtype=np.float64)
+    variances = np.sum(centered**2, axis=2, keepdims=True).mean(axis=1, keepdims=True)
+    changes = _average_squared_distances(centered / np.sqrt(variances + FLAT_COLOR_AMPLITUDE**2), horizon)
+    return np.asarray(np.sort(changes, axis=1)[:, -ACTION_TILES:].mean(axis=1))
+
+
+def _average_squared_distances(vectors: NDArray[np.float64], horizon: int) -> NDArray[np.float64]:
+    """Return, for each segment, the mean over its pairs of samples that are at least half the horizon apart.
+
+    `vectors` has the shape [samples, ..., components], and the result has the shape [segments, ...].
+    """
     pairs = [
-        sliding_window_view(np.sum(layouts[:-lag] * layouts[lag:], axis=1), horizon - lag + 1)
+        sliding_window_view(np.sum((vectors[:-lag] - vectors[lag:]) ** 2, axis=-1), horizon - lag + 1, axis=0)
         for lag in range((horizon + 1) // 2, horizon + 1)
     ]
-    segments = np.minimum(np.hstack(pairs).mean(axis=1), 1 - TREND_WEIGHT * _measure_local_trend(layouts, horizon))
-    starting = np.pad(segments, (0, horizon), mode="edge")
-    ending = np.pad(segments, (horizon, 0), constant_values=-1)
-    return np.asarray(np.maximum(starting, ending))
+    return np.asarray(sum(window.sum(axis=-1) for window in pairs) / sum(window.shape[-1] for window in pairs))
 
 
 def _measure_local_trend(layouts: NDArray[np.float64], horizon: int) -> Curve:

@@ -86,8 +86,8 @@ def summarize_degradation(table: pd.DataFrame) -> dict[str, str]:
 
 
 def summarize_stagnation(table: pd.DataFrame) -> dict[str, str]:
-    """Return the accuracy of `stagnation` in a table from `predict`."""
-    table = table[table.stagnation.notna()]
+    """Return the accuracy of `stagnation` in a table from `predict`, without the videos that shaped its design."""
+    table = table[table.stagnation.notna() & ~table.static_seen]
     values = table.stagnation.to_numpy(float)
     reported = table.stagnation_onset.notna().to_numpy()
     static = (table.static == 1).to_numpy()

@@ -36,8 +36,8 @@ FALSE_ALARM_RATES = {PIXELS: 0.05, TEXTURE: 0.04, DINOV2: 0.05, SIGLIP: 0.05}
 ORDINARY_QUANTILE = 0.8
 """The fraction of the clean videos whose frames get a damage below 0."""
 
-MOVING_QUANTILE = 0.93
-"""The threshold of `stagnation` gives an onset to about 7 % of the moving training videos."""
+MOVING_QUANTILE = 0.95
+"""The threshold of `stagnation` gives an onset to about 5 % of the moving training videos."""
 
 
 def fit_calibration(videos: Sequence[MeasuredVideo], variant: str) -> tuple[Calibration, dict[str, pd.DataFrame]]:

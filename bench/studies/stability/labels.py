@@ -10,6 +10,7 @@ Optional columns:
         but not to train the network. All other videos ("train") are used for both.
     onset_seconds: When the degradation first shows.
     static: 1 if the image is practically the same for the last third or more, and 0 if it is not.
+    static_seen: 1 for a test video that played a part in the design of `stagnation`. It then tests only `degradation`.
 
 Other columns are ignored.
 """
@@ -41,10 +42,11 @@ class Label:
     onset_seconds: float = math.nan
     static: float = math.nan
     split: str = "train"
+    static_seen: bool = False
 
     @property
     def is_test(self) -> bool:
-        """Whether the video is set aside for evaluation."""
+        """True if the split is "test", so that neither training nor fitting may use the video."""
         return self.split == "test"
 
 
@@ -64,7 +66,7 @@ def read_labels(file: Path) -> list[Label]:
     if len(rows) < 2:
         raise ConfigError(f"{file} lists no videos. It needs a header and one row per video.")
     header = ["_".join(name.lower().replace("-", " ").split()) for name in rows[0][1]]
-    for name in (*REQUIRED_COLUMNS, "split", "onset_seconds", "static"):
+    for name in (*REQUIRED_COLUMNS, "split", "onset_seconds", "static", "static_seen"):
         if header.count(name) > 1 or (name in REQUIRED_COLUMNS and name not in header):
             raise ConfigError(f"{file} must have exactly one column {name!r}, named in its first line.")
 
@@ -100,6 +102,7 @@ def _parse_row(row: Mapping[str, str], location: str) -> Label:
         _parse_number(row, "onset_seconds", math.inf, location),
         _parse_number(row, "static", 1, location),
         split,
+        _parse_number(row, "static_seen", 1, location) > 0,
     )
 
 

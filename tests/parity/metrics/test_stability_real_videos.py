@@ -1,5 +1,7 @@
 """Degradation and stagnation on videos from real models: regression cases, and invariance to the video's format."""
 
+from functools import cache
+
 import cv2
 import numpy as np
 import pytest
@@ -9,6 +11,7 @@ from bench.studies.stability.labels import SHIPPED_LABELS, read_labels
 from bench.validation.invariances import write_h264
 from metrics.api import PromptSchedule
 from metrics.decoding import probe
+from metrics.scoring import VideoScorer
 from metrics.stability.degradation import Degradation
 from metrics.stability.kinds import parse_kinds
 from metrics.stability.sampling import FrameSampler
@@ -33,7 +36,7 @@ KIND_BY_VIDEO = {
     "resampling/pyramid-flow/milk": "color_cast",
     "resampling/pyramid-flow/rockman": "blur",
     "resampling/self-forcing/rockman": "darkening",
-    "streamingt2v/streaming-svd/svd04": None,
+    "streamingt2v/streaming-svd/svd13": None,
 }
 """A kind that must be reported, or None for a video that holds up. The coefficients were fitted on these videos too."""
 
@@ -52,6 +55,7 @@ def test_scores_agree_with_the_labels(name, kind):
     assert (scores["stagnation"].parts["onset_seconds"] is not None) == (label.static == 1)
 
 
+@cache
 def read_samples(name):
     """Return the frames of a video at two frames per second."""
     path = REAL / "videos" / f"{name}.mp4"
@@ -98,8 +102,10 @@ def test_real_damage_is_found_across_switches(name):
 
 
 def score_both(frames, fps):
-    texture = score_frames(Degradation(), frames, fps)
-    return pixels_view(texture).value, score_frames(Stagnation(), frames, fps).value, texture.value
+    scorer = VideoScorer({"degradation": Degradation(), "stagnation": Stagnation()}, "", fps)
+    scorer.update(frames)
+    scores = scorer.compute()
+    return pixels_view(scores["degradation"]).value, scores["stagnation"].value, scores["degradation"].value
 
 
 @pytest.fixture(scope="module", params=["piano", "western"])

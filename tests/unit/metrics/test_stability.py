@@ -104,6 +104,14 @@ def test_a_small_region_that_changes_steadily_is_progress():
     assert score_frames(Stagnation(), filling).value < 50
 
 
+def test_a_subject_that_moves_in_a_fixed_shot_is_progress():
+    frames = make_still(0, 12)
+    for index, frame in enumerate(frames):
+        left = round(SIZE * (0.4 + 0.3 * np.sin(index / 4)))
+        frame[SIZE // 3 : 2 * SIZE // 3, left : left + SIZE // 6] = (230, 70, 200)
+    assert score_frames(Stagnation(), frames).parts["onset_seconds"] is None
+
+
 def test_stagnation_has_an_onset_only_for_a_long_segment_at_the_end():
     moving = make_pan(0, 24)
     short_stop = np.concatenate([moving, moving[-1:].repeat(56, axis=0)])

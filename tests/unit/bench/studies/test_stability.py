@@ -24,7 +24,7 @@ from tests.support.synthetic_scenes import degrade, make_pan, make_still
 
 def test_the_shipped_labels_identify_every_video():
     table = pd.read_csv(SHIPPED_LABELS)
-    assert len(read_labels(SHIPPED_LABELS)) == table.original_sha256.nunique() == 734
+    assert len(read_labels(SHIPPED_LABELS)) == table.original_sha256.nunique() == 920
     assert table.original_sha256.str.fullmatch("[0-9a-f]{64}").all()
     assert table.commit.str.fullmatch("[0-9a-f]{40}").all()
 
@@ -64,6 +64,7 @@ def make_measured(source, severity, feature):
         "frame": np.arange(0, 80, 4),
         "texture": np.outer(ramp, np.eye(18)[feature]),
         "thumbnail": np.random.default_rng(0).uniform(0, 100, (20, 28, 28)).astype(np.float32),
+        "colors": np.random.default_rng(0).uniform(0, 100, (20, 196, 3)).astype(np.float16),
         "notes": np.zeros(3, bool),
     }
     label = Label(f"{source}-{severity}.mp4", source, severity, static=0)
@@ -105,12 +106,13 @@ def test_evaluate_scores_any_label_file(tmp_path, capsys):
     write_h264(tmp_path / "clean.mp4", make_pan(0, 8))
     write_h264(tmp_path / "dark.mp4", degrade(make_still(0, 8), "darkening", 2, 3))
     labels = tmp_path / "labels.csv"
-    labels.write_text("path,source,severity,onset_seconds,static\nclean.mp4,a,0,,0\ndark.mp4,a,3,2.5,1\n")
+    labels.write_text("path,source,severity,onset_seconds,static,static_seen\nclean.mp4,a,0,,0,\ndark.mp4,a,3,2.5,1,1")
     command = ["evaluate", str(tmp_path), "--labels", str(labels), "--cache", str(tmp_path / "cache")]
     main([*command, "--out", str(tmp_path / "out.csv")])
     output = capsys.readouterr().out
     assert "| AUC, severity ≥ 2 against 0 | 1.00 [1.00, 1.00] |" in output
     assert "| onset reported for moving videos | 0% [0%, 79%], 0 of 1 |" in output
+    assert "| onset reported for static videos | no videos |" in output
     assert pd.read_csv(tmp_path / "out.csv").kinds[1].startswith("darkening")
     main(command)
     assert capsys.readouterr().out == output
