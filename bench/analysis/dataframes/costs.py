@@ -58,7 +58,8 @@ def summarize_costs(finished: pd.DataFrame) -> tuple[str, dict[str, float | None
         finished: The model's finished videos, as rows of the `videos` DataFrame.
     """
     names = finished["hardware"].to_numpy(object)
-    hardware = next(iter(Counter(names[names != UNKNOWN_HARDWARE]).most_common(1)), (UNKNOWN_HARDWARE,))[0]
+    counts = Counter(names[names != UNKNOWN_HARDWARE])
+    hardware = max(counts, key=counts.__getitem__, default=UNKNOWN_HARDWARE)
     on_hardware = names == hardware
     is_warm = on_hardware & ~finished["cold"].to_numpy(bool)
     selections = {
