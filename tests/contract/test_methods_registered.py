@@ -19,8 +19,8 @@ pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't
 
 METHODS = sorted(find_plugins().methods)
 
-MIN_STEPS = {"opensora_plan": 4}
-"""Denoising steps of the methods whose sampler needs more than two."""
+MIN_STEPS = {"opensora_plan": 4, "seine": 2}
+"""Denoising steps of the methods whose sampler needs more than one."""
 
 SIZE = 32
 """Half of the toy models' own size. tests/e2e/test_all_methods.py runs them at their own size."""
@@ -64,10 +64,10 @@ def quick_profile(plugin: Plugin[MethodInfo]) -> Profile:
     """Return the mini profile with small frames and few denoising steps."""
     profile, name = load_profile("mini"), plugin.info.name
     settings = method_settings(plugin, profile)
-    quick = {"num_inference_steps": MIN_STEPS.get(name, 2), **QUICK_SETTINGS}
+    quick = {"num_inference_steps": MIN_STEPS.get(name, 1), **QUICK_SETTINGS}
     overrides = [f"methods.{name}.{key}={value}" for key, value in quick.items() if key in settings]
     if "num_inference_steps" in settings.get("arguments", {}):
-        overrides.append(f"methods.{name}.arguments.num_inference_steps=2")
+        overrides.append(f"methods.{name}.arguments.num_inference_steps=1")
     return load_profile("mini", [f"video.height={SIZE}", f"video.width={SIZE}", *overrides])
 
 

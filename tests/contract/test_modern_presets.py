@@ -65,6 +65,9 @@ TINY: dict[str, tuple[str, dict[str, Any]]] = {
 """For each preset, the name of its tiny pipeline and the extra arguments that the tiny models need."""
 
 
+NEED_64_PIXELS = ("cogvideox_5b_i2v", "helios_distilled", "ltx2_19b")
+
+
 def tiny_settings(name: str, folder: Path) -> dict[str, Any]:
     """Return a preset's settings with the weights, resolution and steps replaced to fit its tiny pipeline."""
     table, extra = TINY[name]
@@ -75,9 +78,10 @@ def tiny_settings(name: str, folder: Path) -> dict[str, Any]:
     steps = {"num_inference_steps": 2} if "num_inference_steps" in preset["arguments"] else {}
     min_frames = max(spec.context_frames + 12, spec.least_frames)
     frames = nearest_valid_counts(min_frames, spec.frame_step)[1] if preset["num_frames"] else 0
+    side = 64 if name in NEED_64_PIXELS else 32
     return preset | {
-        "weights": str(folder), "revision": "", "device": "cpu", "dtype": "float32", "offload": "none", "height": 64,
-        "width": 64, "compile": False, "num_frames": 33 if "SkyReels" in preset["pipeline"] else frames,
+        "weights": str(folder), "revision": "", "device": "cpu", "dtype": "float32", "offload": "none", "height": side,
+        "width": side, "compile": False, "num_frames": 33 if "SkyReels" in preset["pipeline"] else frames,
         "parts": {part: str(folder / part) for part in preset["parts"]},
         "arguments": preset["arguments"] | steps | extra,
     }  # fmt: skip

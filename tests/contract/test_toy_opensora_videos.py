@@ -46,14 +46,13 @@ def first_chunk(color: tuple[int, int, int] = (200, 40, 40)) -> InitialChunk:
 def generate_chunks(
     model: Any,
     prompt: str = "a red square on grass",
-    seed: int = 0,
     start_chunk: InitialChunk | None = None,
     num_frames: int = 20,
     size: int = 32,
 ) -> list[Frames]:
     """Generate a video. The default size is half of the one that the models were trained on."""
     frames = resize((start_chunk or first_chunk()).frames, size, size)
-    return list(model.generate(Request(prompt, seed, num_frames, size, size, 10.0), InitialChunk(frames, frames)))
+    return list(model.generate(Request(prompt, 0, num_frames, size, size, 10.0), InitialChunk(frames, frames)))
 
 
 @pytest.mark.parametrize(
@@ -64,15 +63,14 @@ def test_new_frames_per_chunk(name: str, lengths: list[int]) -> None:
 
 
 @pytest.mark.parametrize("name", METHODS)
-def test_frames_depend_on_seed_prompt_and_first_chunk(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_frames_depend_on_prompt_and_first_chunk(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """`test_methods_registered.py` checks that they otherwise depend only on the seed."""
     # Make the noise independent of the prompt.
     monkeypatch.setattr("baselines.autoregressive.chunk_seed", lambda seed, prompt, chunk: 10 * seed + chunk)
     short = FEWEST_STEPS[name] | {"num_frames": 5 if name == "opensora_plan" else 34}
     model = build_method(name, **short)
     video = np.concatenate(generate_chunks(model))
-    np.testing.assert_array_equal(video, np.concatenate(generate_chunks(build_method(name, **short))))
     for other in (
-        generate_chunks(model, seed=1),
         generate_chunks(model, "a blue cross at sea"),
         generate_chunks(model, start_chunk=first_chunk((40, 40, 200))),
     ):

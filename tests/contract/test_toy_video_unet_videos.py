@@ -37,28 +37,30 @@ def first_chunk(color: tuple[int, int, int] = (200, 40, 40)) -> InitialChunk:
 
 
 def generate_chunks(
-    model: Any, prompt: str = "a red circle on grass", seed: int = 0, start_chunk: InitialChunk | None = None
+    model: Any,
+    prompt: str = "a red circle on grass",
+    start_chunk: InitialChunk | None = None,
+    num_frames: int = 20,
 ) -> list[Frames]:
-    return list(model.generate(Request(prompt, seed, 48, 32, 32, 10.0), start_chunk or first_chunk()))
+    return list(model.generate(Request(prompt, 0, num_frames, 32, 32, 10.0), start_chunk or first_chunk()))
 
 
 @pytest.mark.parametrize(("name", "lengths"), [("i2vgen_xl", [15, 15, 2]), ("dynamicrafter_xl", [15, 15, 2])])
 def test_fifteen_new_frames_per_chunk(name: str, lengths: list[int]) -> None:
-    assert [len(chunk) for chunk in generate_chunks(build_method(name))] == lengths
+    assert [len(chunk) for chunk in generate_chunks(build_method(name), num_frames=48)] == lengths
 
 
 def test_freenoise_has_no_seams() -> None:
-    assert [len(chunk) for chunk in generate_chunks(build_method("freenoise"))] == [48]
+    assert [len(chunk) for chunk in generate_chunks(build_method("freenoise"), num_frames=48)] == [48]
 
 
 @pytest.mark.parametrize("name", METHODS)
-def test_frames_depend_on_seed_prompt_and_first_chunk(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_frames_depend_on_prompt_and_first_chunk(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """`test_methods_registered.py` checks that they otherwise depend only on the seed."""
     for module in ("autoregressive", "freenoise.method"):  # Make the noise independent of the prompt.
         monkeypatch.setattr(f"baselines.{module}.chunk_seed", lambda seed, prompt, chunk: 10 * seed + chunk)
     model = build_method(name)
     video = np.concatenate(generate_chunks(model))
-    np.testing.assert_array_equal(video, np.concatenate(generate_chunks(build_method(name))))
-    assert (video != np.concatenate(generate_chunks(model, seed=1))).any()
     assert (video != np.concatenate(generate_chunks(model, "a blue square on sand"))).any()
     other = np.concatenate(generate_chunks(model, start_chunk=first_chunk((40, 40, 200))))
     assert (video != other).any() == model.info.continues_start

@@ -12,7 +12,7 @@ from bench.config.profile import load_profile
 from bench.store.store import Store
 from tests.support.tiny_grid import call
 
-STEPS = {"opensora_plan": 4}
+STEPS = {"opensora_plan": 4, "seine": 2}
 """The minimum number of solver steps, for methods that have one."""
 
 
@@ -24,9 +24,9 @@ def few_steps() -> list[str]:
         fields = {field.name for field in dataclasses.fields(catalog.methods[name].cls)}
         own = profile.methods.get(name, {})
         if "num_inference_steps" in fields:
-            settings.append(f"methods.{name}.num_inference_steps={STEPS.get(name, 2)}")
+            settings.append(f"methods.{name}.num_inference_steps={STEPS.get(name, 1)}")
         elif "num_inference_steps" in own.get("arguments", {}):
-            settings.append(f"methods.{name}.arguments.num_inference_steps=2")
+            settings.append(f"methods.{name}.arguments.num_inference_steps=1")
     return [word for setting in settings for word in ("--set", setting)]
 
 

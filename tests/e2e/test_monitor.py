@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+import io
 import json
 import os
 import random
@@ -18,6 +19,7 @@ from PIL import Image
 from bench import Monitor, load, report
 from bench.config.environment import OUR_PACKAGES, PACKAGE_ROOT
 from bench.errors import ConfigError
+from bench.monitoring import client, scoring
 from metrics import MetricError
 
 PROMPTS = ("a red ball rolls", "a boat at sea", "rain")
@@ -36,6 +38,20 @@ class ToyModel:
         rng = np.random.default_rng([seed, *prompt.encode()])
         ramp = np.linspace(60, 180, 32)[None, None, :, None] + 2.0 * np.arange(20)[:, None, None, None]
         return np.clip(ramp + rng.normal(0, self.noise, (20, 32, 32, 3)), 0, 255).astype(np.uint8)
+
+
+@pytest.fixture
+def in_process(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Score without starting the child process, for tests of how videos are counted."""
+
+    def score(request, videos):
+        stream = io.BytesIO()
+        client._send(stream, request, videos)
+        stream.seek(0)
+        stream.readline()  # the request
+        return scoring._log(request, stream)
+
+    monkeypatch.setattr(client, "score_in_child", score)
 
 
 def test_a_training_loop_logs_its_videos_and_reports_them_by_step(tmp_path: Path) -> None:
@@ -64,6 +80,7 @@ def test_a_training_loop_logs_its_videos_and_reports_them_by_step(tmp_path: Path
     assert "[" in table.split("| step 100 |")[1].split("|")[1]  # the mean has its interval
 
 
+@pytest.mark.usefixtures("in_process")
 def test_single_video_is_logged_and_replaced_by_its_next_version(tmp_path: Path) -> None:
     monitor, model = Monitor(tmp_path, profile="mini", metrics=["flickering"]), ToyModel()
     first = monitor.log(5, model.sample("rain", 1), prompt="rain", seed=1)
@@ -78,6 +95,7 @@ def drifting(levels: int) -> np.ndarray:
     return np.broadcast_to(ramp[:, None, None, None], (16, 32, 32, 3)).copy()
 
 
+@pytest.mark.usefixtures("in_process")
 def test_all_samples_of_a_prompt_count_across_calls(tmp_path: Path) -> None:
     monitor = Monitor(tmp_path, profile="mini", metrics=["exposure"])
     alone = [monitor.log(step, drifting(levels), "rain")["exposure"] for step, levels in enumerate((0, 120, 60))]
@@ -90,6 +108,7 @@ def test_all_samples_of_a_prompt_count_across_calls(tmp_path: Path) -> None:
     assert scores.groupby("step").size().to_dict() == {0: 1, 1: 1, 2: 1, 7: 3}
 
 
+@pytest.mark.usefixtures("in_process")
 def test_a_batch_and_a_list_are_several_videos_and_blocks_of_frames_are_one(tmp_path: Path) -> None:
     monitor = Monitor(tmp_path, profile="mini", metrics=["scuts"])
     three = [drifting(0), 255 - drifting(0), drifting(9)]
@@ -123,6 +142,7 @@ def test_non_video_input_is_rejected(tmp_path: Path) -> None:
         monitor.log(0, [np.zeros((4, 32, 32, 3), np.uint8)], PROMPTS[:2])
 
 
+@pytest.mark.usefixtures("in_process")
 def test_outputs_of_pipelines_count_as_the_same_video(tmp_path: Path) -> None:
     torch = pytest.importorskip("torch")
     video = drifting(120)
@@ -132,6 +152,7 @@ def test_outputs_of_pipelines_count_as_the_same_video(tmp_path: Path) -> None:
     assert len(load(tmp_path)) == 1  # identical videos count once
 
 
+@pytest.mark.usefixtures("in_process")
 def test_an_iterator_with_several_prompts_yields_videos(tmp_path: Path) -> None:
     monitor = Monitor(tmp_path, metrics="exposure")
     monitor.log(1, map(drifting, (0, 60)), ["a", "b"])
@@ -151,6 +172,7 @@ def test_a_requested_metric_without_weights_is_explained(
     assert capsys.readouterr().err.count("python -m bench fetch mawe") == 1
 
 
+@pytest.mark.usefixtures("in_process")
 def test_a_video_that_a_padded_sampler_repeats_counts_once(tmp_path: Path) -> None:
     monitor = Monitor(tmp_path, profile="mini", metrics="exposure, scuts")
     assert monitor.log(1, [], []) == {}

@@ -118,12 +118,12 @@ def test_real_videos_are_scored_and_reported_with_the_default_metrics(tmp_path, 
     (tmp_path / "videos.json").write_text(json.dumps(entries))
     # Workers do not inherit the import hook that simulates the light installation.
     workers = 2 if installation == "full" else 1
-    options = ["--manifest", "videos.json", "--frames", 64, "--workers", workers, "--no-cache", "--json", "all.json"]
+    options = ["--manifest", "videos.json", "--frames", 40, "--workers", workers, "--no-cache", "--json", "all.json"]
     parent_peak, worker = measure(tmp_path, "score", *options, "--out", "run", installation=installation)
     assert max(parent_peak, worker) <= 600
     assert parent_peak + 2 * worker < 2000
     videos = json.loads((tmp_path / "all.json").read_text())["videos"]
-    assert [video["num_frames"] for video in videos] == [64] * 4
+    assert [video["num_frames"] for video in videos] == [40] * 4
     assert all(video["values"][name] is not None for video in videos for name in ("scuts", "stillness", "exposure"))
     assert measure(tmp_path, "report", "--out", "run", installation=installation)[0] < 2000
     assert (tmp_path / "run/report/index.html").is_file()

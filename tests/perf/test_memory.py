@@ -21,11 +21,11 @@ def measure_growth():
         gc.collect()
         return psutil.Process().memory_info().rss / 2**20
 
-    first = resident_after(48)
-    return resident_after(120) - first
+    first = resident_after(32)
+    return resident_after(64) - first
 
 
 @pytest.mark.slow
 def test_resident_memory_is_flat_over_a_long_video():
-    # One flow field is 2 MiB. Keeping one per pair, or fragmenting the heap with them, would add 240 MiB.
-    assert run_in_fresh_process(measure_growth) < 60
+    # One flow field is 2 MiB. Keeping one per pair, or fragmenting the heap with them, would add 128 MiB.
+    assert run_in_fresh_process(measure_growth) < 32

@@ -12,7 +12,7 @@ import pytest
 NUM_VIDEOS = 10_000
 
 SCRIPT = """
-import json, os, sys, time
+import json, sys, time
 from pathlib import Path
 from bench.config.catalog import find_plugins
 from bench.planning.grid import plan, run_info
@@ -30,18 +30,22 @@ spec = plan(catalog, profile, methods="still,pan", seeds=range(cells // 100))
 assert len(spec.cells) == cells, len(spec.cells)
 store = Store(folder)
 if phase == "fill":
-    os.fsync = lambda descriptor: None
     store.open(run_info(spec, catalog, "large"))
     scores = {
         name: StoredScore(1.0, {"events": 2.0}, {"flow": [0.25] * 239}, catalog.metrics[name].info.version,
                           settings=score_settings(catalog.metrics[name], settings))
         for name, settings in spec.metrics.items()
     }
+    templates = {}  # Saving validates a record, which is slow. Records that differ only in their seed are copied.
     for cell in spec.cells:
         record = Record(cell.key, cell.method, "t", cell.prompt, cell.seed, "ok", "", "s", 240, 64, 64, 10.0,
                         video_sha256="0" * 64, video_bytes=4, scores=scores)
-        store.save(record)
         path = store.record_path(record)
+        if template := templates.get((cell.method, cell.prompt.id)):
+            path.write_text(json.dumps(template | {"key": cell.key, "seed": cell.seed}))
+        else:
+            store.save(record)
+            templates[cell.method, cell.prompt.id] = json.loads(path.read_text())
         path.with_suffix(".mkv").write_bytes(b"mkv.")
 left = find_pending_work(spec, catalog, store).tasks if phase != "plan" else None
 print(json.dumps({

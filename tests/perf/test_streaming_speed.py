@@ -85,8 +85,9 @@ def measure_cpu_seconds(run: Run) -> float:
 @pytest.mark.slow
 def test_same_frames_with_1_6_times_fewer_flops(runs: tuple[Run, Run]) -> None:
     ours, plain = runs
-    assert float((ours() - plain()).abs().max()) < 0.5 / 255
-    ratio = count_flops(plain) / count_flops(ours)
+    frames: list[Tensor] = []
+    ratio = count_flops(lambda: frames.append(plain())) / count_flops(lambda: frames.append(ours()))
+    assert float((frames[0] - frames[1]).abs().max()) < 0.5 / 255
     print(f"operations, a straightforward loop against ours: {ratio:.2f}x")
     assert ratio >= 1.6
 

@@ -384,7 +384,13 @@ def test_a_corrupt_file_list_is_rewritten(store: Store, damage: str) -> None:
     assert listing.read_text() == before
 
 
-@pytest.mark.slow
+@pytest.fixture
+def without_report(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep `judge` from rewriting the report, for tests of the stored answers."""
+    monkeypatch.setattr("bench.reporting.write_report", lambda store, **options: store.path)
+
+
+@pytest.mark.usefixtures("without_report")
 @pytest.mark.parametrize("says", [{}, {"taken_back": f"{1:016x}"}], ids=["earlier page", "today's page"])
 @pytest.mark.parametrize("shared", [True, False])
 def test_an_undone_answer_is_removed_by_the_next_export(
@@ -405,7 +411,7 @@ def test_an_undone_answer_is_removed_by_the_next_export(
     assert [judgement.answer for judgement in loaded] == ["a"] * (1 + shared)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("without_report")
 def test_the_answers_of_a_file_can_be_removed(store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     answers = [{"a": f"one-{p.id}", "b": f"two-{p.id}", "answer": "a"} for p in PROMPTS[:2]]
     named = write_export(tmp_path / "named.json", {"id": "1", **answers[0]})

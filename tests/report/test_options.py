@@ -13,6 +13,7 @@ import bench
 from tests.conftest import REPOSITORY
 
 STORED = REPOSITORY / "tests" / "releases" / "3d66d7f"
+QUICK = {"first_chunk.num_inference_steps": 2}
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("blank_figures")]
 
@@ -20,7 +21,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("blank_figures")]
 @pytest.fixture(scope="module")
 def run(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("options") / "run"
-    bench.run(methods="still,pan", prompts=1, frames=32, metrics="scuts,seams,stillness", out=folder, executor="serial")
+    bench.run("still,pan", 1, frames=32, metrics="scuts,seams,stillness", out=folder, executor="serial", set=QUICK)
     return folder
 
 
@@ -47,6 +48,6 @@ def test_vbenchs_scale_shows_imported_scores_that_only_some_videos_have(tmp_path
 def test_files_keep_their_headers_without_any_metric_column(run: Path, tmp_path: Path) -> None:
     whole = Path(bench.report(run, out=tmp_path / "whole")).with_name("scores.csv")
     one = shutil.copytree(run, tmp_path / "run")
-    bench.run(methods="still", prompts=1, frames=32, metrics="collapse", out=one, executor="serial")
+    bench.run("still", 1, frames=32, metrics="collapse", out=one, executor="serial", set=QUICK)
     empty = Path(bench.report(one, metrics="collapse", drift="vde")).with_name("scores.csv")
     assert empty.read_text().splitlines() == whole.read_text().splitlines()[:1]

@@ -75,6 +75,7 @@ def test_curves_show_time_windows_and_the_cumulative_ones_are_a_click_away(repor
     assert page.index("window-wobble.svg") < page.index('<details id="cumulative"') < page.index("curve-wobble.svg")
 
 
+@pytest.mark.usefixtures("blank_figures")
 def test_video_links_are_labeled_lossless_or_original(store: Store, report: Path, tmp_path: Path) -> None:
     assert 'alpha-fox.mkv">lossless</a>' in (report / "index.html").read_text()
     assert 'alpha-fox.mkv">original</a>' in write_report(copy_as_external(store, tmp_path)).read_text()

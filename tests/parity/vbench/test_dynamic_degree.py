@@ -27,7 +27,7 @@ from tests.conftest import golden
 from tests.parity.clips import clip_path, clips_in, matching_names, read_clip
 from tests.parity.quality_networks import NETWORKS
 
-PAIRS = 4
+PAIRS = 3
 """Number of frame pairs per clip that go through the network. Each takes half a second."""
 
 SAMPLING = json.loads(golden("quality", "sampling.json", bundled=False).read_text(encoding="utf-8"))

@@ -32,7 +32,7 @@ from generators.pipelines import PipelineSettings, clip_token_ids
 from generators.weights import MissingWeightsError
 from generators.weights.conversion import find_or_convert
 
-SIZE = 32
+SIZE = 16
 FRAMES = 4
 NEW_FRAMES = 5  # Frames after the first chunk: two chunks, of which the second is truncated.
 WIDTHS = {"block_out_channels": (8, 16), "attention_levels": (True, False), "layers_per_block": 1, "norm_num_groups": 4}
@@ -86,7 +86,7 @@ def dynamicrafter_weights(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def seine(weights: Path, base: Path, **settings: Any) -> Seine:
-    small = {"num_frames": FRAMES, "height": SIZE, "width": SIZE, "num_inference_steps": 3}
+    small = {"num_frames": FRAMES, "height": SIZE, "width": SIZE, "num_inference_steps": 2}
     return Seine(**{"weights": str(weights), "base": str(base), **small, **settings})
 
 
@@ -149,7 +149,7 @@ def test_seine_masks_the_frames_to_generate(seine_weights: Path, encoders: Path)
     model = seine(seine_weights, encoders)
     mask, masked_latents = model._build_condition(first_chunk().frames[-1:], torch.Generator().manual_seed(0))
     assert mask[0, 0].amax(dim=(1, 2)).tolist() == [0, 1, 1, 1]
-    assert masked_latents.shape == (1, 4, FRAMES, 4, 4)
+    assert masked_latents.shape == (1, 4, FRAMES, SIZE // 8, SIZE // 8)
     assert not torch.allclose(masked_latents[:, :, 0], masked_latents[:, :, 1], atol=0.1)
 
 

@@ -220,12 +220,12 @@ SETTINGS: dict[str, Any] = {
 
 
 def first_chunk() -> InitialChunk:
-    frames = np.random.default_rng(0).integers(0, 256, (16, 64, 64, 3), dtype=np.uint8)
+    frames = np.random.default_rng(0).integers(0, 256, (16, 32, 32, 3), dtype=np.uint8)
     return InitialChunk(frames, frames)
 
 
 def generate(adapter: Any, num_frames: int = 60) -> list[np.ndarray]:
-    return list(adapter.generate(Request("a red circle", 3, num_frames, 64, 64, 10.0), first_chunk()))
+    return list(adapter.generate(Request("a red circle", 3, num_frames, 32, 32, 10.0), first_chunk()))
 
 
 def test_untrained_method_generates_the_same_video_as_opensora(tmp_path: Path) -> None:

@@ -20,6 +20,7 @@ from baselines.sparsectrl import training as sparsectrl_training
 from baselines.sparsectrl.method import SparseCtrl
 from bench.config.profile import load_profile
 from generators.api import Frames, InitialChunk, Request
+from generators.frames import resize
 from generators.mini.denoising import WEIGHTS_DIR
 from generators.mini.grammar import parse
 from generators.mini.latent_dataset import LatentDataset
@@ -148,13 +149,13 @@ def build_method(name: str, **changes: object) -> Any:
     return METHODS[name](**settings)
 
 
-def render_first_chunk(prompt: str) -> InitialChunk:
-    frames = Clip(parse(prompt), 3).render_at(np.arange(16))
+def render_first_chunk(prompt: str, size: int = 64) -> InitialChunk:
+    frames = resize(Clip(parse(prompt), 3).render_at(np.arange(16)), size, size)
     return InitialChunk(frames, frames)
 
 
 def generate_chunks(method: Any, prompt: str, start_chunk: InitialChunk, num_frames: int = 24) -> list[Frames]:
-    return list(method.generate(Request(prompt, 0, num_frames, 64, 64, 10.0), start_chunk))
+    return list(method.generate(Request(prompt, 0, num_frames, *start_chunk.frames.shape[1:3], 10.0), start_chunk))
 
 
 def distance(first: Frames, other: Frames) -> float:
@@ -174,7 +175,7 @@ def test_first_chunk_is_continued(name: str, new: int) -> None:
 def test_only_the_conditioning_frames_are_read(name: str, num_conditioning: int) -> None:
     method = build_method(name, num_inference_steps=2)
     assert method.conditioning_frames == num_conditioning
-    start_chunk = render_first_chunk(CIRCLE)
+    start_chunk = render_first_chunk(CIRCLE, size=32)
     (reference,) = generate_chunks(method, CIRCLE, start_chunk)
     for offset in (num_conditioning, num_conditioning + 1):
         frames = start_chunk.frames.copy()
@@ -186,7 +187,7 @@ def test_only_the_conditioning_frames_are_read(name: str, num_conditioning: int)
 @pytest.mark.parametrize("name", METHODS)
 def test_prompt_affects_the_video(name: str) -> None:
     method = build_method(name, num_inference_steps=2)
-    start_chunk = render_first_chunk(CIRCLE)
+    start_chunk = render_first_chunk(CIRCLE, size=32)
     circle_video, square_video = (
         np.concatenate(generate_chunks(method, prompt, start_chunk)) for prompt in (CIRCLE, SQUARE)
     )

@@ -155,9 +155,9 @@ def test_every_part_is_trained_and_exported(name: str, tmp_path: Path) -> None:
     text = str(tmp_path / name / "text_encoder")
     exact: dict[str, Any] = {"text_encoder": text, "dtype": "float32", "text_dtype": "float32"}
     adapter = build_opensora(tmp_path, exact) if name == "opensora" else build_opensora_plan(tmp_path / name, exact)
-    gray = np.full((16, 64, 64, 3), 128, np.uint8)
+    gray = np.full((16, 32, 32, 3), 128, np.uint8)
     video = np.concatenate(
-        list(adapter.generate(Request("a red circle", 0, 18, 64, 64, 10.0), InitialChunk(gray, gray)))
+        list(adapter.generate(Request("a red circle", 0, 18, 32, 32, 10.0), InitialChunk(gray, gray)))
     )
     assert video.std() > 0
 

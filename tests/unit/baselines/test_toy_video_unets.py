@@ -26,7 +26,7 @@ from generators.training import StepRandom
 from tests.support.training import run_training
 
 SHARED = "mini:text_to_video"
-QUICK: dict[str, Any] = {"height": 0, "width": 0, "num_inference_steps": 2}
+QUICK: dict[str, Any] = {"height": 0, "width": 0, "num_inference_steps": 1}
 NAMES = ["i2vgen_xl", "freenoise", "dynamicrafter_xl"]
 
 pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning")
@@ -94,9 +94,9 @@ def test_every_part_is_trained_and_exported(name: str, tmp_path: Path) -> None:
             variant="", **QUICK,
         ),
     }[name]  # fmt: skip
-    gray = np.full((2, 64, 64, 3), 128, np.uint8)
+    gray = np.full((2, 32, 32, 3), 128, np.uint8)
     video = np.concatenate(
-        list(adapter.generate(Request("a red circle", 0, 17, 64, 64, 10.0), InitialChunk(gray, gray)))
+        list(adapter.generate(Request("a red circle", 0, 17, 32, 32, 10.0), InitialChunk(gray, gray)))
     )
     assert video.std() > 0
 

@@ -99,8 +99,8 @@ def test_streaming_t2v_does_not_synchronize_per_step_or_window() -> None:
     method = StreamingT2VRefined(**mini, refiner_weights="mini:refiner", device="cuda", refiner_dtype="float16")
     with simulated_gpu() as gpu:
         stage, refiner = method._stage, method._refiner
-        refiner.canvas_height = refiner.canvas_width = 64
-        state = stage.begin(torch.zeros(16, 3, 64, 64), seed=0)
+        refiner.canvas_height = refiner.canvas_width = 32
+        state = stage.begin(torch.zeros(16, 3, 32, 32), seed=0)
 
         def stream(steps: int) -> None:
             stage.num_inference_steps = steps
@@ -108,7 +108,7 @@ def test_streaming_t2v_does_not_synchronize_per_step_or_window() -> None:
 
         def refine(steps: int) -> None:
             refiner.steps = steps
-            assert list(refiner.refine([torch.zeros(3, 64, 64)] * 2 * steps, "a red disc", 64, 64, seed=0))
+            assert list(refiner.refine([torch.zeros(3, 32, 32)] * 2 * steps, "a red disc", 32, 32, seed=0))
 
         assert count_extra_waits(gpu, stream) == Counter()
         assert sum(gpu.waits.values()) <= 3  # text and anchor

@@ -42,7 +42,7 @@ VARIANTS = {
     "concat": replace(SIZES, short_term="concat"),
     "sparse": replace(SIZES, short_term="sparse"),
 }
-REFINED = {"refined_height": 64, "refined_width": 64}
+REFINED = {"refined_height": 32, "refined_width": 32}
 METHODS = {
     "streaming_t2v": method.StreamingT2V,
     "no_apm": method.StreamingT2VNoApm,
@@ -103,26 +103,26 @@ def build(weights: Path, name: str = "streaming_t2v", **settings: Any) -> Stream
     values: dict[str, Any] = {
         "weights": str(weights / name), "base_weights": str(weights / "base"),
         "image_weights": str(weights / "image_tower"),
-        "refiner_weights": str(weights / "refiner"), "base_height": 32, "base_width": 32, "num_inference_steps": 2,
-        "refiner_steps": 2, "refiner_chunk": 10, "refiner_overlap": 4, "canvas_height": 64, "canvas_width": 64,
+        "refiner_weights": str(weights / "refiner"), "base_height": 16, "base_width": 16, "num_inference_steps": 2,
+        "refiner_steps": 2, "refiner_chunk": 10, "refiner_overlap": 4, "canvas_height": 32, "canvas_width": 32,
     }  # fmt: skip
     return METHODS[name](**(values | settings))
 
 
-def request(num_frames: int = 29, prompt: str = "a red ball", seed: int = 3, size: int = 32) -> Request:
+def request(num_frames: int = 29, prompt: str = "a red ball", seed: int = 3, size: int = 16) -> Request:
     return Request(prompt, seed, num_frames, size, size, 8.0)
 
 
-def start(size: int = 32, frames: int = 16) -> InitialChunk:
-    base = np.random.default_rng(0).integers(0, 256, (frames, 32, 32, 3), dtype=np.uint8)
-    return InitialChunk(np.repeat(np.repeat(base, size // 32, 1), size // 32, 2), base)
+def start(size: int = 16, frames: int = 16) -> InitialChunk:
+    base = np.random.default_rng(0).integers(0, 256, (frames, 16, 16, 3), dtype=np.uint8)
+    return InitialChunk(np.repeat(np.repeat(base, size // 16, 1), size // 16, 2), base)
 
 
 @pytest.mark.parametrize("name", METHODS)
 def test_frames_are_determined_by_seed_and_prompt(weights: Path, name: str) -> None:
     runner = build(weights, name)
     chunks = list(runner.generate(request(), start()))
-    assert [chunk.shape for chunk in chunks] == [(8, 32, 32, 3), (5, 32, 32, 3)]
+    assert [chunk.shape for chunk in chunks] == [(8, 16, 16, 3), (5, 16, 16, 3)]
     assert all(chunk.dtype == np.uint8 for chunk in chunks)
     frames = np.concatenate(chunks)
     assert np.array_equal(frames, np.concatenate(list(build(weights, name).generate(request(), start()))))
@@ -213,15 +213,15 @@ def _count_calls(original: Any, calls: dict[str, list[int]], name: str) -> Any:
 
 @pytest.mark.parametrize("blending", ["released", "paper", "shared_noise", "independent"])
 def test_larger_videos_are_refined_without_losing_a_frame(weights: Path, blending: str) -> None:
-    runner = build(weights, blending=blending, canvas_width=96 if blending == "released" else 64)
-    chunks = list(runner.generate(request(29, size=64), start(64)))
+    runner = build(weights, blending=blending, canvas_width=48 if blending == "released" else 32)
+    chunks = list(runner.generate(request(29, size=32), start(32)))
     assert sum(len(chunk) for chunk in chunks) == 13
-    assert {chunk.shape[1:] for chunk in chunks} == {(64, 64, 3)}
+    assert {chunk.shape[1:] for chunk in chunks} == {(32, 32, 3)}
 
 
 def generate_large(runner: StreamingT2V, seed: int = 3) -> Frames:
     """Return five new frames at the refiner's resolution."""
-    return np.concatenate(list(runner.generate(request(21, seed=seed, size=64), start(64))))
+    return np.concatenate(list(runner.generate(request(21, seed=seed, size=32), start(32))))
 
 
 @pytest.fixture(scope="module")
@@ -246,17 +246,17 @@ def test_the_enhanced_method_refines_a_video_of_any_size(weights: Path, refined_
     runner = build_refined(weights)
     assert np.array_equal(generate_large(runner), refined_video)
     small = np.concatenate(list(runner.generate(request(21), start())))
-    assert small.shape == (5, 32, 32, 3)
-    known = InitialChunk(resize(start().frames, 64, 64), start().base)
-    large = np.concatenate(list(runner.generate(request(21, size=64), known)))
-    assert np.array_equal(small, resize(large, 32, 32))
+    assert small.shape == (5, 16, 16, 3)
+    known = InitialChunk(resize(start().frames, 32, 32), start().base)
+    large = np.concatenate(list(runner.generate(request(21, size=32), known)))
+    assert np.array_equal(small, resize(large, 16, 16))
     assert not np.array_equal(small, np.concatenate(list(build(weights).generate(request(21), start()))))
 
 
 def test_larger_video_is_resized_without_a_refiner(weights: Path) -> None:
     plain = np.concatenate(list(build(weights).generate(request(), start())))
-    large = np.concatenate(list(build(weights, refiner_weights="").generate(request(size=64), start(64))))
-    assert np.array_equal(large, resize(plain, 64, 64))
+    large = np.concatenate(list(build(weights, refiner_weights="").generate(request(size=32), start(32))))
+    assert np.array_equal(large, resize(plain, 32, 32))
 
 
 @pytest.mark.parametrize("components", [(), ("vae",), ("text_encoder", "tokenizer")])
@@ -283,38 +283,38 @@ def test_refiner_guidance_scale_of_one_disables_guidance(weights: Path) -> None:
     refiner = build(weights)._refiner
     small = to_tensor(start().base)
     off, minimal = (
-        torch.cat(list(replace(refiner, guidance_scale=scale).refine(small, "a ball", 64, 64, seed=0)))
+        torch.cat(list(replace(refiner, guidance_scale=scale).refine(small, "a ball", 32, 32, seed=0)))
         for scale in (1.0, 1.0 + 1e-6)
     )
     assert torch.allclose(off, minimal, atol=1e-3)
 
 
 def test_refining_a_single_clip(weights: Path) -> None:
-    refiner = build(weights, canvas_width=96)._refiner
+    refiner = build(weights, canvas_width=48)._refiner
     small = to_tensor(start().base)
-    pieces = list(refiner.refine(small, "a ball", 64, 96, seed=0))
-    assert torch.cat(pieces).shape == (16, 3, 64, 96)
+    pieces = list(refiner.refine(small, "a ball", 32, 48, seed=0))
+    assert torch.cat(pieces).shape == (16, 3, 32, 48)
     known = to_tensor(np.repeat(np.repeat(start().base, 2, 1), 3, 2))
-    pinned = torch.cat(list(refiner.refine(small, "a ball", 64, 96, seed=0, known=known)))
+    pinned = torch.cat(list(refiner.refine(small, "a ball", 32, 48, seed=0, known=known)))
     decoded = (refiner.codec.decode(refiner.codec.encode(known)) + 1) / 2
     assert torch.allclose(pinned, decoded, atol=1e-4)
 
 
 def test_refiner_follows_prompt_changes(weights: Path) -> None:
-    refiner = build(weights, canvas_height=32, canvas_width=32)._refiner
+    refiner = build(weights, canvas_height=16, canvas_width=16)._refiner
     small = to_tensor(np.concatenate([start().base] * 2))  # chunks of 10 begin at 0, 6, 12 ...
 
     def refined(prompt: str | list[tuple[int, str]]) -> Tensor:
-        return torch.cat(list(refiner.refine(small, prompt, 32, 32, seed=0)))
+        return torch.cat(list(refiner.refine(small, prompt, 16, 16, seed=0)))
 
     plain = refined("a ball")
     assert torch.equal(plain, refined([(0, "a ball")]))
     changed = refined([(0, "a ball"), (28, "a storm")])
     assert torch.equal(plain[:12], changed[:12])
     assert not torch.equal(plain[28:], changed[28:])
-    video_request = request(32, prompt="a ball", size=64)
+    video_request = request(32, prompt="a ball", size=32)
     videos = [
-        np.concatenate(list(build(weights).generate(replace(video_request, changes=changes), start(64))))
+        np.concatenate(list(build(weights).generate(replace(video_request, changes=changes), start(32))))
         for changes in ((), (TextChange(24, "a storm"),))
     ]
     assert not np.array_equal(videos[0][-8:], videos[1][-8:])
@@ -322,7 +322,7 @@ def test_refiner_follows_prompt_changes(weights: Path) -> None:
 
 def test_only_a_larger_video_is_refined(weights: Path) -> None:
     runner = build(weights)
-    assert [runner._refined_size(request(size=size)) for size in (16, 32, 64)] == [None, None, (64, 64)]
+    assert [runner._refined_size(request(size=size)) for size in (8, 16, 32)] == [None, None, (32, 32)]
 
 
 def test_placement_round_trip() -> None:
@@ -343,7 +343,7 @@ def test_unsupported_refiner_sizes_are_rejected(weights: Path) -> None:
     with pytest.raises(ValueError, match="even at every level"):
         check_latent_size(92, 160, 4)  # 92 -> 47
     with pytest.raises(ValueError, match="do not fit"):
-        list(build(weights, canvas_height=32).generate(request(29, size=64), start(64)))
+        list(build(weights, canvas_height=16).generate(request(29, size=32), start(32)))
 
 
 @pytest.mark.parametrize(
@@ -353,8 +353,8 @@ def test_unsupported_refiner_sizes_are_rejected(weights: Path) -> None:
         (request(), start(frames=12), "has 12 frames but a window has 16"),
         (
             request(),
-            InitialChunk(start().frames, start().base[:, :16]),
-            "is 32x16 pixels but this model continues 32x32",
+            InitialChunk(start().frames, start().base[:, :8]),
+            "is 16x8 pixels but this model continues 16x16",
         ),
         (request(), InitialChunk(start().frames, start().base[:15]), "15 frames at the base resolution but 16"),
     ],
@@ -367,7 +367,7 @@ def test_invalid_first_chunks_are_rejected(
 
 
 def test_unsupported_frame_size_is_rejected(weights: Path) -> None:
-    base = np.zeros((16, 24, 32, 3), np.uint8)
+    base = np.zeros((16, 24, 16, 3), np.uint8)
     with pytest.raises(ValueError, match="multiples of 16"):
         list(build(weights, base_height=24).generate(request(), InitialChunk(base, base)))
 
@@ -399,8 +399,9 @@ def test_the_refiner_can_run_in_another_precision(weights: Path, refined_video: 
 
 
 def test_half_precision_stays_close(weights: Path) -> None:
-    exact = next(build(weights).generate(request(), start())).astype(float)
-    half = next(build(weights, dtype="bfloat16").generate(request(), start())).astype(float)
+    frames = np.random.default_rng(0).integers(0, 256, (16, 32, 32, 3), dtype=np.uint8)
+    runners = (build(weights, dtype=dtype, base_height=32, base_width=32) for dtype in ("float32", "bfloat16"))
+    exact, half = (next(r.generate(request(size=32), InitialChunk(frames, frames))).astype(float) for r in runners)
     assert 0 < np.abs(exact - half).mean() < 5  # 3.1 measured; without guidance it is 9
 
 

@@ -288,11 +288,11 @@ def test_interruption_while_saving_loses_nothing(
     assert steps == [1, 2, 3, 4]
 
 
-def test_resuming_with_different_settings_is_rejected(tmp_path: Path) -> None:
-    run(tmp_path, stop_after=1)
+def test_resuming_with_different_settings_is_rejected(tmp_path: Path, runs: Path) -> None:
+    shutil.copytree(runs / "stopped", tmp_path, dirs_exist_ok=True)
     with pytest.raises(ValueError, match="different settings \\(learning_rate, seed"):
         run(tmp_path, seed=1, learning_rate=1e-3)
-    run(tmp_path, steps=5, stop_after=2)  # the number of steps may change
+    run(tmp_path, steps=5, stop_after=3)  # the number of steps may change
 
 
 @pytest.mark.parametrize("state", ["stopped", "whole"])
