@@ -31,7 +31,8 @@ NUMBER = re.compile(
 )
 
 COMMAND = re.compile(
-    r"\\([A-Za-z]++)\*?+\s*+(?:\([lr]+\))?+((?:\[[^\]]*\]|\{[^{}]*\})*+)(?!\{)"
+    # An atomic group, because Python before 3.11.5 matches possessive quantifiers on groups wrongly.
+    r"\\(?>([A-Za-z]+)\*?\s*(?:\([lr]+\))?((?:\[[^\]]*\]|\{[^{}]*\})*))(?!\{)"
     r"|(?<![\w}\]*])\{([^{}]*)\}"
 )
 """Matches a LaTeX command whose arguments contain no braces, or an innermost brace group without a command."""
