@@ -78,6 +78,11 @@ def _isolate_user_cache(config: pytest.Config) -> None:
     config.stash[BENCHMARK_CACHE] = Path(folder.name, "longvideo-bench")
 
 
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Run the slow tests of the manual first. At the end, they would keep one worker busy while the others wait."""
+    items.sort(key=lambda item: item.path.parent != TESTS / "unit" / "repository")
+
+
 def pytest_unconfigure() -> None:
     """Undo `gc.freeze()`. Otherwise libraries warn at exit about objects that were never collected."""
     gc.unfreeze()

@@ -18,7 +18,7 @@ from bench.config.catalog import find_plugins
 from bench.planning.grid import plan, run_info
 from bench.planning.task import find_pending_work
 from bench.config.profile import load_profile
-from bench.store.records import Record, StoredScore
+from bench.store.records import Record, StoredScore, _serialize
 from bench.config.settings import score_settings
 from bench.store.store import Store
 
@@ -41,11 +41,11 @@ if phase == "fill":
         record = Record(cell.key, cell.method, "t", cell.prompt, cell.seed, "ok", "", "s", 240, 64, 64, 10.0,
                         video_sha256="0" * 64, video_bytes=4, scores=scores)
         path = store.record_path(record)
-        if template := templates.get((cell.method, cell.prompt.id)):
-            path.write_text(json.dumps(template | {"key": cell.key, "seed": cell.seed}))
+        if template := templates.get(kind := (cell.method, cell.prompt.id)):
+            path.write_text(_serialize(template | {"key": cell.key, "seed": cell.seed}))
         else:
             store.save(record)
-            templates[cell.method, cell.prompt.id] = json.loads(path.read_text())
+            templates[kind] = {k: v for k, v in json.loads(path.read_text()).items() if k != "checksum"}
         path.with_suffix(".mkv").write_bytes(b"mkv.")
 left = find_pending_work(spec, catalog, store).tasks if phase != "plan" else None
 print(json.dumps({
