@@ -108,7 +108,9 @@ def test_program_is_loaded_once_and_exits_with_the_method(tmp_path: Path) -> Non
     assert first[0].times.loading_seconds >= 0.5
     assert second[0].times.loading_seconds is None
     assert not any(chunk.times.cold for chunk in first)
-    assert all(chunk.times.seconds >= 0.01 for chunk in third)
+    # The program sleeps 0.02 s per chunk. A busy machine may read two messages at once, so only the sum has that bound.
+    assert all(chunk.times.seconds > 0 for chunk in third)
+    assert sum(chunk.times.seconds for chunk in third) >= 0.06
     assert not (tmp_path / "bye").exists()
     del method
     assert (tmp_path / "bye").exists()
