@@ -122,8 +122,8 @@ def score_stagnation(statistics: Arrays, threshold: float, video: VideoFacts) ->
 def measure_similarity(statistics: Arrays, fps: float) -> Curve:
     """Return, for each sample, the similarity (at most 1) within the segment that starts or ends at that sample.
 
-    A segment's similarity is 1 minus the geometric mean of two changes. The layout changes more when the camera moves
-    or the water ripples. The colors of a few tiles change more when a subject moves in a fixed shot.
+    A segment's similarity is 1 minus the geometric mean of the layout change and the local color change. Rippling
+    water changes the layout, but hardly the colors. A subject that moves in a fixed shot changes the colors strongly.
 
     Of the two segments, the higher similarity counts, so a stagnant segment is recognized from its first sample to its
     last. For the last samples, the last segment takes the place of the one that would start there.
