@@ -1,18 +1,34 @@
-"""Run the garbage collector less often, and not at all during bulk loads."""
+"""Spend less time on freeing memory: collect garbage less often, and reuse freed blocks."""
 
 from __future__ import annotations
 
+import ctypes
 import gc
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 NEW_OBJECTS_PER_COLLECTION = 50_000
 """Python's default is 700, at which collections take a quarter of the time of importing pandas or PyTorch."""
 
+REUSED_BYTES = 2**30
+"""Size up to which freed memory stays with the process."""
+
 
 def collect_less_often() -> None:
     """Raise the collector's threshold. Only the benchmark's own processes call this, never its Python interface."""
     gc.set_threshold(NEW_OBJECTS_PER_COLLECTION)
+
+
+def keep_freed_memory() -> None:
+    """Make glibc keep freed memory for the next array, instead of returning it to the kernel, which has to clear it.
+
+    Like `collect_less_often`, this is only for the benchmark's own processes.
+    """
+    if sys.platform == "linux" and hasattr(library := ctypes.CDLL(None), "mallopt"):
+        trim_threshold, mmap_threshold = -1, -3  # as in malloc.h
+        for parameter in (trim_threshold, mmap_threshold):
+            library.mallopt(parameter, REUSED_BYTES)
 
 
 @contextmanager

@@ -13,7 +13,7 @@ from pathlib import Path
 import click
 
 from bench._system.console import print_stderr
-from bench._system.garbage_collection import collect_less_often
+from bench._system.garbage_collection import collect_less_often, keep_freed_memory
 from bench.cli import audit, breaks, check, compare, doctor, fetch, judge, report, run, score, validate, verify
 from bench.cli import list as list_
 from bench.cli.help import CommandGroup
@@ -70,6 +70,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     prefer_our_packages()
     stop_busy_waiting()
     collect_less_often()
+    keep_freed_memory()
     words = _strip_comment(sys.argv[1:] if arguments is None else arguments)
     try:
         require_supported_platform()

@@ -206,22 +206,18 @@ def measure_exposure(frames: Frames) -> list[tuple[float, ...]]:
 
 
 def _measure_frame_exposure(frame: NDArray[np.uint8]) -> tuple[float, ...]:
-    import cv2
-
-    saturation = np.empty(frame.shape[:2], np.float32)
     rows = max(1, STRIP_PIXELS // frame.shape[1])
-    strips = [slice(top, top + rows) for top in range(0, len(frame), rows)]
-    totals = np.sum([_sum_strip(frame[strip], saturation[strip]) for strip in strips], axis=0)
-    sums, squares, squared_differences, clipped = np.split(totals, [3, 6, 9])
-    count = saturation.size
+    totals, saturations = zip(*(_sum_strip(frame[top : top + rows]) for top in range(0, len(frame), rows)), strict=True)
+    sums, squares, squared_differences, clipped = np.split(np.sum(totals, axis=0), [3, 6, 9])
+    count = frame[..., 0].size
     luma = float(np.dot(LUMA_WEIGHTS, sums * (1 / count)))
     high, low = (clipped / count).tolist()
     contrast = _compute_luma_deviation(sums, squares, squared_differences, count)
-    return luma / 255, cv2.mean(saturation)[0], high, low, contrast / 255
+    return luma / 255, sum(saturations) * (1 / count), high, low, contrast / 255
 
 
-def _sum_strip(strip: NDArray[np.uint8], saturation: NDArray[np.float32]) -> list[int]:
-    """Fill `saturation`, and return the sums that `_measure_frame_exposure` names."""
+def _sum_strip(strip: NDArray[np.uint8]) -> tuple[list[int], float]:
+    """Return the integer sums that `_measure_frame_exposure` names, and the sum of the saturation."""
     import cv2
 
     planes = list(np.empty((3, *strip.shape[:2]), np.uint8))
@@ -229,14 +225,15 @@ def _sum_strip(strip: NDArray[np.uint8], saturation: NDArray[np.float32]) -> lis
     red, green, blue = planes
     largest = np.maximum(np.maximum(red, green), blue)
     chroma = largest - np.minimum(np.minimum(red, green), blue)
-    cv2.divide(chroma, cv2.max(largest, 1), dst=saturation, dtype=cv2.CV_32F)  # 0 / 1 for a black pixel
-    return [
+    saturation = np.divide(chroma, cv2.max(largest, 1), dtype=np.float32)  # 0 / 1 for a black pixel
+    totals = [
         *(round(cv2.sumElems(plane)[0]) for plane in planes),
         *(round(cv2.norm(plane, cv2.NORM_L2SQR)) for plane in planes),
         *(round(cv2.norm(first, second, cv2.NORM_L2SQR)) for first, second in combinations(planes, 2)),
         int(np.count_nonzero(largest >= CLIPPED_HIGH)),
         int(np.count_nonzero(largest <= CLIPPED_LOW)),
     ]
+    return totals, cv2.sumElems(saturation)[0]
 
 
 def _compute_luma_deviation(
@@ -285,8 +282,9 @@ def measure_edge_width(levels: NDArray[np.float32]) -> float:
     """
     import cv2
 
-    gradient = np.square(np.diff(levels, axis=0)).sum() + np.square(np.diff(levels, axis=1)).sum()
-    curvature = np.square(cv2.Laplacian(levels, cv2.CV_32F)).sum()
+    neighbors = ((levels[1:], levels[:-1]), (levels[:, 1:], levels[:, :-1]))
+    gradient = sum(cv2.norm(first, second, cv2.NORM_L2SQR) for first, second in neighbors if first.size)
+    curvature = cv2.norm(cv2.Laplacian(levels, cv2.CV_32F), cv2.NORM_L2SQR)
     return float(np.sqrt((gradient + levels.size) / (curvature + levels.size)))
 
 
@@ -308,8 +306,9 @@ def estimate_noise(levels: NDArray[np.float32]) -> float:
         return 0.0
     residual = cv2.filter2D(levels, cv2.CV_32F, NOISE_MASK, borderType=cv2.BORDER_REFLECT)
     height, width = (side // NOISE_BLOCK for side in residual.shape)
-    cropped = np.abs(residual[: height * NOISE_BLOCK, : width * NOISE_BLOCK])
-    blocks = cv2.resize(cropped, (width, height), interpolation=cv2.INTER_AREA)
+    bands = np.abs(residual, out=residual)[: height * NOISE_BLOCK].reshape(height, NOISE_BLOCK, -1)
+    weights = np.full(NOISE_BLOCK, 1 / NOISE_BLOCK, np.float32)
+    blocks = (weights @ bands)[:, : width * NOISE_BLOCK].reshape(-1, NOISE_BLOCK) @ weights
     return float(np.quantile(blocks, NOISE_QUANTILE) * np.sqrt(np.pi / 2) / np.linalg.norm(NOISE_MASK))
 
 
