@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import lru_cache
 from importlib.metadata import EntryPoint, EntryPoints, entry_points
 from pathlib import Path
@@ -72,14 +72,16 @@ RESERVED_METRICS = frozenset({"clip", "mawe", "scuts", "seams", "stillness"})
 def find_entry_points(group: str) -> EntryPoints:
     """Return the entry points that installed packages register in `group`."""
     folders = tuple((folder, _read_modification_time(folder)) for folder in sys.path)
-    return _scan_entry_points(folders).select(group=group)
+    return _scan_entry_points(folders)(group=group)
 
 
 @lru_cache(maxsize=1)
-def _scan_entry_points(folders: tuple[tuple[str, int], ...]) -> EntryPoints:
-    """Read the metadata of all packages. `folders` is only the cache key: installing a package changes its folder."""
-    found = entry_points()
-    return EntryPoints(entry for group in found.groups for entry in found.select(group=group))
+def _scan_entry_points(folders: tuple[tuple[str, int], ...]) -> Callable[..., EntryPoints]:
+    """Read the metadata of all packages, and return a function that selects from their entry points.
+
+    `folders` is only the cache key: installing a package changes its folder.
+    """
+    return entry_points().select
 
 
 def _read_modification_time(folder: str) -> int:

@@ -206,18 +206,22 @@ def measure_exposure(frames: Frames) -> list[tuple[float, ...]]:
 
 
 def _measure_frame_exposure(frame: NDArray[np.uint8]) -> tuple[float, ...]:
+    import cv2
+
+    saturation = np.empty(frame.shape[:2], np.float32)
     rows = max(1, STRIP_PIXELS // frame.shape[1])
-    totals, saturations = zip(*(_sum_strip(frame[top : top + rows]) for top in range(0, len(frame), rows)), strict=True)
-    sums, squares, squared_differences, clipped = np.split(np.sum(totals, axis=0), [3, 6, 9])
-    count = frame[..., 0].size
+    strips = [slice(top, top + rows) for top in range(0, len(frame), rows)]
+    totals = np.sum([_sum_strip(frame[strip], saturation[strip]) for strip in strips], axis=0)
+    sums, squares, squared_differences, clipped = np.split(totals, [3, 6, 9])
+    count = saturation.size
     luma = float(np.dot(LUMA_WEIGHTS, sums * (1 / count)))
     high, low = (clipped / count).tolist()
     contrast = _compute_luma_deviation(sums, squares, squared_differences, count)
-    return luma / 255, sum(saturations) * (1 / count), high, low, contrast / 255
+    return luma / 255, cv2.mean(saturation)[0], high, low, contrast / 255
 
 
-def _sum_strip(strip: NDArray[np.uint8]) -> tuple[list[int], float]:
-    """Return the integer sums that `_measure_frame_exposure` names, and the sum of the saturation."""
+def _sum_strip(strip: NDArray[np.uint8], saturation: NDArray[np.float32]) -> list[int]:
+    """Fill `saturation`, and return the sums that `_measure_frame_exposure` names."""
     import cv2
 
     planes = list(np.empty((3, *strip.shape[:2]), np.uint8))
@@ -225,15 +229,14 @@ def _sum_strip(strip: NDArray[np.uint8]) -> tuple[list[int], float]:
     red, green, blue = planes
     largest = np.maximum(np.maximum(red, green), blue)
     chroma = largest - np.minimum(np.minimum(red, green), blue)
-    saturation = np.divide(chroma, cv2.max(largest, 1), dtype=np.float32)  # 0 / 1 for a black pixel
-    totals = [
+    np.divide(chroma, cv2.max(largest, 1), out=saturation, dtype=np.float32)  # 0 / 1 for a black pixel
+    return [
         *(round(cv2.sumElems(plane)[0]) for plane in planes),
         *(round(cv2.norm(plane, cv2.NORM_L2SQR)) for plane in planes),
         *(round(cv2.norm(first, second, cv2.NORM_L2SQR)) for first, second in combinations(planes, 2)),
         int(np.count_nonzero(largest >= CLIPPED_HIGH)),
         int(np.count_nonzero(largest <= CLIPPED_LOW)),
     ]
-    return totals, cv2.sumElems(saturation)[0]
 
 
 def _compute_luma_deviation(

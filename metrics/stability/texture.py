@@ -61,8 +61,10 @@ def select_damage_strengths(features: NDArray[np.float16]) -> NDArray[np.float64
 def _convolve(
     inputs: NDArray[np.float32], weight: NDArray[np.float32], bias: NDArray[np.float32], stride: int
 ) -> NDArray[np.float32]:
-    padded = np.pad(inputs, ((1, 1), (1, 1), (0, 0)))
+    padded = np.zeros((inputs.shape[0] + 2, inputs.shape[1] + 2, inputs.shape[2]), np.float32)  # faster than np.pad
+    padded[1:-1, 1:-1] = inputs
     patches = sliding_window_view(padded, weight.shape[:3])[::stride, ::stride, 0]
     rows, columns = patches.shape[:2]
-    outputs = patches.reshape(rows * columns, -1) @ weight.reshape(-1, len(bias)) + bias
-    return np.asarray(np.maximum(outputs, 0).reshape(rows, columns, -1))
+    outputs = patches.reshape(rows * columns, -1) @ weight.reshape(-1, len(bias))
+    outputs += bias
+    return np.asarray(np.maximum(outputs, 0, out=outputs).reshape(rows, columns, -1))

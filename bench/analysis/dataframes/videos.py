@@ -49,13 +49,9 @@ def build_videos_table(sources: Sources) -> pd.DataFrame:
     present = {name for record in sources.records for name in record.extra}
     order = column_order([sources.info.columns, *(tuple(record.extra) for record in sources.records)])
     extra = [EXTRA_PREFIX + name for name in order if name in present]
-    table = pd.DataFrame(
-        [_video_row(record, *sources.places[record.key]) for record in sources.records], columns=[*TYPES, *extra]
-    )
-    typed = table.astype({**TYPES, "seed": seed_type(table["seed"]), **dict.fromkeys(extra, "str")})
-    for name in extra:  # pandas 2 converts missing values to the string "nan"
-        typed[name] = typed[name].mask(table[name].isna())
-    return typed
+    rows = [_video_row(record, *sources.places[record.key]) for record in sources.records]
+    types = {**TYPES, "seed": seed_type(row["seed"] for row in rows), **dict.fromkeys(extra, "str")}
+    return pd.DataFrame({name: pd.Series([row.get(name) for row in rows], dtype=types[name]) for name in types})
 
 
 def seed_type(seeds: Iterable[int]) -> Literal["int64", "uint64"]:

@@ -55,23 +55,25 @@ def fit_strengths(won: Array) -> Array:
     """Return the maximum a posteriori strength of each model, centered at 0.
 
     Args:
-        won: [models, models] The entry (i, j) counts the wins of model i over model j.
+        won: [..., models, models] The entry (i, j) counts the wins of model i over model j. Each matrix is fitted
+            separately.
 
     Source: Bradley and Terry (1952), Rank analysis of incomplete block designs, Biometrika 39: the odds of i against j
     are e^(s_i - s_j). Ties count half for both. A Gaussian prior of precision `PRIOR` ensures that the maximum exists,
     and Newton's method finds it because the log-likelihood is concave.
     """
-    games = won + won.T
-    s = np.zeros(len(won))
+    games = won + np.swapaxes(won, -1, -2)
+    s = np.zeros(won.shape[:-1])
     for _ in range(FIT_STEPS):
-        win_probability = 1 / (1 + np.exp(s[None, :] - s[:, None]))
-        gradient = won.sum(axis=1) - (games * win_probability).sum(axis=1) - PRIOR * s
+        win_probability = 1 / (1 + np.exp(s[..., None, :] - s[..., None]))
+        gradient = won.sum(axis=-1) - (games * win_probability).sum(axis=-1) - PRIOR * s
         weight = games * win_probability * (1 - win_probability)
-        step = np.linalg.solve(np.diag(weight.sum(axis=1) + PRIOR) - weight, gradient)
+        curvature = np.eye(s.shape[-1]) * (weight.sum(axis=-1, keepdims=True) + PRIOR) - weight
+        step = np.linalg.solve(curvature, gradient[..., None])[..., 0]
         s += step
         if np.abs(step).max(initial=0.0) < 1e-10:
             break
-    return s - float(s.mean())
+    return np.asarray(s - s.mean(axis=-1, keepdims=True))
 
 
 def estimate_strengths(by_prompt: Mapping[str, Wins], *, seed: int = 0) -> dict[str, Strength]:
@@ -84,7 +86,7 @@ def estimate_strengths(by_prompt: Mapping[str, Wins], *, seed: int = 0) -> dict[
     models = sorted({model for wins in by_prompt.values() for pair in wins for model in pair})
     won = np.array([[[wins.get((a, b), 0.0) for b in models] for a in models] for wins in by_prompt.values()])
     resamples = np.random.default_rng(seed).integers(0, len(won), size=(STRENGTH_RESAMPLES, len(won)))
-    replicates = [fit_strengths(won[resample].sum(axis=0)) for resample in resamples]
+    replicates = fit_strengths(np.array([won[resample].sum(axis=0) for resample in resamples]))
     lows, highs = np.quantile(replicates, [(1 - LEVEL) / 2, (1 + LEVEL) / 2], axis=0).tolist()
     values = fit_strengths(won.sum(axis=0)).tolist()
     games = won.sum(axis=(0, 1)) + won.sum(axis=(0, 2))

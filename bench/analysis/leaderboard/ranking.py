@@ -76,11 +76,14 @@ def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.Da
     order = sorted(means, key=lambda pair: -sign * pair[1])
     leads: dict[tuple[str, str], float] = {}
     beats: dict[str, list[str]] = {}
-    for test in comparisons[comparisons["metric"] == column.name].itertuples():
-        lead = sign * test.difference
-        leads |= {(test.first, test.second): lead, (test.second, test.first): -lead}
-        if test.p_holm < SIGNIFICANCE_LEVEL:
-            winner, loser = (test.first, test.second) if lead > 0 else (test.second, test.first)
+    tests = (comparisons[name].tolist() for name in ("metric", "first", "second", "difference", "p_holm"))
+    for metric, first, second, difference, p_holm in zip(*tests, strict=True):
+        if metric != column.name:
+            continue
+        lead = sign * difference
+        leads |= {(first, second): lead, (second, first): -lead}
+        if p_holm < SIGNIFICANCE_LEVEL:
+            winner, loser = (first, second) if lead > 0 else (second, first)
             beats.setdefault(winner, []).append(loser)
     best = [method for method, mean in order if is_same_mean(mean, order[0][1])]
     others = [method for method, _ in order[len(best) :]]

@@ -172,7 +172,7 @@ def join_video_columns(results: Results, rows: pd.DataFrame, columns: Sequence[s
     """Join `rows` with `Results.videos` and select `columns`. `rows["video"]` holds positions in `Results.videos`."""
     videos = results.videos.drop(columns="video").rename(columns=VIDEO_COLUMN_NAMES)
     indexed = rows.drop(columns="prompt", errors="ignore").rename(columns={"video": "at"}).astype({"at": int})
-    return indexed.join(videos[videos.columns.difference(indexed.columns)], on="at")[[*columns]]
+    return indexed.join(videos[[name for name in columns if name not in indexed]], on="at")[[*columns]]
 
 
 def tabulate_cuts(results: Results) -> pd.DataFrame:

@@ -15,7 +15,6 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from functools import partial
 from itertools import accumulate
 from typing import TYPE_CHECKING, Any
 
@@ -168,11 +167,13 @@ def group_curves(report: Report, rows: pd.DataFrame) -> dict[str, ModelCurves]:
     """Return summary rows by metric and model, with Table 1's metrics first. PSNR of identical videos is masked."""
     curves: dict[str, dict[str, pd.DataFrame]] = {}
     units = {metric.name: metric.unit for metric in report.info.metrics}  # Includes metrics that the table hides.
-    for (metric, method), line in rows.groupby(["metric", "method"], observed=True):
-        unit = units.get(metric, "")
-        numbers = line[["mean", "low", "high"]]
-        masked = numbers.mask(numbers.map(partial(is_identical, unit=unit)))
-        curves.setdefault(metric, {})[method] = line.assign(**masked)
+    row_units = [units.get(metric, "") for metric in rows["metric"].tolist()]
+    masked = {
+        name: rows[name].mask(np.fromiter(map(is_identical, rows[name], row_units), bool))
+        for name in ("mean", "low", "high")
+    }
+    for (metric, method), line in rows.assign(**masked).groupby(["metric", "method"], observed=True):
+        curves.setdefault(metric, {})[method] = line
     return {name: curves[name] for name in sorted(curves, key=lambda name: name not in TABLE_1)}
 
 
