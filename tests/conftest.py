@@ -9,11 +9,9 @@ be in the repository or if an external folder of golden data exists.
 
 from __future__ import annotations
 
-import ctypes
 import gc
 import os
 import signal
-import sys
 import tempfile
 from pathlib import Path
 
@@ -21,9 +19,16 @@ import hypothesis  # must precede `gc.freeze()`: on import it looks up referrers
 import pytest
 from hypothesis.internal.conjecture import providers
 
+from bench._system.garbage_collection import collect_less_often, keep_freed_memory
+from bench._system.resources import available_memory, count_usable_cores
+
 TESTS = Path(__file__).resolve().parent
 REPOSITORY = TESTS.parent
 SHARED_DATA = REPOSITORY.parent / "shared"
+
+BYTES_PER_WORKER = 3 * 10**9
+MAX_WORKERS = 8
+"""Each worker imports all tests, so more workers would gain little."""
 
 BENCHMARK_CACHE = pytest.StashKey[Path]()
 """The benchmark's folder in the isolated cache, where `fetch degradation` writes its marker."""
@@ -43,8 +48,8 @@ def pytest_configure(config: pytest.Config) -> None:
 
     Subprocesses would inherit the ignored signal, and some tests interrupt their subprocesses.
     """
-    gc.set_threshold(50_000)  # as `bench._system.garbage_collection.collect_less_often`, but before the imports
-    _keep_freed_memory()
+    collect_less_often()
+    keep_freed_memory()
     _isolate_user_cache(config)
     os.fsync = lambda descriptor: None  # No test survives a power failure. Subprocesses still make the real call.
     os.environ["HF_HUB_OFFLINE"] = "1"  # A command sets this too late when a test calls it in this process.
@@ -52,12 +57,10 @@ def pytest_configure(config: pytest.Config) -> None:
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
-def _keep_freed_memory() -> None:
-    """Configure glibc as in a worker; see `ALLOCATOR_VARIABLES`. Subprocesses keep the default."""
-    if sys.platform == "linux" and hasattr(library := ctypes.CDLL(None), "mallopt"):
-        trim_threshold, mmap_threshold = -1, -3  # as in malloc.h
-        for parameter in (trim_threshold, mmap_threshold):
-            library.mallopt(parameter, 2**30)
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_auto_num_workers() -> int:
+    """Start one worker more than there are cores, because many tests wait for other processes."""
+    return max(1, min(count_usable_cores() + 1, available_memory() // BYTES_PER_WORKER, MAX_WORKERS))
 
 
 def _isolate_user_cache(config: pytest.Config) -> None:

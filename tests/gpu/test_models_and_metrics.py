@@ -86,8 +86,9 @@ def test_diffusers_preset_generates_on_a_gpu(name: str, tmp_path: Path, monkeypa
     assert video.std() > 0
 
 
-def test_metrics_agree_between_gpu_and_cpu(tmp_path: Path) -> None:
+def test_metrics_agree_between_gpu_and_cpu(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Score all metrics together, so that shared features are computed only once."""
+    monkeypatch.setattr("metrics.features.musiq.LONG_SIDES", (56, 96))
     torch.manual_seed(0)
     torch.save(AmtS().state_dict(), tmp_path / "amt-s.pth")
     metrics = {**small_metrics(tmp_path), "motion_smoothness": MotionSmoothness(str(tmp_path / "amt-s.pth"))}

@@ -112,6 +112,7 @@ def patch_small_metric_models(patch: pytest.MonkeyPatch) -> None:
     for name in ("ViT-B-32-quickgelu", "ViT-L-14-quickgelu"):
         patch.setitem(open_clip.factory._MODEL_CONFIGS, name, {**CLIP_CONFIG, "vision_cfg": VISION, "text_cfg": TEXT})
     patch.setattr(musiq, "Musiq", SmallMusiq)
+    patch.setattr(musiq, "LONG_SIDES", (56, 96))
     patch.setattr(viclip, "ViClipConfig", SmallSizes)
     patch.setattr("torchvision.models.optical_flow.raft_large", lambda weights: build_raft(RAFT_MINI))
 

@@ -77,6 +77,7 @@ def test_repeating_the_command_generates_no_video(sample: Path) -> None:
     assert "2 videos to generate" in bench(*COMMANDS["run"], "--dry-run", "--redo", "all").output
 
 
+@pytest.mark.usefixtures("blank_figures")
 def test_scores_open_with_their_original_numbers(sample: Path) -> None:
     before = sorted(path.name for path in (sample / "scores").iterdir())
     then = json.loads((sample / "scores.json").read_text())

@@ -375,13 +375,13 @@ def test_a_bundle_contains_only_the_files_of_this_report(store: Store, tmp_path:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("damage", ["{", "{}", '{"files": 3}'])
-def test_a_corrupt_file_list_is_rewritten(store: Store, damage: str) -> None:
+def test_a_corrupt_file_list_is_rewritten(store: Store) -> None:
     listing = write_report(store).parent / FILE_LIST
     before = listing.read_text()
-    listing.write_text(damage)
-    write_report(store)
-    assert listing.read_text() == before
+    for damage in ("{", "{}", '{"files": 3}'):
+        listing.write_text(damage)
+        write_report(store)
+        assert listing.read_text() == before, damage
 
 
 @pytest.fixture

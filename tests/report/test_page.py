@@ -128,6 +128,7 @@ def test_the_report_is_reproducible_and_changes_no_other_file(store: Store, repo
     assert snapshot(store.path) == before
 
 
+@pytest.mark.usefixtures("blank_figures")
 def test_a_corrupt_video_loses_only_its_preview(store: Store, report: Path, tmp_path: Path) -> None:
     copy = Store(tmp_path / "copy")
     shutil.copytree(store.path, copy.path, ignore=shutil.ignore_patterns("report"))

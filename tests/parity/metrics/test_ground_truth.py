@@ -82,9 +82,9 @@ def test_freezing_is_seen_by_stillness_and_not_by_the_warp_error():
 
 
 def test_warp_error_increases_with_flicker():
-    errors = [
-        row["value"] for row in sweep_severities(METRICS, 2, kinds=("flicker",)) if row["reading"] == "warp_error"
-    ]
+    rows = sweep_severities({"mawe": METRICS["mawe"]}, 2, kinds=("flicker",))
+    errors = [row["value"] for row in rows if row["reading"] == "warp_error"]
+    assert errors[0] < errors[-1]
     assert errors == sorted(errors)
 
 

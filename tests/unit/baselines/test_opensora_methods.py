@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import subprocess
 import sys
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -133,6 +134,11 @@ def run(method: Any, request: Request, start_chunk: InitialChunk) -> list[np.nda
     return chunks
 
 
+@cache
+def default_video(build: Any, folder: Path, text: Path) -> np.ndarray:
+    return np.concatenate(run(build(folder, text), make_request(num_frames=20), first_chunk()))
+
+
 def assert_contract(method: Any, second: Any, chunk_lengths: list[int]) -> None:
     chunks = run(method, make_request(), first_chunk())
     assert [len(chunk) for chunk in chunks] == chunk_lengths
@@ -194,7 +200,7 @@ def test_opensora_repeats_the_first_frame_once(monkeypatch: pytest.MonkeyPatch) 
     ],
 )  # fmt: skip
 def test_opensora_settings_change_the_video(opensora_folder: Path, text_folder: Path, change: dict[str, Any]) -> None:
-    reference = np.concatenate(run(opensora(opensora_folder, text_folder), make_request(num_frames=20), first_chunk()))
+    reference = default_video(opensora, opensora_folder, text_folder)
     changed = run(opensora(opensora_folder, text_folder, **change), make_request(num_frames=20), first_chunk())
     assert (reference != np.concatenate(changed)).any()
 
@@ -207,7 +213,7 @@ def test_opensora_settings_change_the_video(opensora_folder: Path, text_folder: 
     ],
 )  # fmt: skip
 def test_opensora_plan_settings_change_the_video(plan_folder: Path, text_folder: Path, change: dict[str, Any]) -> None:
-    reference = np.concatenate(run(opensora_plan(plan_folder, text_folder), make_request(num_frames=20), first_chunk()))
+    reference = default_video(opensora_plan, plan_folder, text_folder)
     changed = run(opensora_plan(plan_folder, text_folder, **change), make_request(num_frames=20), first_chunk())
     assert (reference != np.concatenate(changed)).any()
 

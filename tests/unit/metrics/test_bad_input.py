@@ -29,7 +29,9 @@ SCORED_FRAME_BY_FRAME = {"clip", "aesthetic_quality", "imaging_quality", "appear
 
 @pytest.fixture(scope="module")
 def metrics(tmp_path_factory):
-    return small_metrics(tmp_path_factory.mktemp("judges"))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("metrics.features.musiq.LONG_SIDES", (56, 96))  # MUSIQ would take most of the time.
+        yield small_metrics(tmp_path_factory.mktemp("judges"))
 
 
 def make_moving_frames(num_frames, side=64):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterator
 from dataclasses import fields, replace
 from pathlib import Path
 from typing import Any
@@ -19,7 +20,7 @@ from transformers import CLIPTextConfig, CLIPTextModel, CLIPTokenizer, CLIPVisio
 from generators.api import Frames, InitialChunk, Request, TextChange
 from generators.checkpoints import CheckpointError
 from generators.frames import resize, to_frames, to_tensor
-from generators.streaming_t2v import method
+from generators.streaming_t2v import loading, method
 from generators.streaming_t2v.ablations import network_class
 from generators.streaming_t2v.method import StreamingT2V, StreamingT2VNoApm, StreamingT2VRefined
 from generators.streaming_t2v.network import NetworkConfig
@@ -97,6 +98,21 @@ def weights(tmp_path_factory: pytest.TempPathFactory) -> Path:
     )  # fmt: skip
     perturb_parameters(refiner).save_pretrained(root / "refiner" / "unet")  # type: ignore[operator]
     return root
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _shared_networks() -> Iterator[None]:
+    """Load each streaming network once per precision. tests/contract checks that new instances give the same video."""
+    load, networks = loading.load_streaming_network, {}
+
+    def load_once(folder: Path, settings: StreamingT2V, folders: list[Path]) -> Any:
+        if (folder, settings.dtype) not in networks:
+            networks[folder, settings.dtype] = load(folder, settings, folders)
+        return networks[folder, settings.dtype]
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(loading, "load_streaming_network", load_once)
+        yield
 
 
 def build(weights: Path, name: str = "streaming_t2v", **settings: Any) -> StreamingT2V:
@@ -197,8 +213,9 @@ def test_without_guidance_there_is_one_branch(weights: Path) -> None:
     plain, near = (build(weights, guidance_scale=scale)._stage for scale in (1.0, 1.000001))
     initial_state = plain.begin(to_tensor(start().base), 0)
     sizes: list[int] = []
-    plain.network.register_forward_hook(lambda module, inputs, output: sizes.append(len(output)))
-    one, two = (next(stage.stream("a ball", initial_state, 8)).frames for stage in (plain, near))
+    with plain.network.register_forward_hook(lambda module, inputs, output: sizes.append(len(output))):
+        one = next(plain.stream("a ball", initial_state, 8)).frames
+    two = next(near.stream("a ball", initial_state, 8)).frames
     assert set(sizes) == {1}
     assert torch.allclose(one, two, atol=1e-3)
 
@@ -213,7 +230,8 @@ def _count_calls(original: Any, calls: dict[str, list[int]], name: str) -> Any:
 
 @pytest.mark.parametrize("blending", ["released", "paper", "shared_noise", "independent"])
 def test_larger_videos_are_refined_without_losing_a_frame(weights: Path, blending: str) -> None:
-    runner = build(weights, blending=blending, canvas_width=48 if blending == "released" else 32)
+    width = 48 if blending == "released" else 32
+    runner = build(weights, blending=blending, canvas_width=width, num_inference_steps=1, refiner_steps=1)
     chunks = list(runner.generate(request(29, size=32), start(32)))
     assert sum(len(chunk) for chunk in chunks) == 13
     assert {chunk.shape[1:] for chunk in chunks} == {(32, 32, 3)}
@@ -313,8 +331,9 @@ def test_refiner_follows_prompt_changes(weights: Path) -> None:
     assert torch.equal(plain[:12], changed[:12])
     assert not torch.equal(plain[28:], changed[28:])
     video_request = request(32, prompt="a ball", size=32)
+    runner = build(weights, num_inference_steps=1, refiner_steps=1)
     videos = [
-        np.concatenate(list(build(weights).generate(replace(video_request, changes=changes), start(32))))
+        np.concatenate(list(runner.generate(replace(video_request, changes=changes), start(32))))
         for changes in ((), (TextChange(24, "a storm"),))
     ]
     assert not np.array_equal(videos[0][-8:], videos[1][-8:])

@@ -111,10 +111,8 @@ def test_siglip2_gets_its_prompts_in_lowercase(siglip, tmp_path):
     assert ClipScore(model=str(siglip)).resolved() == {"preprocess": "own"}
 
 
-def test_score_reports_truncation_and_the_report_has_curves(
-    siglip, tmp_path, capfd, caplog, monkeypatch, blank_figures
-):
-    monkeypatch.setattr(logging.getLogger("transformers"), "propagate", True)
+def test_score_reports_truncation_and_the_report_has_curves(siglip, tmp_path, capfd, monkeypatch, blank_figures):
+    monkeypatch.setattr(logging.getLogger("transformers"), "handlers", [logging.StreamHandler()])
     folder = shutil.copytree(siglip, tmp_path / "model")
     write_clip(tmp_path / "a.mp4", frames(48), 8)
     options = ["--metrics", "clip", "--set", f"metrics.clip.model={folder}", "--out", str(tmp_path / "out")]
@@ -123,7 +121,7 @@ def test_score_reports_truncation_and_the_report_has_curves(
     )
     assert code == 0
     assert f"clip: 1 prompt was truncated to {LENGTH} tokens" in printed
-    assert "indexing errors" not in printed + caplog.text
+    assert "indexing errors" not in printed
     shutil.rmtree(folder)  # The report may be written on another machine.
     assert "\nclip," in bench.report(tmp_path / "out").with_name("curves.csv").read_text()
 
