@@ -52,7 +52,7 @@ NOISE_BLOCK, NOISE_QUANTILE = 8, 0.25
 CLIPPED_HIGH, CLIPPED_LOW = 252, 3
 """A pixel is clipped if its largest channel reaches one of these limits. The margin allows for codec error."""
 
-STRIP_PIXELS = 100_000
+STRIP_PIXELS = 200_000
 """Number of pixels whose exposure is measured at once, chosen to fit in the CPU cache."""
 
 EXPOSURE_COLUMNS = ("luma", "saturation", "clipped_high", "clipped_low", "contrast")
@@ -180,7 +180,7 @@ def make_thumbnail(frame: NDArray[np.uint8]) -> NDArray[np.uint8]:
     if not divisible or min(height, width) < 3 or height * width > MAX_EXACT_AREA:
         return np.asarray(cv2.resize(frame, (THUMBNAIL_SIDE, THUMBNAIL_SIDE), interpolation=cv2.INTER_AREA), np.uint8)
     bands = frame.reshape(THUMBNAIL_SIDE, height, -1)
-    rows = np.array([cv2.reduce(band, 0, cv2.REDUCE_SUM, dtype=cv2.CV_32S) for band in bands], np.float32)
+    rows = bands.sum(axis=1, dtype=np.min_scalar_type(255 * height)).astype(np.float32)
     sums: NDArray[np.float32] = np.ones(width, np.float32) @ rows.reshape(THUMBNAIL_SIDE, THUMBNAIL_SIDE, width, 3)
     means: NDArray[np.float32] = np.rint(sums * np.float32(1 / (height * width)))
     return means.astype(np.uint8)
@@ -229,7 +229,8 @@ def _sum_strip(strip: NDArray[np.uint8], saturation: NDArray[np.float32]) -> lis
     red, green, blue = planes
     largest = np.maximum(np.maximum(red, green), blue)
     chroma = largest - np.minimum(np.minimum(red, green), blue)
-    np.divide(chroma, cv2.max(largest, 1), out=saturation, dtype=np.float32)  # 0 / 1 for a black pixel
+    saturation[:] = chroma  # Converting the operands first is faster than a division that converts them.
+    saturation /= cv2.max(largest, 1).astype(np.float32)  # 0 / 1 for a black pixel
     return [
         *(round(cv2.sumElems(plane)[0]) for plane in planes),
         *(round(cv2.norm(plane, cv2.NORM_L2SQR)) for plane in planes),
@@ -312,7 +313,8 @@ def estimate_noise(levels: NDArray[np.float32]) -> float:
     bands = np.abs(residual, out=residual)[: height * NOISE_BLOCK].reshape(height, NOISE_BLOCK, -1)
     weights = np.full(NOISE_BLOCK, 1 / NOISE_BLOCK, np.float32)
     blocks = (weights @ bands)[:, : width * NOISE_BLOCK].reshape(-1, NOISE_BLOCK) @ weights
-    return float(np.quantile(blocks, NOISE_QUANTILE) * np.sqrt(np.pi / 2) / np.linalg.norm(NOISE_MASK))
+    quantile = np.interp(NOISE_QUANTILE * (len(blocks) - 1), np.arange(len(blocks)), np.sort(blocks))  # as np.quantile
+    return float(quantile * np.sqrt(np.pi / 2) / np.linalg.norm(NOISE_MASK))
 
 
 def rms_difference(first: NDArray[np.uint8], second: NDArray[np.uint8]) -> float:

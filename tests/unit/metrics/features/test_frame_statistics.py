@@ -9,9 +9,12 @@ import pytest
 from metrics.features.area_resize import downscale_area
 from metrics.features.frame_statistics import (
     LUMA_WEIGHTS,
+    NOISE_MASK,
     THUMBNAIL_SIDE,
     FrameStatistics,
+    estimate_noise,
     make_thumbnail,
+    measure_edge_width,
     measure_exposure,
 )
 
@@ -54,6 +57,19 @@ def test_exposure_by_strips_equals_whole_frame_exposure(size: tuple[int, int]) -
         *values, contrast = measure_exposure(frame[None])[0]
         assert values == [mean / 255, saturation, (largest >= 252).mean(), (largest <= 3).mean()]
         assert contrast == pytest.approx(np.std(frame @ LUMA_WEIGHTS) / 255, rel=1e-12)
+
+
+@pytest.mark.parametrize("size", [(256, 444), (17, 40), (8, 8), (1, 9), (9, 1)])
+def test_edge_width_and_noise_equal_their_definitions(size: tuple[int, int]) -> None:
+    levels = np.random.default_rng(0).integers(0, 256, size).astype(np.float64)
+    gradient = sum(np.sum(np.diff(levels, axis=axis) ** 2) for axis in (0, 1))
+    curvature = np.sum(cv2.Laplacian(levels, cv2.CV_64F) ** 2)
+    width = np.sqrt((gradient + levels.size) / (curvature + levels.size))
+    assert measure_edge_width(levels.astype(np.float32)) == pytest.approx(width, rel=1e-6)
+    residual = np.abs(cv2.filter2D(levels, cv2.CV_64F, NOISE_MASK, borderType=cv2.BORDER_REFLECT))
+    blocks = [residual[y : y + 8, x : x + 8].mean() for y in range(0, size[0] - 7, 8) for x in range(0, size[1] - 7, 8)]
+    noise = np.quantile(blocks, 0.25) * np.sqrt(np.pi / 2) / 6 if blocks else 0
+    assert estimate_noise(levels.astype(np.float32)) == pytest.approx(noise, rel=1e-6)
 
 
 @pytest.mark.parametrize("short", [257, 288, 320, 384, 480, 512, 576, 704, 720, 1080])
