@@ -15,6 +15,7 @@ from metrics.api import Accumulator, Frames, Metric, Score
 from metrics.decoding.prefetch import read_ahead
 from metrics.errors import WeightsError, explain_missing_packages
 from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, PreparingPass, VideoFacts
+from metrics.runtime.threads import count_cores
 
 __all__ = ["PREPROCESSING_THREADS", "PreparedInputs", "VideoScorer"]
 
@@ -22,7 +23,7 @@ PreparedInputs = Mapping[Feature, Future[Any]]
 """The pending preprocessing results for one chunk of frames, by feature."""
 
 PREPROCESSING_THREADS = 2
-"""Number of threads that preprocess frames. Two keep up with one decoding thread."""
+"""Maximum number of threads that preprocess frames. Two keep up with one decoding thread."""
 
 
 class VideoScorer:
@@ -100,7 +101,8 @@ class VideoScorer:
         """Yield each chunk with its pending preprocessing, which starts once the previous chunk's has finished."""
         passes = {feature: pass_ for feature, pass_ in self._passes.items() if isinstance(pass_, PreparingPass)}
         pending: PreparedInputs = {}
-        with ThreadPoolExecutor(PREPROCESSING_THREADS) as executor:
+        threads = max(1, min(PREPROCESSING_THREADS, count_cores() - 1))  # One core decodes.
+        with ThreadPoolExecutor(threads) as executor:
             for frames in map(np.ascontiguousarray, chunks):
                 wait(pending.values())
                 pending = {feature: executor.submit(pass_.prepare, frames) for feature, pass_ in passes.items()}

@@ -11,14 +11,18 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 
+def count_cores() -> int:
+    """Return the number of cores that this process may run on."""
+    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+
+
 @contextmanager
 def at_most_one_thread_per_core() -> Iterator[None]:
     """Lower torch's number of threads to the number of cores inside the block. The number is never raised."""
     import torch
 
     threads = torch.get_num_threads()
-    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-    torch.set_num_threads(min(threads, cores))
+    torch.set_num_threads(min(threads, count_cores()))
     try:
         yield
     finally:
