@@ -68,7 +68,7 @@ def fit_strengths(won: Array) -> Array:
         win_probability = 1 / (1 + np.exp(s[..., None, :] - s[..., None]))
         gradient = won.sum(axis=-1) - (games * win_probability).sum(axis=-1) - PRIOR * s
         weight = games * win_probability * (1 - win_probability)
-        curvature = np.eye(s.shape[-1]) * (weight.sum(axis=-1, keepdims=True) + PRIOR) - weight
+        curvature = np.eye(won.shape[-1]) * (weight.sum(axis=-1, keepdims=True) + PRIOR) - weight
         step = np.linalg.solve(curvature, gradient[..., None])[..., 0]
         s += step
         if np.abs(step).max(initial=0.0) < 1e-10:
