@@ -11,7 +11,7 @@ import matplotlib as mpl
 
 from bench.analysis.leaderboard.report import Report
 from bench.reporting import write_report
-from bench.reporting.figures.plots import create_figure, list_labeled_lines, report_style, save_figure
+from bench.reporting.figures.plots import COLORS, create_figure, list_labeled_lines, report_style, save_figure
 from bench.reporting.folder import ReportFolder
 from bench.reporting.write import label_toy_models
 from bench.store.store import Store
@@ -61,3 +61,14 @@ def test_figures_label_toy_models(data: Report) -> None:
     first, *others = data.rows
     pictured = label_toy_models(replace(data, rows=(replace(first, is_toy=True), *others)))
     assert [row.title for row in pictured.rows] == ["toy Alpha", "Beta", "Gamma", "Delta"]
+
+
+def test_a_model_without_any_value_is_drawn_among_many(tmp_path: Path) -> None:
+    with report_style():
+        figure = create_figure(4, 3)
+        axes = figure.subplots()
+        for number, color in enumerate(COLORS[:6]):
+            axes.plot(range(20), [number or math.nan] * 20, color=color, label=f"model {number}")
+        save_figure(figure, "curves", "", "", ReportFolder(tmp_path))
+    assert (tmp_path / "curves.pdf").read_bytes().startswith(b"%PDF")
+    assert len({line.get_marker() for line in axes.get_lines()}) == 6

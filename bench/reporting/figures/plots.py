@@ -48,6 +48,8 @@ COLORS = (
 
 MARKERS = "osD^vPX*<>p"
 
+MARKERS_PER_LINE = 6
+
 MAX_UNMARKED_LINES = 4
 """With more lines than this, a PDF adds markers, which also tell the lines apart in gray print."""
 
@@ -428,7 +430,9 @@ def save_figure(
     lines = list_labeled_lines(figure.axes[0])
     for line in lines if len(lines) > MAX_UNMARKED_LINES else ():
         if line.get_marker() == "None" and line.get_color() in COLORS:
-            line.set(marker=MARKERS[COLORS.index(line.get_color()) % len(MARKERS)], markersize=3, markevery=0.15)
+            # Spacing the markers by distance instead would fail in Matplotlib for a model without any value.
+            step = max(1, np.size(line.get_xdata()) // MARKERS_PER_LINE)
+            line.set(marker=MARKERS[COLORS.index(line.get_color()) % len(MARKERS)], markersize=3, markevery=step)
     fit_to_paper(figure, lines, highlight)
     save_pdf(figure, f"{stem}.pdf", folder)
     return SavedFigure(f"{stem}.svg", width, height, text, data)
