@@ -431,8 +431,9 @@ def save_figure(
     for line in lines if len(lines) > MAX_UNMARKED_LINES else ():
         if line.get_marker() == "None" and line.get_color() in COLORS:
             # Spacing the markers by distance instead would fail in Matplotlib for a model without any value.
-            step = max(1, np.size(line.get_xdata()) // MARKERS_PER_LINE)
-            line.set(marker=MARKERS[COLORS.index(line.get_color()) % len(MARKERS)], markersize=3, markevery=step)
+            points = np.flatnonzero(np.isfinite(np.asarray(line.get_ydata(), float)))
+            marked = points[:: max(1, len(points) // MARKERS_PER_LINE)].tolist()
+            line.set(marker=MARKERS[COLORS.index(line.get_color()) % len(MARKERS)], markersize=3, markevery=marked)
     fit_to_paper(figure, lines, highlight)
     save_pdf(figure, f"{stem}.pdf", folder)
     return SavedFigure(f"{stem}.svg", width, height, text, data)
