@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 
 from tqdm import tqdm
 
-from bench._system.garbage_collection import collect_less_often
+from bench._system.garbage_collection import REUSED_BYTES, collect_less_often
 from bench.config.environment import BLAS_THREADS_VARIABLE, safe_path_env, temporary_env
 from bench.errors import BenchError
 from bench.execution.executors.gpus import VISIBLE_DEVICES_VARIABLE
@@ -32,8 +32,8 @@ SHUTDOWN_SECONDS = 10.0
 """The time that a process has to exit before it is killed."""
 
 ALLOCATOR_VARIABLES = {
-    "MALLOC_MMAP_THRESHOLD_": str(2**30),
-    "MALLOC_TRIM_THRESHOLD_": str(2**30),
+    "MALLOC_MMAP_THRESHOLD_": str(REUSED_BYTES),
+    "MALLOC_TRIM_THRESHOLD_": str(REUSED_BYTES),
     "THP_MEM_ALLOC_ENABLE": "1",
 }
 """Environment variables that make glibc and torch keep freed memory for the next tensor.

@@ -430,7 +430,7 @@ def save_figure(
     lines = list_labeled_lines(figure.axes[0])
     for line in lines if len(lines) > MAX_UNMARKED_LINES else ():
         if line.get_marker() == "None" and line.get_color() in COLORS:
-            # Spacing the markers by distance instead would fail in Matplotlib for a model without any value.
+            # Matplotlib can space markers by distance, but that raises an error for a line without any value.
             points = np.flatnonzero(np.isfinite(np.asarray(line.get_ydata(), float)))
             marked = points[:: max(1, len(points) // MARKERS_PER_LINE)].tolist()
             line.set(marker=MARKERS[COLORS.index(line.get_color()) % len(MARKERS)], markersize=3, markevery=marked)
