@@ -1,4 +1,4 @@
-r"""Console output: escaping of untrusted text, lists in sentences, and the `bench` logger.
+r"""Console output: escaping of untrusted text, plurals and lists in sentences, and the `bench` logger.
 
 Notes and warnings go through `logging.getLogger("bench")`. While that logger has no handler of its own, they are
 printed to standard error. Add a handler to route them elsewhere, or raise the logger's level to mute them.
@@ -68,24 +68,60 @@ def split_commas(text: str) -> list[str]:
     return [word.strip() for word in text.split(",") if word.strip()]
 
 
-def join_words(words: Sequence[str], last: str = "and") -> str:
-    """Join words as in an English sentence, with the conjunction `last` before the last word.
+def pluralize(count: int, noun: str, plural: str = "") -> str:
+    """Return the form of a noun that goes with a count. `plural` gives a form that does not just append "s".
+
+    Example:
+        >>> pluralize(1, "prompt"), pluralize(0, "prompt"), pluralize(2, "metric is", "metrics are")
+        ('prompt', 'prompts', 'metrics are')
+    """
+    if count == 1:
+        return noun
+    return plural or f"{noun}s"
+
+
+def count_noun(count: int, noun: str, plural: str = "") -> str:
+    """Return a count followed by the matching form of a noun.
+
+    Example:
+        >>> count_noun(1, "video"), count_noun(3, "video"), count_noun(2, "switch", "switches")
+        ('1 video', '3 videos', '2 switches')
+    """
+    return f"{count} {pluralize(count, noun, plural)}"
+
+
+def join_words(words: Sequence[str], last: str = "and", *, most: int | None = None, rest: str = "more") -> str:
+    """Join words as in an English sentence.
+
+    Args:
+        words: The items of the list.
+        last: The conjunction before the last item.
+        most: If given, list only this many items, and count the others.
+        rest: The text after the count of the omitted items.
 
     Example:
         >>> join_words(["SVD", "SEINE", "OpenSora"])
         'SVD, SEINE and OpenSora'
+        >>> join_words(["SVD", "SEINE", "OpenSora", "Wan"], most=2, rest="more models")
+        'SVD, SEINE and 2 more models'
     """
-    return f" {last} ".join([", ".join(words[:-1]), words[-1]] if len(words) > 1 else words)
+    if most is not None and len(words) > most:
+        words = [*words[:most], f"{len(words) - most} {rest}"]
+    if len(words) <= 1:
+        return "".join(words)
+    return f"{', '.join(words[:-1])} {last} {words[-1]}"
 
 
 def abbreviate(words: Sequence[str], most: int = 5) -> str:
-    """Join the first `most` items of a list, and append the number of omitted items.
+    """List names after a colon: like `join_words`, but a complete list has no conjunction.
 
     Example:
-        >>> abbreviate(["a.mp4", "b.mp4", "c.mp4"], 2)
-        'a.mp4, b.mp4 and 1 more'
+        >>> abbreviate(["a.mp4", "b.mp4"]), abbreviate(["a.mp4", "b.mp4", "c.mp4"], 2)
+        ('a.mp4, b.mp4', 'a.mp4, b.mp4 and 1 more')
     """
-    return ", ".join(words[:most]) + (f" and {len(words) - most} more" if len(words) > most else "")
+    if len(words) <= most:
+        return ", ".join(words)
+    return join_words(words, most=most)
 
 
 def stderr_is_terminal() -> bool:
