@@ -8,7 +8,7 @@ from pathlib import Path
 
 from metrics.api import Metric, Score
 from metrics.content import BrokenKind, ContentCheck
-from metrics.decoding import Condition, Probe, VideoReader
+from metrics.decoding import ColorConversion, Condition, Probe, VideoReader
 from metrics.errors import VideoError, WeightsError
 from metrics.features.cache import CachedFeatures, FeatureCache, content_hash
 from metrics.scoring import VideoScorer
@@ -45,9 +45,10 @@ def score_file(
     num_frames: int | None = None,
     cache: FeatureCache | None = None,
     max_damaged: int | None = None,
+    color_conversion: ColorConversion = "exact",
 ) -> ScoredFile:
     """Score a video file with the result of `resolve_metrics`. See `metrics.score` for arguments and errors."""
-    reader = VideoReader(path, max_damaged)
+    reader = VideoReader(path, max_damaged, color_conversion=color_conversion)
     probe = reader.probe()
     scorer = VideoScorer({}, prompt, probe.fps)
     features = None

@@ -69,6 +69,8 @@ class RunSettings(Struct, frozen=True, forbid_unknown_fields=True):
         cpus_per_worker: CPU cores that each Ray worker reserves; 0 for `threads`.
         memory_gb: Memory that each Ray worker reserves, in units of 1e9 bytes; 0 for no reservation.
         max_retries: How often a video is retried after its worker has died.
+        color_conversion: How external videos are converted from YUV to RGB: "exact", or "fast" as in PyAV and decord.
+            Generated videos are stored as RGB and need no conversion.
     """
 
     executor: Literal["serial", "processes", "ray"]
@@ -87,6 +89,7 @@ class RunSettings(Struct, frozen=True, forbid_unknown_fields=True):
     cpus_per_worker: NonNegativeInt = 0
     memory_gb: NonNegativeFloat = 0.0
     max_retries: NonNegativeInt = 2
+    color_conversion: Literal["exact", "fast"] = "exact"
 
     def __post_init__(self) -> None:
         if self.gpus_per_worker > 1 and not self.gpus_per_worker.is_integer():

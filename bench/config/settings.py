@@ -42,6 +42,9 @@ NOT_INSTALLED = "not installed"
 UNRECORDED_VERSIONS = ("opencv",)
 """Libraries whose version affects scores, but was not recorded by earlier releases."""
 
+COLOR_CONVERSION = "run.color_conversion"
+"""The entry in a score's settings for a color conversion other than "exact". Generated videos never have it."""
+
 WEIGHT_SCHEMES = ("mini:", "hub:", "unreleased:")
 """Prefixes of settings that name weights; see `generators.weights`."""
 
@@ -146,22 +149,28 @@ def matches_settings(stored: Settings, wanted: Settings) -> bool:
     """Return whether a score with the `stored` settings is valid for the `wanted` settings.
 
     A package that is not installed matches any stored version. Otherwise a valid score would be replaced by a skipped
-    one. A version in `UNRECORDED_VERSIONS` matches if it was not stored. The marker of an omitted optional part is not
-    a setting and is ignored here.
+    one. A version in `UNRECORDED_VERSIONS` matches if it was not stored. The marker of an omitted optional part and the
+    color conversion are not settings of the metric, and are ignored here.
     """
     expected = {
         name: stored.get(name) if value == NOT_INSTALLED else value
         for name, value in wanted.items()
         if name in stored or name not in UNRECORDED_VERSIONS
     }
-    return expected == {name: value for name, value in stored.items() if name != OMITTED}
+    return expected == {name: value for name, value in stored.items() if name not in (OMITTED, COLOR_CONVERSION)}
 
 
-def score_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict[str, Any]:
-    """Return the settings to store with a score: `resolve_key_settings`, plus the version of the metric's package."""
+def score_settings(metric: Plugin[MetricInfo], settings: Settings, color_conversion: str = "exact") -> dict[str, Any]:
+    """Return the settings to store with a score: `resolve_key_settings`, package version and color conversion."""
     package = metric.info.package
     version = {package: installed_version(package) or NOT_INSTALLED} if package else {}
-    return resolve_key_settings(metric, drop_added_defaults(metric.cls, settings)) | version
+    conversion = {} if color_conversion == "exact" else {COLOR_CONVERSION: color_conversion}
+    return resolve_key_settings(metric, drop_added_defaults(metric.cls, settings)) | version | conversion
+
+
+def get_color_conversion(stored: Settings) -> str:
+    """Return the color conversion in the settings of a score."""
+    return str(stored.get(COLOR_CONVERSION, "exact"))
 
 
 def resolve_key_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict[str, Any]:

@@ -16,7 +16,7 @@ from bench.store.external_videos import ASSUMED_RATE_FLAG, hash_video, size_on_d
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
 from metrics.content import ContentCheck
-from metrics.decoding import VideoReader
+from metrics.decoding import ColorConversion, VideoReader
 from metrics.decoding.revisions import READER_REVISION
 from metrics.errors import VideoError
 from metrics.features.cache import CachedFeatures, FeatureCache
@@ -28,6 +28,7 @@ def score_external(
     metrics: Mapping[str, Settings],
     scorer: Scorer,
     cache: FeatureCache | None,
+    color_conversion: ColorConversion = "exact",
 ) -> Record:
     """Return `record` with the scores of `metrics` added.
 
@@ -38,7 +39,7 @@ def score_external(
     record = replace(record, source=external.path, content=external.content, extra=dict(external.extra))
     try:
         with wrap_errors(MethodFailure, "reading", passing=(VideoError,)):
-            return _read_and_score(record, external, metrics, scorer, cache)
+            return _read_and_score(record, external, metrics, scorer, cache, color_conversion)
     except (VideoError, MethodFailure) as error:
         raise_if_transient(error)
         if earlier_record.status == "ok":  # A network drive that is briefly offline must not erase scores.
@@ -79,15 +80,16 @@ def _read_and_score(
     metrics: Mapping[str, Settings],
     scorer: Scorer,
     cache: FeatureCache | None,
+    color_conversion: ColorConversion,
 ) -> Record:
     path = Path(external.path)
-    reader = VideoReader(path, external.max_damaged)
+    reader = VideoReader(path, external.max_damaged, color_conversion=color_conversion)
     properties = reader.probe()
     target = external.wanted
     rate = (target.rate if target is not None else 0.0) or external.fps or properties.fps
     content = reader.cache_key(external.content, target)
     features = CachedFeatures(cache, content, record.prompt.scored_text) if cache is not None else None
-    video_scorer = scorer.begin(metrics, record.prompt.scored_text, rate, features, external.fps)
+    video_scorer = scorer.begin(metrics, record.prompt.scored_text, rate, features, external.fps, color_conversion)
     # The weights are still missing, so there is no need to read the video again.
     if record.status == "ok" and not video_scorer.active:
         return replace(record, scores={**record.scores, **video_scorer.scores(())})

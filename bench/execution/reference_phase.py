@@ -57,7 +57,7 @@ def compare_with_reference(
         return
     grid = replace(grid, metrics=needs_reference(catalog, grid.metrics))
     scorer = PairScorer(grid, catalog, store)
-    tasks = _plan_tasks(grid, pairs, TaskPlanner(catalog, grid.metrics), scorer, store)
+    tasks = _plan_tasks(grid, pairs, TaskPlanner.for_grid(grid, catalog), scorer, store)
     if tasks:
         note(f"comparing with the videos of {pairs.row}: {len(tasks)} to do")
         if grid.profile.run.executor == "ray":
@@ -110,6 +110,8 @@ def _is_current(name: str, record: Record, reference: Record, planner: TaskPlann
         return False
     if score.value is None and record.fps != reference.fps:
         # Earlier releases rejected rounded and assumed frame rates. Retrying is cheap, because it reads only one chunk.
+        return False
+    if not planner.has_color_conversion(score, record, reference):
         return False
     return score.reference == reference_identity(reference) and planner.is_current(name, score)
 

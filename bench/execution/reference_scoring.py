@@ -76,15 +76,17 @@ class PairScorer:
         self, record: Record, reference: Record, names: Iterable[str], stop: threading.Event
     ) -> dict[str, StoredScore]:
         scores = {}
+        conversion = self._grid.profile.run.color_conversion if record.source or reference.source else "exact"
         for name in names:
-            empty = self.empty_score(name, reference_identity(reference))
+            empty = self.empty_score(name, reference_identity(reference), conversion)
             if name in self._skip_reasons:
                 scores[name] = replace(empty, status="skipped", reason=self._skip_reasons[name])
                 continue
-            frames = _until_stopped(self._store.frames(record), stop)
+            frames = _until_stopped(self._store.frames(record, conversion), stop)
+            reference_frames = self._store.frames(reference, conversion)
             try:
                 with wrap_errors(MetricFailure, name, passing=(CancelledError,)):
-                    score = compare(self._metrics[name], (record, frames), (reference, self._store.frames(reference)))
+                    score = compare(self._metrics[name], (record, frames), (reference, reference_frames))
                     scores[name] = empty.with_score(validate_score(score, name))
             except CancelledError:
                 break
@@ -94,13 +96,13 @@ class PairScorer:
                 scores[name] = replace(empty, status="failed", reason=str(error), traceback=format_traceback(error))
         return scores
 
-    def empty_score(self, name: str, reference: str) -> StoredScore:
+    def empty_score(self, name: str, reference: str, color_conversion: str = "exact") -> StoredScore:
         """Return a score without a value, with the metric's version and settings."""
         metric = self._catalog.metrics[name]
         return StoredScore(
             None,
             version=metric.info.version,
-            settings=score_settings(metric, self._grid.metrics[name]),
+            settings=score_settings(metric, self._grid.metrics[name], color_conversion),
             profile=self._grid.profile.name,
             reference=reference,
         )

@@ -59,15 +59,20 @@ class Scorer:
         fps: float,
         features: CachedFeatures | None = None,
         stated_fps: float = 0.0,
+        color_conversion: str = "exact",
     ) -> IsolatedVideoScorer:
-        """Return the scorer for one video. `stated_fps` is the user's frame rate, or 0 if `fps` is the file's."""
+        """Return the scorer for one video.
+
+        `stated_fps` is the user's frame rate, or 0 if `fps` is the file's. `color_conversion` is the conversion with
+        which the caller decodes the video. Both are stored with the scores.
+        """
         unscored = {}
         for name, settings in metrics.items():
             metric = self._catalog.metrics[name]
             unscored[name] = StoredScore(
                 None,
                 version=metric.info.version,
-                settings=score_settings(metric, settings),
+                settings=score_settings(metric, settings, color_conversion),
                 text=serialize_prompt(prompt) if "prompt" in metric.info.inputs else "",
                 stated_fps=stated_fps if "fps" in metric.info.inputs else 0.0,
                 profile=self._profile,

@@ -232,7 +232,8 @@ class Worker:
         """Return the record with the scores of more metrics. A corrupt generated video is regenerated."""
         metrics = {name: self.grid.metrics[name] for name in names}
         if cell.external is not None:
-            scored = score_external(record, cell.external, metrics, self._scorer, self._cache)
+            conversion = self.grid.profile.run.color_conversion
+            scored = score_external(record, cell.external, metrics, self._scorer, self._cache, conversion)
             return replace(scored, machine=self._machine)
         video = self._scorer.begin(metrics, cell.prompt.scored_text, record.fps)
         if video.active:
@@ -308,7 +309,7 @@ class Worker:
 
     @cached_property
     def _planner(self) -> TaskPlanner:
-        return TaskPlanner(self._catalog, self.grid.metrics, self.grid.redo, self.grid.profile.run.weights_dir)
+        return TaskPlanner.for_grid(self.grid, self._catalog)
 
     @cached_property
     def _machine(self) -> dict[str, str]:

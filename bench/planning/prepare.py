@@ -32,7 +32,7 @@ from bench.planning.external import note_replaced_videos, plan_external
 from bench.planning.grid import Grid, metric_settings, parse_shard, plan, select_shard, with_plugin_metrics
 from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.references import ReferencePairs, plan_pairs, shard_with_pairs
-from bench.planning.scoring_settings import scoring_profile, with_flow, without_absent_metrics
+from bench.planning.scoring_settings import keep_color_conversion, scoring_profile, with_flow, without_absent_metrics
 from bench.planning.time_estimate import warn_of_slow_flow
 from bench.planning.variants import select_variant
 from bench.store.records import Record
@@ -101,6 +101,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     settings = select_variant(
         grid.profile, catalog, store.info_or_none(), options.overrides
     )  # The results folder was not known before this point.
+    settings, _ = keep_color_conversion(settings, store.info_or_none(), options.profile, options.overrides)
     grid = replace(grid, profile=settings, metrics=metric_settings(catalog, settings))
     grid, release_notes = with_earlier_videos(grid, catalog, store)
     program_notes = note_changed_programs(grid, catalog, store) if redo != "all" else ()
@@ -124,6 +125,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     run = store.info_or_none() if any(map(_is_result, store.records_without_series())) else None
     metrics_override = {"run.metrics": list(metrics)} if metrics else {}
     settings = scoring_profile(run, profile, merge_overrides(options.overrides, metrics_override), options.device)
+    settings, kept_conversion = keep_color_conversion(settings, run, profile, options.overrides)
     chose_executor = is_set_by_user("run.executor", profile, options.overrides)
     scale_workers = not (chose_executor and settings.run.executor == "serial")
     if settings.run.executor == "serial" and not is_set_by_user("run.workers", profile, options.overrides):
@@ -136,7 +138,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     settings = with_fidelity(settings, catalog, options.reference)
     settings = select_variant(settings, catalog, run, options.overrides, use_fetched=use_fetched)
     grid, notes = plan_external(catalog, settings, videos, replace(options, plugins=files), store)
-    for note in (*absent, *left_out, *notes, *note_replaced_videos(store, grid)):
+    for note in (*kept_conversion, *absent, *left_out, *notes, *note_replaced_videos(store, grid)):
         log_message(f"note: {note}")
     reference = find_external_reference(grid, store.info_or_none(), options.reference)
     grid = replace(grid, reference=reference, redo=options.redo, named_metrics=catalog.named_metrics(metrics))

@@ -20,17 +20,20 @@ from bench.config.catalog import Catalog, find_plugins
 from bench.config.profile import (
     Overrides,
     Profile,
+    RunSettings,
     Settings,
+    convert_setting,
+    is_set_by_user,
     load_profile,
     merge_overrides,
     packaged_profiles,
     restore_profile,
 )
-from bench.config.settings import construct, with_local_weights
+from bench.config.settings import COLOR_CONVERSION, construct, with_local_weights
 from bench.errors import BenchError, ConfigError
 from bench.planning.grid import metric_settings
 from bench.planning.variants import select_variant
-from bench.store.run_info import RunInfo
+from bench.store.run_info import RunInfo, external_methods, get_run_color_conversion
 from generators.weights import MissingWeightsError
 from metrics.api import Metric
 from metrics.errors import SettingError, WeightsError
@@ -88,6 +91,29 @@ def _sections_of_unused_metrics(run: RunInfo) -> dict[str, Settings]:
         return {}
     used = {info.name for info in run.metrics}
     return {name: section for name, section in load_profile(run.profile).metrics.items() if name not in used}
+
+
+def keep_color_conversion(
+    profile: Profile, run: RunInfo | None, source: str | None, overrides: Overrides
+) -> tuple[Profile, list[str]]:
+    """Return the profile with the color conversion of the external videos that are already in a results folder.
+
+    Only `--set` or the user's own profile file, which `source` names, changes the conversion of a folder. A note is
+    returned if a built-in profile asks for another one.
+    """
+    if run is None or not external_methods(run.method_infos) or is_set_by_user(COLOR_CONVERSION, source, overrides):
+        return profile, []
+    stored = get_run_color_conversion(run)
+    requested = profile.run.color_conversion
+    if stored == requested:
+        return profile, []
+    settings = convert_setting(RunSettings, msgspec.to_builtins(profile.run) | {"color_conversion": stored}, "run")
+    note = (
+        f"this results folder keeps its {stored} color conversion, although the profile {profile.name} uses the "
+        f"{requested} one. Choose another folder with --out, or score all its videos again with "
+        f"--set {COLOR_CONVERSION}={requested}"
+    )
+    return msgspec.structs.replace(profile, run=settings), [note]
 
 
 def without_absent_metrics(profile: Profile, catalog: Catalog) -> tuple[Profile, list[str]]:

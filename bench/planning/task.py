@@ -16,7 +16,7 @@ from bench._system.garbage_collection import gc_disabled
 from bench.config.catalog import Catalog
 from bench.config.profile import Settings
 from bench.config.prompt import serialize_prompt, serialize_switches
-from bench.config.settings import matches_settings, score_settings
+from bench.config.settings import get_color_conversion, matches_settings, score_settings
 from bench.errors import CorruptFileError
 from bench.planning.grid import FIRST_CHUNK, Grid, empty_record, external_key
 from bench.planning.metric_weights import can_compute_optional_part
@@ -92,9 +92,15 @@ class TaskPlanner:
     """
 
     def __init__(
-        self, catalog: Catalog, metrics: Mapping[str, Settings], redo: str = "", weights_dir: str = ""
+        self,
+        catalog: Catalog,
+        metrics: Mapping[str, Settings],
+        redo: str = "",
+        weights_dir: str = "",
+        color_conversion: str = "exact",
     ) -> None:
         self._redo = redo
+        self._color_conversion = color_conversion
         self._infos = {name: catalog.metrics[name].info for name in metrics}
         self.settings = {name: score_settings(catalog.metrics[name], settings) for name, settings in metrics.items()}
         self._completable = {
@@ -102,6 +108,12 @@ class TaskPlanner:
             for name, settings in metrics.items()
             if can_compute_optional_part(catalog.metrics[name], settings, weights_dir)
         }
+
+    @classmethod
+    def for_grid(cls, grid: Grid, catalog: Catalog) -> TaskPlanner:
+        """Return the planner for the metrics and settings of a grid."""
+        run = grid.profile.run
+        return cls(catalog, grid.metrics, grid.redo, run.weights_dir, run.color_conversion)
 
     def task(self, cell: Cell, record: Record | None) -> Task | None:
         """Return the task that a cell needs given its stored record, or None if it is complete."""
@@ -129,6 +141,8 @@ class TaskPlanner:
                     reasons[name] = f"{name} {score.status} before"
             elif score.version != info.version:
                 reasons[name] = f"{name} changed from version {score.version} to {info.version}"
+            elif not self.has_color_conversion(score, record):
+                reasons[name] = f"the color conversion of {name} changed to {self._color_conversion}"
             elif (
                 not self.is_current(name, score)
                 or ("fps" in info.inputs and score.stated_fps != fps)
@@ -144,6 +158,11 @@ class TaskPlanner:
     def is_current(self, metric: str, score: StoredScore) -> bool:
         """Return whether a score was computed with the metric's current version and settings."""
         return score.version == self._infos[metric].version and matches_settings(score.settings, self.settings[metric])
+
+    def has_color_conversion(self, score: StoredScore, *videos: Record) -> bool:
+        """Return whether a score of these videos has the current color conversion. Generated videos need none."""
+        is_converted = any(video.source for video in videos)
+        return not is_converted or get_color_conversion(score.settings) == self._color_conversion
 
 
 def _scored_prompt(score: StoredScore, record: Record) -> str:
@@ -180,7 +199,7 @@ class PendingWork:
 @gc_disabled()
 def find_pending_work(grid: Grid, catalog: Catalog, store: Store) -> PendingWork:
     """Return the work that is left in a grid. Nothing is written."""
-    planner = TaskPlanner(catalog, grid.metrics, grid.redo, grid.profile.run.weights_dir)
+    planner = TaskPlanner.for_grid(grid, catalog)
     reasons = skip_reasons(grid, catalog)
     pending = PendingWork()
     reworded = _RewordedPromptLookup(store)
@@ -223,7 +242,7 @@ def update_records(grid: Grid, catalog: Catalog, cells: Iterable[Cell], store: S
 
     Each record is read again under its lock, because another command may have written it in the meantime.
     """
-    planner = TaskPlanner(catalog, grid.metrics)
+    planner = TaskPlanner.for_grid(grid, catalog)
     reworded = _RewordedPromptLookup(store)
     for cell in cells:
         with store.lock(cell) as acquired:
@@ -240,7 +259,9 @@ def _with_current_metadata(record: Record, cell: Cell, grid: Grid, planner: Task
     updates: dict[str, Any] = {}
     other_scores = {name: score for name, score in record.scores.items() if score.profile not in ("", profile)}
     if equivalent := [
-        name for name, score in other_scores.items() if name in grid.metrics and planner.is_current(name, score)
+        name
+        for name, score in other_scores.items()
+        if name in grid.metrics and planner.is_current(name, score) and planner.has_color_conversion(score, record)
     ]:
         updates["scores"] = {
             **record.scores,

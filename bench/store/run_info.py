@@ -90,6 +90,11 @@ def generated_methods(info: RunInfo) -> tuple[str, ...]:
     return tuple(name for name in info.methods if name not in external)
 
 
+def get_run_color_conversion(info: RunInfo) -> str:
+    """Return the color conversion of a run's external videos. Earlier releases always used the exact one."""
+    return str(_section(info, "run").get("color_conversion", "exact"))
+
+
 def settings_of_runs(info: RunInfo) -> list[Settings]:
     """Return the settings of each run in `info`. A combined report or bundle stores them under each run's name."""
     parts = [part for part in info.settings.values() if isinstance(part, Mapping) and {"methods", "metrics"} & {*part}]
@@ -151,7 +156,8 @@ def _add_external_videos(old: RunInfo, new: RunInfo) -> RunInfo:
     metrics = {metric.name: metric for metric in (*old.metrics, *new.metrics)}  # Existing metrics keep their order.
     settings = {**_section(old, "metrics"), **_section(new, "metrics")}
     if generated_methods(old):
-        return replace(old, metrics=tuple(metrics.values()), settings={**old.settings, "metrics": settings})
+        run = {**_section(old, "run"), "color_conversion": get_run_color_conversion(new)}
+        return replace(old, metrics=tuple(metrics.values()), settings={**old.settings, "run": run, "metrics": settings})
     prompts = {prompt.text_hash: prompt for prompt in (*old.prompts, *new.prompts)}
     return replace(
         new,

@@ -42,7 +42,7 @@ from bench.store.index import INDEX_FILE, Index
 from bench.store.records import Record, read_record, with_finished_scores, write_record
 from bench.store.run_info import RunInfo, read_info, write_info
 from generators.api import Frames, InitialChunk
-from metrics.decoding import read_frames
+from metrics.decoding import ColorConversion, read_frames
 from metrics.decoding.sources import find_existing_spelling
 from metrics.errors import VideoError
 
@@ -302,7 +302,7 @@ class Store:
             raise CorruptFileError(f"{path}: corrupt (its SHA-256 does not match the record); `run` regenerates it")
         return path
 
-    def frames(self, record: Record) -> Generator[Frames, None, None]:
+    def frames(self, record: Record, color_conversion: ColorConversion = "exact") -> Generator[Frames, None, None]:
         """Verify a finished video, and yield its frames [t, H, W, 3] as they were scored."""
         if not record.source:
             with self.temporary_video(record):
@@ -310,7 +310,9 @@ class Store:
             return
         path = self.verified_video(record)
         try:
-            yield from read_frames(path, num_frames=record.num_frames, wanted=record.wanted)
+            yield from read_frames(
+                path, num_frames=record.num_frames, wanted=record.wanted, color_conversion=color_conversion
+            )
         except VideoError as error:
             raise StoreError(f"{escape_text(str(path))}: {error}") from error
 

@@ -5,7 +5,15 @@ Frames are returned in display order, upright, as 8-bit RGB. See docs/background
 
 from metrics.decoding.images import frame_files
 from metrics.decoding.reader import READER_VERSION, FrameFormat, Probe, VideoReader, probe, read_frames
-from metrics.decoding.sources import DEFAULT_FPS, END_UNKNOWN, PLAUSIBLE_FPS, UNEVEN_FPS_PREFIX, Condition, source_kind
+from metrics.decoding.sources import (
+    DEFAULT_FPS,
+    END_UNKNOWN,
+    PLAUSIBLE_FPS,
+    UNEVEN_FPS_PREFIX,
+    ColorConversion,
+    Condition,
+    source_kind,
+)
 from metrics.errors import VideoError
 
 __all__ = [
@@ -14,6 +22,7 @@ __all__ = [
     "PLAUSIBLE_FPS",
     "READER_VERSION",
     "UNEVEN_FPS_PREFIX",
+    "ColorConversion",
     "Condition",
     "FrameFormat",
     "Probe",

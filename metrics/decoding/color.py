@@ -1,10 +1,12 @@
-"""Conversion of decoded frames to 8-bit RGB, with identical results across machines and FFmpeg versions.
+"""Conversion of decoded frames to 8-bit RGB.
 
-PyAV's default conversion repeats chroma samples. This module interpolates them and rounds accurately, like the ffmpeg
-program. The chroma location of 4:2:0 video is deliberately set to "unspecified", because only some versions use it.
+The "fast" conversion is FFmpeg's default, which PyAV, decord and OpenCV use, and with them most published evaluation
+scripts. It repeats chroma samples and truncates, so frames are about one gray level darker than they should be.
 
-The conversion produces planar instead of packed RGB. Both give the same values, but only the planar path is vectorized,
-which makes it five times as fast. A single filter graph is reused for all frames, so its buffers are reused too.
+The "exact" conversion interpolates chroma samples and rounds accurately, with identical results across machines and
+FFmpeg versions. It sets the chroma location of 4:2:0 video to "unspecified", because only some versions use it. It
+produces planar instead of packed RGB. Both give the same values, but only the planar path is vectorized, which makes it
+five times as fast. A single filter graph is reused for all frames, so its buffers are reused too.
 """
 
 from __future__ import annotations
@@ -13,11 +15,12 @@ from typing import Any
 
 import numpy as np
 from av.filter import Graph
+from av.video.reformatter import VideoReformatter
 
-from metrics.decoding.sources import RgbFrame
+from metrics.decoding.sources import ColorConversion, RgbFrame
 
 EXACT_SCALE_FLAGS = "bicubic+accurate_rnd+full_chroma_int+bitexact"
-"""Flags of FFmpeg's `scale` filter for frames that are scored."""
+"""Flags of FFmpeg's `scale` filter for the exact conversion."""
 
 DRAFT_SCALE_FLAGS = "bilinear"
 """Flags of FFmpeg's `scale` filter for previews."""
@@ -32,15 +35,19 @@ class RgbConverter:
     Args:
         draft_side: If positive, larger frames are scaled down to this longest side with a fast, inexact filter. Such
             frames are for previews, never for scores.
+        color_conversion: "exact" or "fast". Previews ignore it.
     """
 
-    def __init__(self, draft_side: int = 0) -> None:
+    def __init__(self, draft_side: int = 0, color_conversion: ColorConversion = "exact") -> None:
         self._draft_side = draft_side
+        self._fast_converter = VideoReformatter() if color_conversion == "fast" and not draft_side else None
         self._graph: Any = None
         self._graph_format: tuple[object, ...] | None = None
 
     def convert(self, frame: Any) -> RgbFrame:
         """Convert a PyAV frame to RGB [H, W, 3]. Rotation metadata is not applied."""
+        if self._fast_converter is not None:
+            return np.asarray(self._fast_converter.reformat(frame, format="rgb24", threads=1).to_ndarray(), np.uint8)
         frame_format = frame.width, frame.height, frame.format.name, frame.colorspace, frame.color_range
         if frame_format != self._graph_format:
             self._graph = _build_filter_graph(frame, self._draft_side)

@@ -19,6 +19,7 @@ from metrics.decoding.sources import (
     DEFAULT_FPS,
     EVEN_FPS_TOLERANCE,
     PLAUSIBLE_FPS,
+    ColorConversion,
     Condition,
     RgbFrame,
     check_frame_size,
@@ -47,13 +48,15 @@ PROGRESSIVE_FIELD_ORDERS = (0, 1)
 """FFmpeg's field orders "unknown" and "progressive". An interlaced stream may store each field in its own packet."""
 
 
-def read_container_frames(path: Path, condition: Condition, draft_side: int = 0) -> Iterator[RgbFrame]:
+def read_container_frames(
+    path: Path, condition: Condition, draft_side: int = 0, color_conversion: ColorConversion = "exact"
+) -> Iterator[RgbFrame]:
     """Yield the frames of a container and update `condition`. Undecodable packets are counted as corrupt."""
     with _open_video_stream(path) as (container, stream):
         codec = stream.codec_context.codec
         condition.lossy = bool(codec.lossy or codec.name == "gif")  # GIF is limited to 256 colors
         rate = condition.rate = _read_frame_rate(container, stream)
-        converter = RgbConverter(draft_side)
+        converter = RgbConverter(draft_side, color_conversion)
         corrupt_timestamps: set[int | None] = set()
         times: list[float] = []
         num_packets = 0

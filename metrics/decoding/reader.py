@@ -8,6 +8,7 @@ from dataclasses import astuple, dataclass, field
 from functools import partial
 from itertools import chain, islice, repeat
 from pathlib import Path
+from typing import get_args
 
 import numpy as np
 
@@ -16,8 +17,16 @@ from metrics.decoding.arrays import read_array_frames
 from metrics.decoding.delays import Timeline, read_timeline
 from metrics.decoding.images import read_animation_frames, read_folder_frames, verify_gif_frames
 from metrics.decoding.rates import FrameSelector, frame_stride, same_rate
-from metrics.decoding.sources import DEFAULT_FPS, EVEN_FPS_TOLERANCE, Condition, RgbFrame, absolute_path, source_kind
-from metrics.errors import VideoError
+from metrics.decoding.sources import (
+    DEFAULT_FPS,
+    EVEN_FPS_TOLERANCE,
+    ColorConversion,
+    Condition,
+    RgbFrame,
+    absolute_path,
+    source_kind,
+)
+from metrics.errors import SettingError, VideoError
 
 CHUNK_PIXELS = 2**28
 """Maximum number of pixels in one chunk of frames: 16 frames at 4K, or 8 at 8K."""
@@ -79,15 +88,29 @@ class VideoReader:
         max_damaged: The number of corrupt frames to tolerate before raising an error. None only counts them.
         draft_side: If positive, larger frames of a container are scaled down to this longest side, quickly and
             inexactly. For previews only.
+        color_conversion: How YUV frames are converted to RGB: "exact", or "fast" as in PyAV and decord. Images and
+            arrays are not affected.
 
     Attributes:
         condition: The defects and properties found so far. It is complete after the last chunk has been read.
     """
 
-    def __init__(self, path: str | Path, max_damaged: int | None = None, *, draft_side: int = 0) -> None:
+    def __init__(
+        self,
+        path: str | Path,
+        max_damaged: int | None = None,
+        *,
+        draft_side: int = 0,
+        color_conversion: ColorConversion = "exact",
+    ) -> None:
+        if color_conversion not in get_args(ColorConversion):
+            raise SettingError(f'color_conversion must be "exact" or "fast", not {color_conversion!r}')
         self._path = absolute_path(path)
+        self._color_conversion = color_conversion
         self.condition = Condition()
-        self._frames = _decode_frames(self._path, source_kind(path), self.condition, max_damaged, draft_side)
+        self._frames = _decode_frames(
+            self._path, source_kind(path), self.condition, max_damaged, draft_side, color_conversion
+        )
 
     def probe(self) -> Probe:
         """Return the frame rate and resolution, from the header and the first frame. Call this before `frames`."""
@@ -100,6 +123,8 @@ class VideoReader:
     def cache_key(self, content: str, wanted: FrameFormat | None = None) -> str:
         """Return the name of these frames in the feature cache, given the file's content hash. Call `probe` first."""
         parts = [content, "expanded" if self.condition.repeated else "", wanted.identity if wanted else ""]
+        if self._color_conversion != "exact":
+            parts.append(self._color_conversion)
         return " ".join(filter(None, parts))
 
     def frames(
@@ -149,7 +174,12 @@ def check_resampling(path: Path, fps: float, rate: float) -> None:
 
 
 def _decode_frames(
-    path: Path, kind: str, condition: Condition, max_damaged: int | None, draft_side: int
+    path: Path,
+    kind: str,
+    condition: Condition,
+    max_damaged: int | None,
+    draft_side: int,
+    color_conversion: ColorConversion,
 ) -> Iterator[RgbFrame]:
     """Yield every frame of a video, at least one.
 
@@ -162,7 +192,7 @@ def _decode_frames(
         "folder": read_folder_frames,
         "animation": read_animation_frames,
         "array": read_array_frames,
-        "container": partial(read_container_frames, draft_side=draft_side),
+        "container": partial(read_container_frames, draft_side=draft_side, color_conversion=color_conversion),
     }
     frames = decoders[kind](path, condition)
     if kind in ("animation", "container") and (timeline := read_timeline(path)).repeats:
@@ -208,7 +238,12 @@ def probe(path: str | Path) -> Probe:
 
 
 def read_frames(
-    path: str | Path, chunk: int = 16, num_frames: int | None = None, wanted: FrameFormat | None = None
+    path: str | Path,
+    chunk: int = 16,
+    num_frames: int | None = None,
+    wanted: FrameFormat | None = None,
+    *,
+    color_conversion: ColorConversion = "exact",
 ) -> Iterator[Frames]:
-    """Yield the frames of a video. See `VideoReader.frames`."""
-    yield from VideoReader(path).frames(chunk, num_frames, wanted)
+    """Yield the frames of a video. See `VideoReader` and `VideoReader.frames`."""
+    yield from VideoReader(path, color_conversion=color_conversion).frames(chunk, num_frames, wanted)

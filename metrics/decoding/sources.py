@@ -17,6 +17,9 @@ from metrics.errors import VideoError
 RgbFrame = NDArray[np.uint8]
 """One upright frame, RGB [H, W, 3]."""
 
+ColorConversion = Literal["exact", "fast"]
+"""How YUV frames are converted to RGB. See `metrics.decoding.color`."""
+
 DEFAULT_FPS = 10.0
 """The frame rate assumed for a video that specifies none. Source: StreamingT2V plays its videos at 10 fps."""
 

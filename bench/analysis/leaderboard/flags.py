@@ -21,7 +21,7 @@ from typing import Any
 import numpy as np
 
 from bench._system.console import join_words
-from bench.config.settings import UNRECORDED_VERSIONS
+from bench.config.settings import COLOR_CONVERSION, UNRECORDED_VERSIONS, get_color_conversion
 from bench.planning.common_format import nearly_equal
 from bench.store.external_videos import ASSUMED_RATE_FLAG, stated_rate, truncation_flag
 from bench.store.records import UNNAMED_RELEASES, Record, StoredScore
@@ -175,16 +175,26 @@ def settings_labels(records: Sequence[Record], metric: str) -> list[str]:
 def find_other_settings(records: Sequence[Record], metric: str) -> frozenset[str]:
     """Return the models that were scored with another version or other settings of a metric than the majority.
 
-    The device is ignored. A model whose own scores have mixed settings is always included.
+    The device is ignored. A model whose own scores have mixed settings is always included. The color conversion is
+    compared only among external videos, because generated videos are stored as RGB.
     """
-    scores = ((record.method, record.scores.get(metric)) for record in records if record.status == "ok")
-    scored = [(method, score) for method, score in scores if score is not None and score.status == "ok"]
+    scores = ((record, record.scores.get(metric)) for record in records if record.status == "ok")
+    scored = [(record, score) for record, score in scores if score is not None and score.status == "ok"]
     # Ignore settings that earlier releases did not record.
     unrecorded = {name for name in UNRECORDED_VERSIONS if any(name not in score.settings for _, score in scored)}
     labels_by_method: dict[str, set[str]] = {}
-    for method, score in scored:
-        settings = {name: value for name, value in score.settings.items() if name not in unrecorded}
-        labels_by_method.setdefault(method, set()).add(settings_label(replace(score, settings=settings)))
+    conversions_by_method: dict[str, set[str]] = {}
+    ignored = {*unrecorded, COLOR_CONVERSION}
+    for record, score in scored:
+        settings = {name: value for name, value in score.settings.items() if name not in ignored}
+        labels_by_method.setdefault(record.method, set()).add(settings_label(replace(score, settings=settings)))
+        if record.source:
+            conversions_by_method.setdefault(record.method, set()).add(get_color_conversion(score.settings))
+    return _find_other_labels(labels_by_method) | _find_other_labels(conversions_by_method)
+
+
+def _find_other_labels(labels_by_method: Mapping[str, Set[str]]) -> frozenset[str]:
+    """Return the models that have several labels, or another label than the majority."""
     mixed = frozenset(method for method, labels in labels_by_method.items() if len(labels) > 1)
     return mixed | _find_minority(
         [(method, "", 0, min(labels)) for method, labels in labels_by_method.items() if len(labels) == 1], eq

@@ -10,7 +10,7 @@ Example:
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 
 from bench._system.console import join_words
 from bench.analysis.dataframes.costs import hardware_name, includes_loading
@@ -19,7 +19,7 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile, packaged_profiles
 from bench.config.prompt import DIMENSION_PREFIX, Prompt
 from bench.config.protocol import Protocol, VideoRequirements
-from bench.config.settings import resolve_key_settings
+from bench.config.settings import get_color_conversion, resolve_key_settings
 from bench.inputs.known_lists import fingerprint_prompt_list
 from bench.planning.grid import metric_settings
 from bench.store.external_videos import stated_rate
@@ -184,13 +184,23 @@ def _format_numbers(numbers: Sequence[float], last: str = "and") -> str:
     return join_words(formatted, last) if len(formatted) <= 4 else f"{formatted[0]} to {formatted[-1]}"
 
 
+def _color_deviations(required: str, metrics: Set[str], records: Sequence[Record]) -> Iterator[str]:
+    """Yield a clause if external videos were scored with another color conversion than the protocol's."""
+    scores = [record.scores[name] for record in records if record.source for name in metrics & record.scores.keys()]
+    measured = [score for score in scores if score.value is not None and "imported" not in score.settings]
+    for used in sorted({get_color_conversion(score.settings) for score in measured} - {required}):
+        yield f"videos were decoded with the {used} color conversion, not the {required} one"
+
+
 def _setting_deviations(protocol: Protocol, records: Sequence[Record]) -> Iterator[str]:
     """Yield a clause for each metric whose settings differ from the protocol's, such as toy weights."""
     if protocol.name not in packaged_profiles():
         return
     catalog = find_plugins()
     used_metrics = {source_metric(column.metric) for column in protocol.columns.values()}
-    protocol_settings = metric_settings(catalog, load_profile(protocol.name))
+    profile = load_profile(protocol.name)
+    yield from _color_deviations(profile.run.color_conversion, used_metrics, records)
+    protocol_settings = metric_settings(catalog, profile)
     for name, settings in [(name, actual) for name, actual in protocol_settings.items() if name in used_metrics]:
         required = resolve_key_settings(catalog.metrics[name], settings)
         differences = dict[str, None]()
