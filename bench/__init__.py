@@ -1,4 +1,4 @@
-"""The benchmark's harness and its Python API. Each function does what the command of the same name does.
+"""The benchmark's harness and its Python API. The functions correspond to the commands of the same names.
 
 Notes and warnings go through `logging.getLogger("bench")`. They are printed to standard error unless that logger has
 a handler. `logging.getLogger("bench").setLevel(logging.ERROR)` mutes them.
@@ -19,8 +19,9 @@ def _is_our_command() -> bool:
     """Return whether Python was started as `python -m bench`, and not for a user's package that imports `bench`."""
     if sys.argv[:1] != ["-m"]:  # Python puts the module's path here only after importing its packages.
         return False
-    word = sys.orig_argv[-len(sys.argv) :][0]
-    module = word.partition("m")[2] if word.startswith("-") else word  # `-mbench` is valid, too.
+    module = sys.orig_argv[-len(sys.argv) :][0]
+    if module.startswith("-"):  # `-mbench` is valid, too.
+        module = module.partition("m")[2]
     return module.partition(".")[0] == __name__
 
 
@@ -34,9 +35,9 @@ from bench._compat.import_hook import load_hook as _load_hook
 
 _load_hook().register_finder()  # The modules below have deprecated names, too.
 
-from bench.api import compare, load, report, run, score
+from bench.api import compare, load, report, run, score, score_frames
 from bench.monitoring.monitor import Monitor
 
-__all__ = ["Monitor", "compare", "load", "report", "run", "score"]
+__all__ = ["Monitor", "compare", "load", "report", "run", "score", "score_frames"]
 
 _load_hook().install(__name__)

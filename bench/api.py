@@ -6,9 +6,11 @@ import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 if TYPE_CHECKING:
+    from fractions import Fraction
+
     from bench.analysis.regression.gate import VersionComparison
     from bench.analysis.scores import Scores
     from bench.execution.run import Progress
@@ -16,20 +18,25 @@ if TYPE_CHECKING:
     from bench.planning.options import ScoreOptions
     from bench.planning.prepare import PreparedWork
     from bench.store.store import Store
+    from metrics import Metric, VideoScores
 
 Names = str | Sequence[str]
 """A list of names, or one string with comma-separated names."""
 
 
 @contextmanager
-def _api_call() -> Iterator[None]:
-    """Prepare an API call: check the platform and that no user file shadows our packages, and disable downloads."""
-    from bench.config.environment import offline, reject_shadowed_packages
+def _api_call(*, reads_only: bool = False) -> Iterator[None]:
+    """Prepare an API call: check the platform, handle user files that shadow our packages, and disable downloads.
+
+    A call that only reads results works next to such files. Other calls run the user's code, which may import them.
+    """
+    from bench.config.environment import offline, reject_shadowed_packages, use_our_packages
     from bench.errors import require_supported_platform
 
     require_supported_platform()
-    reject_shadowed_packages()
-    with offline():
+    if not reads_only:
+        reject_shadowed_packages()
+    with use_our_packages(), offline():
         yield
 
 
@@ -224,7 +231,29 @@ def score(
     return _log_and_load(work.store, summary)
 
 
-@_api_call()
+def score_frames(
+    frames: Any,
+    fps: float | Fraction,
+    prompt: str = "",
+    metrics: str | Sequence[str | Metric] | None = None,
+    *,
+    seams: Sequence[int] = (),
+    profile: str = "",
+    layout: str = "",
+    value_range: tuple[float, float] | None = None,
+) -> VideoScores:
+    """Score frames in memory, without a results folder. See `metrics.score_frames` for the arguments."""
+    from bench.config.environment import reject_shadowed_packages
+
+    reject_shadowed_packages(["metrics"])
+    import metrics as package
+
+    return package.score_frames(
+        frames, fps, prompt, metrics, seams=seams, profile=profile, layout=layout, value_range=value_range
+    )
+
+
+@_api_call(reads_only=True)
 def report(
     *runs: str | Path,
     out: str | Path | None = None,
@@ -296,7 +325,7 @@ def report(
         return address if "://" in address else Path(address)
 
 
-@_api_call()
+@_api_call(reads_only=True)
 def compare(
     old: str | Path,
     new: str | Path,
@@ -345,7 +374,7 @@ def compare(
     return PrintableComparison(**vars(comparison))
 
 
-@_api_call()
+@_api_call(reads_only=True)
 def load(*folders: str | Path, methods: Names = "") -> Scores:
     """Load scores as a DataFrame with one row per video and metric. See `bench.analysis.scores.Scores`.
 

@@ -32,6 +32,7 @@ from __future__ import annotations
 import os
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
+from fractions import Fraction
 from pathlib import Path
 from typing import Any
 
@@ -53,7 +54,7 @@ from metrics.video_scores import VideoScores
 def score(
     video: str | Path,
     prompt: str = "",
-    metrics: Sequence[str | Metric] | None = None,
+    metrics: str | Sequence[str | Metric] | None = None,
     *,
     seams: Sequence[int] = (),
     num_frames: int | None = None,
@@ -65,8 +66,9 @@ def score(
     Args:
         video: A video file, or a folder of images ordered by the numbers in their names.
         prompt: The video's prompt. Required by the CLIP score.
-        metrics: Metric names (see `BUILT_IN`; installed packages can add more) or metric objects. Built-in metrics
-            default to their published settings. None selects the metrics of `profile`, or MAWE and SCuts.
+        metrics: A list of metric names or metric objects, or one string with comma-separated names. See `BUILT_IN` and
+            `GROUPS`; installed packages can add more. Built-in metrics default to their published settings. None
+            selects the metrics of `profile`, or MAWE and SCuts.
         seams: The first frame of every chunk except the first, if the video was generated in chunks.
         num_frames: Score at most this many frames (at least 2) from the start. None scores all frames.
         cache: Whether to cache optical flow statistics and CLIP features on disk, which makes rescoring take seconds.
@@ -103,9 +105,9 @@ def score(
 
 def score_frames(
     frames: Any,
-    fps: float,
+    fps: float | Fraction,
     prompt: str = "",
-    metrics: Sequence[str | Metric] | None = None,
+    metrics: str | Sequence[str | Metric] | None = None,
     *,
     seams: Sequence[int] = (),
     profile: str = "",
@@ -133,7 +135,7 @@ def score_frames(
     from metrics.scoring import VideoScorer
 
     min_fps, max_fps = PLAUSIBLE_FPS
-    if not isinstance(fps, float | int | np.number) or not min_fps <= fps <= max_fps:
+    if not isinstance(fps, float | int | Fraction | np.number) or not min_fps <= float(fps) <= max_fps:
         raise SettingError(f"fps must be a number from {min_fps:g} to {max_fps:g}, not {fps!r}")
     metrics_by_name = resolve_metrics(metrics, profile)
     scorer = VideoScorer({}, prompt, fps if isinstance(fps, AssumedFps) else float(fps))

@@ -104,15 +104,21 @@ def metric_entry_points() -> dict[str, EntryPoint]:
     return installed | built_in | overrides
 
 
-def resolve_metrics(metrics: Sequence[str | Metric] | None, profile: str = "") -> dict[str, Metric | WeightsError]:
+def resolve_metrics(
+    metrics: str | Sequence[str | Metric] | None, profile: str = ""
+) -> dict[str, Metric | WeightsError]:
     """Return metric objects by name. A `WeightsError` replaces each metric whose weights are known to be missing.
 
     Args:
-        metrics: Metric names or objects. None selects the profile's metrics, or `DEFAULT_METRICS` without a profile.
+        metrics: Metric names, names of `GROUPS` or metric objects, or one string with comma-separated names. None or
+            "" selects the profile's metrics, or `DEFAULT_METRICS` without a profile.
         profile: The profile that configures the metrics given by name. If empty, they use their class defaults.
     """
+    if isinstance(metrics, str):
+        metrics = [name.strip() for name in metrics.split(",") if name.strip()] or None
     if metrics is None:
         return _load_profile_metrics(profile, ()) if profile else resolve_metrics(DEFAULT_METRICS)
+    metrics = _expand_groups(metrics)
     all_names = [metric if isinstance(metric, str) else metric.info.name for metric in metrics]
     instances = {metric.info.name: metric for metric in metrics if not isinstance(metric, str)}
     names = [metric for metric in metrics if isinstance(metric, str)]
@@ -124,6 +130,17 @@ def resolve_metrics(metrics: Sequence[str | Metric] | None, profile: str = "") -
     if profile:
         return {**from_profile, **instances}
     return {name: instances[name] if name in instances else _create_metric(name) for name in all_names}
+
+
+def _expand_groups(metrics: Sequence[str | Metric]) -> list[str | Metric]:
+    """Replace the name of each group with its metrics, unless they are already listed. A plugin's name comes first."""
+    expanded: list[str | Metric] = []
+    for metric in metrics:
+        if isinstance(metric, str) and metric in GROUPS and metric not in metric_entry_points():
+            expanded += [name for name in GROUPS[metric] if name not in metrics and name not in expanded]
+        else:
+            expanded.append(metric)
+    return expanded
 
 
 def _load_profile_metrics(profile: str, names: Sequence[str]) -> dict[str, Metric | WeightsError]:

@@ -52,6 +52,7 @@ from bench.analysis.temporal.windows import (
     restore_metric,
     video_layout,
 )
+from bench.config.environment import use_our_packages
 from bench.config.training_steps import parse_step_name
 from bench.errors import ConfigError, PluginError, wrap_errors
 from bench.inputs.method_names import make_method_name
@@ -312,6 +313,7 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         table = pd.DataFrame(rows, columns=columns)
         return table.astype({"value": "float64", "seed": seed_type(table["seed"]), "index": "int64"})
 
+    @use_our_packages()
     def over_time(self, metric: str) -> pd.DataFrame:
         """Return a metric's values over time for the videos in this table, with one row per video and sample.
 
@@ -322,6 +324,7 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         """
         return tabulate_curves(self._select_metric(metric), getattr(self, "_stores", ()))
 
+    @use_our_packages()
     def plot_over_time(self, metric: str, ax: Axes | None = None) -> Axes:
         """Plot each model's mean of `over_time(metric)` on a Matplotlib axis, by default in a new figure."""
         return plot_model_curves(self._select_metric(metric), getattr(self, "_stores", ()), ax)

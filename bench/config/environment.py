@@ -5,10 +5,11 @@ from __future__ import annotations
 import importlib.util
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from importlib.machinery import PathFinder
 from pathlib import Path
+from types import ModuleType
 
 from bench.errors import ConfigError
 
@@ -29,6 +30,9 @@ BLAS_THREADS_VARIABLE = "GOTO_NUM_THREADS"
 
 SAFE_PATH_MARKER = "bench"
 """The value that tells `bench/__init__.py` in a child process that we set the variable, not the user."""
+
+_SET_ASIDE: dict[str, ModuleType] = {}
+"""Our modules whose names belong to the user outside `use_our_packages`. A second import would duplicate classes."""
 
 
 def stay_offline() -> None:
@@ -108,6 +112,36 @@ def prefer_our_packages() -> None:
         sys.path[:] = [folder for folder in sys.path if folder not in shadowing] + shadowing
 
 
+@contextmanager
+def use_our_packages() -> Iterator[None]:
+    """Import our packages inside the block, even if the user has modules of the same names, such as `metrics.py`.
+
+    The user's modules and `sys.path` are restored afterwards. Other threads that import them meanwhile get ours, so
+    the block must be short and must not call the user's code.
+    """
+    shadowed = [name for name in OUR_PACKAGES if find_shadowing_file(name)]
+    if not shadowed:
+        yield
+        return
+    user_path = sys.path.copy()
+    user_modules = _remove_modules(shadowed)
+    sys.modules.update(_SET_ASIDE)
+    prefer_our_packages()
+    try:
+        yield
+    finally:
+        _SET_ASIDE.update(_remove_modules(shadowed))
+        sys.modules.update(user_modules)
+        sys.path[:] = user_path
+
+
+def _remove_modules(packages: Collection[str]) -> dict[str, ModuleType]:
+    """Remove some packages and their submodules from `sys.modules`, and return them."""
+    names = [name for name in list(sys.modules) if name.partition(".")[0] in packages]
+    # The hook for deprecated names is loaded by path, and stays in place for all packages.
+    return {name: sys.modules.pop(name) for name in names if not name.startswith("metrics._compat")}
+
+
 def _shadows(folder: str, package: str) -> bool:
     """Return whether a folder has a module or regular package with the name of one of our packages."""
     spec = PathFinder.find_spec(package, [folder])
@@ -118,11 +152,12 @@ def _is_ours(file: str, package: str) -> bool:
     return PACKAGE_ROOT / package in Path(file).resolve().parents
 
 
-def reject_shadowed_packages() -> None:
+def reject_shadowed_packages(packages: Collection[str] = OUR_PACKAGES) -> None:
     """Raise ConfigError if a user file shadows one of our packages. Python searches the script's directory first."""
-    for name in OUR_PACKAGES:
+    for name in packages:
         if file := find_shadowing_file(name):
             raise ConfigError(
-                f"{file} hides the benchmark's own package {name!r}, because Python searches that folder first: "
-                "rename that file, or start Python with -P, which leaves the folder out"
+                f"{file} hides the benchmark's own package {name!r}, because Python searches that folder first. "
+                "Rename that file, or start Python with -P, which leaves the folder out. The command line, Monitor, "
+                "load, report and compare also work next to it."
             )

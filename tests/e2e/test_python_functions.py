@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+from fractions import Fraction
 from pathlib import Path
 
 import numpy as np
@@ -15,6 +16,7 @@ from PIL import Image
 import bench
 from bench import load, report, run, score
 from bench.errors import BenchError, ConfigError
+from tests.support.synthetic_scenes import make_pan
 from tests.support.tiny_grid import (
     BRIGHTNESS,
     WALK,
@@ -134,11 +136,53 @@ def test_offline_mode_is_restored_after_a_call(monkeypatch: pytest.MonkeyPatch, 
 def test_file_that_shadows_our_package_is_reported(mine: str, tmp_path: Path) -> None:
     (tmp_path / mine).parent.mkdir(exist_ok=True)
     (tmp_path / mine).write_text("")
-    (tmp_path / "mine.py").write_text("from bench import load\ntry: load('x')\nexcept Exception as e: print(e)")
+    (tmp_path / "mine.py").write_text("from bench import score\ntry: score('x')\nexcept Exception as e: print(e)")
     options = {"env": environment(), "capture_output": True, "text": True, "check": True}
     output = subprocess.run([sys.executable, tmp_path / "mine.py"], **options).stdout
     assert output.startswith(f"{tmp_path / mine} hides the benchmark's own package {Path(Path(mine).parts[0]).stem!r}")
-    assert "x/run.json: not found" in subprocess.run([sys.executable, "-P", tmp_path / "mine.py"], **options).stdout
+    assert "hides" not in subprocess.run([sys.executable, "-P", tmp_path / "mine.py"], **options).stdout
+
+
+READ_RESULTS = """
+import sys
+import bench
+import metrics
+
+path = sys.path.copy()
+scores = bench.load("out")
+import generators
+assert len(scores.over_time("flickering")) == 2 * 7
+assert type(bench.load("out")) is type(scores)
+assert "flickering" in str(bench.compare("out:old", "out:new").table)
+assert (sys.modules["metrics"], metrics.MINE, generators.MINE, sys.path) == (metrics, 1, 2, path)
+try:
+    bench.score_frames([], 8)
+except bench.errors.BenchError as error:
+    print(error)
+"""
+
+
+@pytest.mark.slow
+def test_results_are_read_next_to_modules_that_shadow_our_packages(tmp_path: Path) -> None:
+    for model in ("old", "new"):
+        (tmp_path / model).mkdir()
+        np.save(tmp_path / model / "0.npy", make_pan(0, 1))
+    models = [tmp_path / "old", tmp_path / "new"]
+    bench.score(models, "a pan", metrics="flickering", fps=Fraction(8), out=tmp_path / "out", executor="serial")
+    (tmp_path / "metrics.py").write_text("MINE = 1")
+    (tmp_path / "generators.py").write_text("MINE = 2")
+    (tmp_path / "mine.py").write_text(READ_RESULTS)
+    done = subprocess.run(
+        [sys.executable, "mine.py"], cwd=tmp_path, env=environment(), capture_output=True, text=True, check=False
+    )
+    assert done.stdout.startswith(f"{tmp_path / 'metrics.py'} hides"), done.stderr
+
+
+@pytest.mark.parametrize("metrics", ["exposure, collapse,repetition", "drift", ["exposure", "drift"]])
+def test_score_frames_takes_metric_names_as_score_does_and_a_fraction(metrics: str | list[str]) -> None:
+    scores = bench.score_frames(make_pan(0, 1), Fraction(16, 2), metrics=metrics)
+    assert list(scores) == ["exposure", "collapse", "repetition"]
+    assert scores == bench.score_frames(make_pan(0, 1), 8.0, metrics=list(scores))
 
 
 def test_no_module_shadows_an_api_function() -> None:
