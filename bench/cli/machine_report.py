@@ -15,6 +15,7 @@ from bench.planning.grid import FIRST_CHUNK, Grid, metric_settings, plan
 from bench.planning.metric_weights import predict_missing_models
 from bench.planning.readiness import (
     Machine,
+    describe_driver_problem,
     disk_gb,
     find_optional_part,
     list_obstacles,
@@ -124,6 +125,8 @@ def _describe_gpu() -> str:
         return f"PyTorch is not installed, so no neural network can run: {FULL_INSTALL_HINT}"
     import torch
 
+    if driver_problem := describe_driver_problem():
+        return driver_problem
     if not torch.cuda.is_available():
         return "no CUDA GPU: scoring and the toy models need none, but generating with pretrained models does"
     properties = torch.cuda.get_device_properties(0)

@@ -41,21 +41,45 @@ BYTES_PER_PARAMETER = {"float32": 4, "float16": 2, "bfloat16": 2}
 
 @dataclass(frozen=True)
 class Machine:
-    """The memory of each GPU and the free disk space for results, in GB (1e9 bytes)."""
+    """The memory of each usable GPU and the free disk space for results, in GB (1e9 bytes).
+
+    Attributes:
+        driver_problem: Why the machine's GPUs cannot be used, or "" if they can or if it has none.
+    """
 
     gpu_gb: tuple[float, ...]
     free_gb: float
+    driver_problem: str = ""
 
     @classmethod
     def detect(cls, device: str, results: Path = Path()) -> Self:
         """Measure this machine. The `results` folder need not exist. GPUs are queried only for a CUDA `device`."""
         memory: tuple[float, ...] = ()
+        driver_problem = ""
         if device.startswith("cuda") and is_torch_installed():
             from torch import cuda
 
-            memory = tuple(cuda.get_device_properties(i).total_memory / GIGABYTE for i in range(cuda.device_count()))
+            driver_problem = describe_driver_problem()
+            count = 0 if driver_problem else cuda.device_count()
+            memory = tuple(cuda.get_device_properties(index).total_memory / GIGABYTE for index in range(count))
         folder = next(path for path in (results, *results.absolute().parents) if path.is_dir())
-        return cls(memory, shutil.disk_usage(folder).free / GIGABYTE)
+        return cls(memory, shutil.disk_usage(folder).free / GIGABYTE, driver_problem)
+
+
+def describe_driver_problem() -> str:
+    """Explain why torch cannot use the GPUs that it counts. Return "" if it can, or if it counts none.
+
+    Counting asks the driver's management library, which works even if the driver is too old to start CUDA.
+    """
+    import torch
+
+    if torch.cuda.is_available() or not torch.cuda.device_count():
+        return ""
+    return (
+        f"this machine has a GPU, but its driver cannot start CUDA {torch.version.cuda}, for which PyTorch "
+        f"{torch.__version__} was built. Update the driver, or install a PyTorch build for the CUDA version that "
+        "`nvidia-smi` shows (docs/getting-started/installation.md)"
+    )
 
 
 def list_obstacles(name: str, grid: Grid, machine: Machine) -> list[str]:
@@ -213,7 +237,9 @@ def describe_missing_hardware(name: str, grid: Grid, machine: Machine) -> Iterat
         start_size, start_requirement = _gpu_memory(FIRST_CHUNK, grid.first_chunk) if needs_start else (0.0, "")
         if start_size > size:
             size, requirement = start_size, f"for the first chunk, {start_requirement}"
-        if not machine.gpu_gb:
+        if machine.driver_problem:
+            yield machine.driver_problem
+        elif not machine.gpu_gb:
             problem = f'no CUDA GPU, but the profile {grid.profile.name} sets device = "{grid.profile.run.device}"'
             yield "; ".join(filter(None, (problem, requirement)))
         elif size > max(machine.gpu_gb):

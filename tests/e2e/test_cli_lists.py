@@ -131,6 +131,18 @@ def test_doctor_starts_with_what_can_be_scored(
     assert len(output) < 24
 
 
+@pytest.mark.parametrize("command", ["doctor", "doctor svd", "run --methods still --prompts 1 --dry-run"])
+def test_a_driver_that_is_too_old_is_explained(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, command: str
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("torch.cuda.is_available", lambda: False)
+    monkeypatch.setattr("torch.cuda.device_count", lambda: 1)
+    text = " ".join(lines(capsys, *command.split(), "--profile", "mini", "--set", "run.device=cuda"))
+    assert "this machine has a GPU, but its driver cannot start CUDA" in text
+    assert "no CUDA GPU" not in text
+
+
 def test_doctor_lists_packages_and_weights(capsys: pytest.CaptureFixture[str]) -> None:
     text = "\n".join(lines(capsys, "doctor", "--all", "--set", "methods.svd.weights=mini:nowhere"))
     assert "torch" in text
