@@ -14,6 +14,12 @@ NEW_OBJECTS_PER_COLLECTION = 50_000
 REUSED_BYTES = 2**30
 """Size up to which freed memory stays with the process."""
 
+OLD_GLIBC_MMAP_LIMIT = 2**25
+"""The largest mapping threshold that glibc 2.34 and older accept."""
+
+M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3
+"""Parameters of `mallopt`, as in malloc.h."""
+
 
 def collect_less_often() -> None:
     """Raise the collector's threshold. Only the benchmark's own processes call this, never its Python interface."""
@@ -25,10 +31,13 @@ def keep_freed_memory() -> None:
 
     Like `collect_less_often`, this is only for the benchmark's own processes.
     """
-    if sys.platform == "linux" and hasattr(library := ctypes.CDLL(None), "mallopt"):
-        trim_threshold, mmap_threshold = -1, -3  # as in malloc.h
-        for parameter in (trim_threshold, mmap_threshold):
-            library.mallopt(parameter, REUSED_BYTES)
+    if sys.platform != "linux" or not hasattr(library := ctypes.CDLL(None), "mallopt"):
+        return
+    # Setting the trim threshold alone would freeze the mapping threshold at 128 KiB, which is worse than the default.
+    for threshold in (REUSED_BYTES, OLD_GLIBC_MMAP_LIMIT):
+        if library.mallopt(M_MMAP_THRESHOLD, threshold):
+            library.mallopt(M_TRIM_THRESHOLD, REUSED_BYTES)
+            return
 
 
 @contextmanager

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 
 from tqdm import tqdm
 
-from bench._system.garbage_collection import REUSED_BYTES, collect_less_often
+from bench._system.garbage_collection import collect_less_often, keep_freed_memory
 from bench.config.environment import BLAS_THREADS_VARIABLE, safe_path_env, temporary_env
 from bench.errors import BenchError
 from bench.execution.executors.gpus import VISIBLE_DEVICES_VARIABLE
@@ -31,16 +31,8 @@ from bench.store.store import open_store
 SHUTDOWN_SECONDS = 10.0
 """The time that a process has to exit before it is killed."""
 
-ALLOCATOR_VARIABLES = {
-    "MALLOC_MMAP_THRESHOLD_": str(REUSED_BYTES),
-    "MALLOC_TRIM_THRESHOLD_": str(REUSED_BYTES),
-    "THP_MEM_ALLOC_ENABLE": "1",
-}
-"""Environment variables that make glibc and torch keep freed memory for the next tensor.
-
-Without them, each large block is returned to the kernel at once. The next layer then requests a block of the same size,
-whose pages must be cleared and mapped again. That takes a tenth of the run time of a small network.
-"""
+ALLOCATOR_VARIABLES = {"THP_MEM_ALLOC_ENABLE": "1"}
+"""Environment variables that make torch allocate large tensors in huge pages, which take fewer page faults."""
 
 
 class Footprint(NamedTuple):
@@ -161,6 +153,7 @@ WORKERS: list[Worker | BenchError] = []
 def _initialize_process(grid: Grid, location: str) -> None:
     os.environ.pop(BLAS_THREADS_VARIABLE, None)  # NumPy is loaded by now, and other libraries must not read it.
     collect_less_often()
+    keep_freed_memory()
     threading.Thread(target=_end_with_parent, daemon=True).start()
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Tasks handle Ctrl-C. Between tasks, the parent stops this process.
     # The default lock of tqdm is a system semaphore. If this process is killed, Python warns that it leaked.

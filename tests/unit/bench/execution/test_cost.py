@@ -13,6 +13,7 @@ import torch
 from torch import nn
 from torch.utils.flop_counter import FlopCounterMode
 
+from bench._system.garbage_collection import keep_freed_memory
 from bench.config.provenance import collect_provenance
 from bench.execution.cost import CostMeter, MemoryTracker
 from bench.execution.executors.processes import ALLOCATOR_VARIABLES
@@ -194,6 +195,8 @@ print(first["peak_rss_mb"], meter.finish(0.0)["peak_rss_mb"])
 def test_worker_reuses_freed_memory() -> None:
     program = """
 import resource, numpy as np
+from bench._system.garbage_collection import keep_freed_memory
+keep_freed_memory()
 np.ones(2**24)
 before = resource.getrusage(resource.RUSAGE_SELF).ru_minflt
 for _ in range(5):
@@ -205,6 +208,28 @@ print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)
         [sys.executable, "-c", program], check=True, capture_output=True, text=True, env=environment
     )
     assert int(faults.stdout) < 1000, "pages of 5 x 128 MB were mapped anew"
+
+
+@pytest.mark.parametrize(
+    ("mmap_limit", "expected"),
+    [(2**40, {-3: 2**30, -1: 2**30}), (2**25, {-3: 2**25, -1: 2**30}), (2**19, {})],
+    ids=["glibc 2.35", "glibc 2.34", "32 bits"],
+)
+def test_trim_threshold_is_set_only_with_an_accepted_mapping_threshold(
+    monkeypatch: pytest.MonkeyPatch, mmap_limit: int, expected: dict[int, int]
+) -> None:
+    accepted = {}
+
+    def mallopt(parameter: int, value: int) -> int:
+        if parameter == -3 and value > mmap_limit:
+            return 0
+        accepted[parameter] = value
+        return 1
+
+    monkeypatch.setattr("sys.platform", "linux")
+    monkeypatch.setattr("ctypes.CDLL", lambda _: SimpleNamespace(mallopt=mallopt))
+    keep_freed_memory()
+    assert accepted == expected
 
 
 def test_compiled_methods_are_not_counted() -> None:
