@@ -34,6 +34,7 @@ class LoadedMethod:
         self._countable = "device" in settings and not settings.get("compile")
         self._instance: Any = None
         self._meter: CostMeter | None = None
+        self._has_failed_attempt = False
 
     def instance(self) -> Any:
         """Return the method object, and construct it on first use. It loads its weights lazily."""
@@ -43,6 +44,10 @@ class LoadedMethod:
 
     def meter(self, *, counts: bool = False) -> CostMeter:
         """Return the cost meter, reset for a new attempt. If `counts` is true, count FLOPs where possible."""
+        if self._has_failed_attempt:  # During `prepare_retry`, the traceback still referred to that attempt's networks.
+            self._has_failed_attempt = False
+            gc.collect()
+            release_free_memory()
         self._meter = self._meter or CostMeter(str(self._settings.get("device", "")))
         self._meter.begin(counts=counts and self._countable)
         return self._meter
@@ -53,6 +58,7 @@ class LoadedMethod:
         Raises:
             MethodFailure: Another attempt would fail in the same way.
         """
+        self._has_failed_attempt = True
         if self._meter is not None and self._meter.counting:
             self._countable = False
             return

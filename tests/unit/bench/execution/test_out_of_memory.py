@@ -13,6 +13,7 @@ import numpy as np
 import pytest
 import torch
 
+from bench._system.garbage_collection import gc_disabled
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.settings import cache_key_settings
@@ -47,6 +48,7 @@ class Hungry:
         tensor = Tensor()
         HELD.append(weakref.ref(tensor))
         if self.offload in self.too_much.split():
+            tensor.hook = tensor  # Offloading puts every network into a reference cycle.
             if self.error == "torch":
                 raise torch.OutOfMemoryError("CUDA out of memory. Tried to allocate 9 GiB. GPU 0 has a long story.")
             raise {"python": MemoryError, "other": RuntimeError}[self.error]("no room")
@@ -110,7 +112,8 @@ def worker(file: str, tmp_path: Path, method: str, *overrides: str) -> tuple[Wor
 
 
 def records(worker: Worker, spec: Grid) -> list[Record]:
-    made = [worker.run(Task("video", cell)).record for cell in spec.cells]
+    with gc_disabled():  # The worker must not rely on an automatic collection between attempts.
+        made = [worker.run(Task("video", cell)).record for cell in spec.cells]
     return [record for record in made if record is not None]
 
 
