@@ -99,10 +99,11 @@ AUTHORS_TO_TORCHVISION = (
     (r"\.encoder\.convf(\d)\.", r".motion_encoder.convflow\1.0."),
     (r"\.encoder\.conv\.", ".motion_encoder.conv.0."),
     (r"\.gru\.conv([zrq])(\d)\.", r".recurrent_block.convgru\2.conv\1."),
+    (r"\.gru\.conv([zrq])\.", r".recurrent_block.convgru1.conv\1."),  # the small model has only one recurrent unit
     (r"^update_block\.mask\.0\.", "mask_predictor.convrelu.0."),
     (r"^update_block\.mask\.2\.", "mask_predictor.conv."),
 )
-"""Substitutions that turn the tensor names of princeton-vl/RAFT's full-size model into torchvision's names."""
+"""Substitutions that turn the tensor names of princeton-vl/RAFT's models into torchvision's names."""
 
 
 def build_raft(config: Mapping[str, Any]) -> RAFT:
@@ -199,8 +200,8 @@ def load_pretrained_raft(network: str, weights: str = "") -> RAFT:
 
     Args:
         network: A key of `RELEASES`. It selects the architecture and the default file, whose hash is verified.
-        weights: Another checkpoint of this architecture, in torchvision's layout. For the full-size model, it can also
-            have the layout of the RAFT authors, like `raft-things.pth`.
+        weights: Another checkpoint of this architecture, in torchvision's layout or in that of the RAFT authors,
+            like `raft-things.pth` and `raft-small.pth`.
     """
     release = RELEASES[network]
     fetch = f"run `python -m bench fetch {release.metric}` with internet access, or " if release.metric else ""

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import sys
 import types
 
@@ -13,7 +14,7 @@ from torchvision.models.optical_flow import raft_small
 from generators.weights import required_weights
 from metrics.errors import SettingError, WeightsError
 from metrics.flow.estimators import load_estimator, load_vbench_raft, weights_identity
-from metrics.flow.raft import RAFT_MINI, build_raft, load_raft, save_raft
+from metrics.flow.raft import RAFT_MINI, build_raft, load_pretrained_raft, load_raft, save_raft
 from metrics.flow.raft_streaming import RaftFlow
 from metrics.flow.resizing import resize_frames
 
@@ -219,6 +220,26 @@ def test_only_the_default_checkpoint_must_have_the_published_hash(monkeypatch, t
     assert torch.equal(
         estimate_flow(load_estimator("raft_small", str(other)), frames), estimate_flow(RaftFlow(model), frames)
     )
+
+
+def test_the_small_model_loads_from_the_layout_of_the_raft_authors(tmp_path):
+    to_authors = (
+        (r"^feature_encoder", "fnet"),
+        (r"^context_encoder", "cnet"),
+        (r"net\.convnormrelu\.0", "net.conv1"),
+        (r"net\.conv\.", "net.conv2."),
+        (r"convnormrelu(\d)\.0", r"conv\1"),
+        (r"motion_encoder\.conv(?:(c)orr|(f)low)?(\d?)\.0", r"encoder.conv\1\2\3"),
+        (r"recurrent_block\.convgru1", "gru"),
+    )
+    model = make_seeded_raft(lambda: raft_small(weights=None))
+    state = model.state_dict()
+    for pattern, replacement in to_authors:
+        state = {re.sub(pattern, replacement, name): tensor for name, tensor in state.items()}
+    assert "update_block.gru.convz.weight" in state
+    torch.save({f"module.{name}": tensor for name, tensor in state.items()}, tmp_path / "raft-small.pth")
+    loaded = load_pretrained_raft("raft_small", str(tmp_path / "raft-small.pth"))
+    torch.testing.assert_close(loaded.state_dict(), model.state_dict(), rtol=0, atol=0)
 
 
 class _CreatesFolder:
