@@ -26,7 +26,7 @@ from metrics.features.base import Arrays, Loaded
 from metrics.features.buffers import DeviceRows
 from metrics.features.preprocessing import frames_to_tensor, pad_to_multiple
 from metrics.flow.raft_streaming import look_up_correlations, make_coordinate_grid, make_window_offsets
-from metrics.runtime.precision import full_float32
+from metrics.runtime.precision import find_widest_float, full_float32
 from metrics.runtime.weights import load_weights, require_weights_file
 
 CONTEXT_CHANNELS = (20, 32, 44, 56)
@@ -86,7 +86,7 @@ class InterpolationPass:
                 difference = self.between(before, after) - frames_to_tensor(real[None], self._device)[0].permute(
                     1, 2, 0
                 )
-                self._errors.append(difference.abs().sum(dtype=torch.float64)[None])  # exact for integers
+                self._errors.append(difference.abs().sum(dtype=find_widest_float(difference.device))[None])
                 self._held = [after]
 
     def arrays(self) -> Arrays:

@@ -18,6 +18,7 @@ from metrics.flow.dis import DenseInverseSearch, Flow, Image, measure_motion, me
 from metrics.flow.raft import RELEASES, identify_custom_weights
 from metrics.flow.resizing import resize_frame_array, resize_frames
 from metrics.runtime.availability import find_torch_checkpoints, is_torch_installed
+from metrics.runtime.precision import find_widest_float
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -139,7 +140,7 @@ class FlowStatisticsPass(PreparingPass):
                 self._measure_change(pairs.flow),
             )
             self._cells = pairs.left.shape[-2] * pairs.left.shape[-1]
-            self._rows.append(torch.stack([column.double() for column in columns], dim=1))
+            self._rows.append(torch.stack([column.to(statistics.motion.dtype) for column in columns], dim=1))
 
     def _measure_change(self, flow: Tensor) -> Tensor:
         """Return the mean endpoint distance between each flow and the previous one; NaN for the first flow."""
@@ -149,7 +150,7 @@ class FlowStatisticsPass(PreparingPass):
         self._last_flow = flow[-1:]
         before = torch.cat([first, flow[:-1]])
         length = (flow - before).square_().sum(dim=1).sqrt_()  # twenty times as fast as a norm of two channels
-        mean: Tensor = length.flatten(1).mean(dim=1, dtype=torch.float64)
+        mean: Tensor = length.flatten(1).mean(dim=1, dtype=find_widest_float(flow.device))
         return mean
 
 

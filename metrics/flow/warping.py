@@ -22,6 +22,8 @@ from dataclasses import dataclass
 import torch
 from torch import Tensor
 
+from metrics.runtime.precision import find_widest_float
+
 __all__ = ["PairNumbers", "forward_warp", "pair_numbers"]
 
 
@@ -69,6 +71,8 @@ def _compute_warp_indices(flow: Tensor) -> tuple[Tensor, Tensor]:
 class PairNumbers:
     """Statistics of N frame pairs. Each is a tensor [N] on the device of the flow.
 
+    On a device without float64, such as Apple's GPUs, the float64 tensors are float32.
+
     Attributes:
         warp_error: float64, mean squared difference per channel between the right frame and the warped left frame over
             covered pixels, on the 0..255 scale. It is 0 if no pixel is covered, as in the official script.
@@ -97,9 +101,10 @@ def pair_numbers(left: Tensor, right: Tensor, flow: Tensor) -> PairNumbers:
     count = known.flatten(1).sum(dim=1)
     denominator = torch.where(count > 0, count, num_pixels) * channels
     squared_length = flow.square().sum(dim=1)
+    dtype = find_widest_float(flow.device)
     return PairNumbers(
-        warp_error=squared.double() / denominator,
-        motion=squared_length.sqrt().flatten(1).mean(dim=1, dtype=torch.float64),
-        motion_squared=squared_length.flatten(1).mean(dim=1, dtype=torch.float64),
+        warp_error=squared.to(dtype) / denominator,
+        motion=squared_length.sqrt().flatten(1).mean(dim=1, dtype=dtype),
+        motion_squared=squared_length.flatten(1).mean(dim=1, dtype=dtype),
         known=count,
     )

@@ -15,7 +15,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from typing import Any
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    import torch
 
 
 @contextmanager
@@ -47,3 +50,13 @@ def full_float32(*, allow_tf32: bool = False) -> Iterator[None]:
                 cleanup.callback(setattr, owner, name, previous)
                 setattr(owner, name, value)
         yield
+
+
+def find_widest_float(device: torch.device) -> torch.dtype:
+    """Return the dtype for sums on a device: float64, or float32 if the device has no float64, as on Apple's GPUs."""
+    import torch
+
+    try:
+        return torch.empty(0, dtype=torch.float64, device=device).dtype
+    except TypeError:
+        return torch.float32

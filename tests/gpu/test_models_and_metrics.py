@@ -92,7 +92,9 @@ def test_metrics_agree_between_gpu_and_cpu(tmp_path: Path, monkeypatch: pytest.M
     torch.manual_seed(0)
     torch.save(AmtS().state_dict(), tmp_path / "amt-s.pth")
     metrics = {**small_metrics(tmp_path), "motion_smoothness": MotionSmoothness(str(tmp_path / "amt-s.pth"))}
-    with real_or_simulated_gpu():
+    with real_or_simulated_gpu() as gpu:
+        if gpu is not None:
+            gpu.has_float64 = False  # The metrics must also run on Apple's GPUs.
         on_gpu = score_texture({name: move_metric(metric, "cuda") for name, metric in metrics.items()})
     on_cpu = score_texture({name: move_metric(metric, "cpu") for name, metric in metrics.items()})
     assert on_gpu == pytest.approx(on_cpu, rel=0.01, nan_ok=True)

@@ -121,6 +121,7 @@ class FakeCudaMode(TorchDispatchMode):
 
     Attributes:
         waits: Number of synchronizations, by kind and source line.
+        has_float64: If false, operators that return float64 raise TypeError, as on Apple's GPUs.
     """
 
     supports_higher_order_operators = True
@@ -128,6 +129,7 @@ class FakeCudaMode(TorchDispatchMode):
     def __init__(self) -> None:
         super().__init__()
         self.waits: Counter[str] = Counter()
+        self.has_float64 = True
 
     @classmethod
     def _should_skip_dynamo(cls) -> bool:
@@ -162,7 +164,15 @@ class FakeCudaMode(TorchDispatchMode):
             self.waits[f"{kind} at {find_call_site()}"] += 1
         if device.type != "cuda":
             return function(*map_tensors(args, unwrap), **kwargs)
-        return map_tensors(run_on_cpu(name, function, args, kwargs), make_result_wrapper(gpu_tensors))
+        result = run_on_cpu(name, function, args, kwargs)
+        if not self.has_float64:
+            map_tensors(result, reject_float64)
+        return map_tensors(result, make_result_wrapper(gpu_tensors))
+
+
+def reject_float64(tensor: Tensor) -> None:
+    if tensor.dtype == torch.float64:
+        raise TypeError(f"this GPU does not support float64, at {find_call_site()}")
 
 
 def run_on_cpu(name: str, function: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
