@@ -18,15 +18,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Frames
-from metrics.features.area_resize import downscale_area
 from metrics.features.base import Arrays, PreparingPass
 from metrics.features.buffers import FrameRows
 
 THUMBNAIL_SIDE = 16
 """Side of a thumbnail in pixels: small enough that codec noise averages out, large enough to tell poses apart."""
-
-MAX_EXACT_AREA = 2**16
-"""Maximum number of uint8 values whose float32 sum is exact in any order."""
 
 MAX_ANCHORS = 3
 """Number of initial frames (anchors) that every frame is compared with.
@@ -161,29 +157,17 @@ class FrameStatisticsPass(PreparingPass):
 
 
 def measure_mean_color(frame: Any) -> list[float]:
-    """Return the mean R, G and B. The result equals `cv2.mean`, which is three times slower."""
+    """Return the mean R, G and B."""
     import cv2
 
-    scale = 1 / frame[..., 0].size
-    return [scale * total for total in cv2.sumElems(frame)[:3]]
+    return list(cv2.mean(frame)[:3])
 
 
 def make_thumbnail(frame: NDArray[np.uint8]) -> NDArray[np.uint8]:
-    """Downscale a frame to a square of `THUMBNAIL_SIDE` pixels by area averaging.
-
-    For integer scale factors, summing the blocks directly gives the same bytes as OpenCV in a third of the time.
-    """
+    """Downscale a frame to a square of `THUMBNAIL_SIDE` pixels by area averaging."""
     import cv2
 
-    height, width = (side // THUMBNAIL_SIDE for side in frame.shape[:2])
-    divisible = frame.shape[:2] == (height * THUMBNAIL_SIDE, width * THUMBNAIL_SIDE)
-    if not divisible or min(height, width) < 3 or height * width > MAX_EXACT_AREA:
-        return np.asarray(cv2.resize(frame, (THUMBNAIL_SIDE, THUMBNAIL_SIDE), interpolation=cv2.INTER_AREA), np.uint8)
-    bands = frame.reshape(THUMBNAIL_SIDE, height, -1)
-    rows = bands.sum(axis=1, dtype=np.min_scalar_type(255 * height)).astype(np.float32)
-    sums: NDArray[np.float32] = np.ones(width, np.float32) @ rows.reshape(THUMBNAIL_SIDE, THUMBNAIL_SIDE, width, 3)
-    means: NDArray[np.float32] = np.rint(sums * np.float32(1 / (height * width)))
-    return means.astype(np.uint8)
+    return np.asarray(cv2.resize(frame, (THUMBNAIL_SIDE, THUMBNAIL_SIDE), interpolation=cv2.INTER_AREA), np.uint8)
 
 
 def measure_exposure(frames: Frames) -> list[tuple[float, ...]]:
@@ -269,7 +253,8 @@ def to_small_gray(frame: NDArray[np.uint8]) -> NDArray[np.float32]:
 
     gray = cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY)
     if min(gray.shape) > EDGE_SIDE:
-        gray = downscale_area(gray, EDGE_SIDE)
+        scale = EDGE_SIDE / min(gray.shape)
+        gray = cv2.resize(gray, None, fx=scale, fy=scale, interpolation=cv2.INTER_AREA)
     return np.asarray(gray, np.float32)
 
 

@@ -1,16 +1,15 @@
-"""Streaming RAFT inference, which reproduces torchvision's results with about half of the multiplications.
+"""Streaming RAFT inference, which reproduces torchvision's results without its redundant work.
 
 RAFT accounts for over 98% of the cost of MAWE. Called pair by pair, it encodes every frame twice, upsamples twelve
-flows only to discard eleven, and convolves the constant context in each iteration. This module skips that redundant
-work. On a CPU, the large convolutions of the iterations use `metrics.flow.winograd`. Batches start at fixed frame
-indices and are always full, so a pair's flow depends neither on how the frames are chunked nor on the video's length.
+flows only to discard eleven, and convolves the constant context in each iteration. This module skips those
+steps. Batches start at fixed frame indices and are always full, so a pair's flow depends neither on how the frames are
+chunked nor on the video's length.
 
 Source: Teed and Deng, RAFT (arXiv:2003.12039), section 3 and appendix B; torchvision `models/optical_flow/raft.py`.
 """
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from types import MappingProxyType
@@ -22,7 +21,6 @@ from torch.nn import functional
 
 from metrics.errors import SettingError
 from metrics.flow.api import FlowPairs
-from metrics.flow.winograd import WinogradConv2d, pays_off, replace_convolutions
 from metrics.runtime.precision import full_float32
 
 if TYPE_CHECKING:
@@ -65,13 +63,7 @@ class RaftFlow:
         grus = [block.recurrent_block.convgru1]
         if isinstance(block.recurrent_block.convgru2, nn.Module):
             grus.append(block.recurrent_block.convgru2)
-        winograd = PRECISIONS[precision] is None  # its transforms are too inexact in half precision
-        self._grus = [_ContextFreeGru(gru, block.hidden_state_size, context, winograd) for gru in grus]
-        self._motion_encoder = copy.deepcopy(block.motion_encoder)
-        self._flow_head = copy.deepcopy(block.flow_head)
-        if winograd:
-            replace_convolutions(self._motion_encoder)
-            replace_convolutions(self._flow_head)
+        self._grus = [_ContextFreeGru(gru, block.hidden_state_size, context) for gru in grus]
 
     def stream(self, pairs_per_batch: int = 0) -> _RaftStream:
         """Return a fresh stream for one video. By default, the batch size follows from the device and frame size."""
@@ -93,10 +85,10 @@ class RaftFlow:
         window = make_window_offsets(model.corr_block.radius, frames.device)
         for _ in range(self._updates):
             correlations = look_up_correlations(model.corr_block.corr_pyramid, coordinates, window)
-            motion = self._motion_encoder(coordinates - start, correlations)
+            motion = model.update_block.motion_encoder(coordinates - start, correlations)
             for gru, terms in zip(self._grus, context_terms, strict=True):
                 hidden = gru.step(hidden, motion, terms)
-            coordinates = coordinates + self._flow_head(hidden)
+            coordinates = coordinates + model.update_block.flow_head(hidden)
         model.corr_block.corr_pyramid = []  # free it: about 0.3 GB at 720 x 720
         mask = None if model.mask_predictor is None else model.mask_predictor(hidden)
         with torch.autocast(frames.device.type, enabled=False):  # only the network runs in half precision
@@ -126,13 +118,11 @@ class _ContextFreeGru:
     every iteration. The update and reset gates have the same input, so they are fused into one convolution.
     """
 
-    def __init__(self, gru: Any, hidden: int, context: int, winograd: bool) -> None:
+    def __init__(self, gru: Any, hidden: int, context: int) -> None:
         context_channels = slice(hidden, hidden + context)
         motion_channels = slice(hidden + context, None)
 
         def convolve_with(weight: Tensor, bias: Tensor | None = None) -> Callable[[Tensor], Tensor]:
-            if winograd and pays_off(weight):
-                return WinogradConv2d(weight, bias)
             return partial(functional.conv2d, weight=weight, bias=bias, padding=gru.convz.padding)
 
         convolutions = (gru.convz, gru.convr, gru.convq)

@@ -6,14 +6,11 @@ import cv2
 import numpy as np
 import pytest
 
-from metrics.features.area_resize import downscale_area
 from metrics.features.frame_statistics import (
     LUMA_WEIGHTS,
     NOISE_MASK,
-    THUMBNAIL_SIDE,
     FrameStatistics,
     estimate_noise,
-    make_thumbnail,
     measure_edge_width,
     measure_exposure,
 )
@@ -37,13 +34,6 @@ def test_batched_statistics_equal_per_frame_statistics(size: tuple[int, int]) ->
     expected = alone.arrays()
     for name, column in together.arrays().items():
         np.testing.assert_array_equal(column, expected[name], name)
-
-
-@pytest.mark.parametrize("size", [*SIZES, (32, 32), (64, 32), (8, 8), (720, 1280)])
-def test_thumbnails_match_opencv(size: tuple[int, int]) -> None:
-    for frame in make_frames(*size)[:2]:
-        expected = cv2.resize(frame, (THUMBNAIL_SIDE, THUMBNAIL_SIDE), interpolation=cv2.INTER_AREA)
-        np.testing.assert_array_equal(make_thumbnail(frame), expected)
 
 
 @pytest.mark.parametrize("size", [*SIZES, (129, 7), (2, 3)])
@@ -70,15 +60,6 @@ def test_edge_width_and_noise_equal_their_definitions(size: tuple[int, int]) -> 
     blocks = [residual[y : y + 8, x : x + 8].mean() for y in range(0, size[0] - 7, 8) for x in range(0, size[1] - 7, 8)]
     noise = np.quantile(blocks, 0.25) * np.sqrt(np.pi / 2) / 6 if blocks else 0
     assert estimate_noise(levels.astype(np.float32)) == pytest.approx(noise, rel=1e-6)
-
-
-@pytest.mark.parametrize("short", [257, 288, 320, 384, 480, 512, 576, 704, 720, 1080])
-@pytest.mark.parametrize("excess", [0, 1, 8, 16, 350, 352, 374, 560])
-def test_area_downscaling_equals_opencv(short: int, excess: int) -> None:
-    noise = np.random.default_rng(short + excess).integers(0, 256, (short, short + excess), np.uint8)
-    for image in (noise, noise.T.copy(), noise | 0xF0, 255 * (noise & 1)):
-        expected = cv2.resize(image, None, fx=256 / short, fy=256 / short, interpolation=cv2.INTER_AREA)
-        np.testing.assert_array_equal(downscale_area(image, 256), expected)
 
 
 @pytest.mark.parametrize("size", SIZES)
