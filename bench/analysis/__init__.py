@@ -1,1 +1,1 @@
-"""Analyze stored results: score tables, statistics, rankings and the regression gate."""
+"""Analyze stored results. `docs/architecture.md` gives the order in which the subpackages build on each other."""

@@ -17,11 +17,12 @@ from typing import TYPE_CHECKING, TypeVar
 import numpy as np
 
 from bench._system.console import join_words, to_one_line
-from bench.analysis.leaderboard.inline_code import without_backticks
+from bench.analysis.inline_code import without_backticks
 from bench.store.records import Record, StoredScore
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo, Part, Score
 from metrics.content import KINDS
+from metrics.stability import DEGRADATION, STABLE_TIME, reports_onset
 from metrics.stability.severity import COLLAPSE
 
 if TYPE_CHECKING:
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
 
 ScoreT = TypeVar("ScoreT", Score, StoredScore)
 
-FAILED_VALUES = {"degradation": COLLAPSE, "stable_time": 0.0}
+FAILED_VALUES = {DEGRADATION: COLLAPSE, STABLE_TIME: 0.0}
 FAILED_PARTS: Mapping[str, Part] = {"onset_frame": 0, "onset_seconds": 0.0, "capped": False, "kinds": "", "notes": ""}
 FAILED_SAMPLES = {"severity": COLLAPSE, "degraded": 1.0}
 """The values, parts and series values of a video that has collapsed at its first frame."""
@@ -54,7 +55,7 @@ def fail_at_start(scores: Mapping[str, ScoreT]) -> dict[str, ScoreT]:
     failed = {
         name: _collapse_score(score, FAILED_VALUES[name])
         for name, score in scores.items()
-        if name in FAILED_VALUES and "onset_frame" in score.parts  # A plugin of the same name has no onset.
+        if name in FAILED_VALUES and reports_onset(score)
     }
     return {**scores, **failed}
 

@@ -18,13 +18,13 @@ import numpy as np
 import pandas as pd
 
 from bench.analysis.broken import fail_if_broken
-from bench.analysis.dataframes.seeds import use_name_as_prompt, with_paired_seeds
+from bench.analysis.dataframes.breaks import build_breaks_table
+from bench.analysis.dataframes.scores import build_scores_table
 from bench.analysis.dataframes.summary import summarize_scores
 from bench.analysis.dataframes.videos import build_videos_table
-from bench.analysis.scores import build_scores_table
-from bench.analysis.sources import Sources
+from bench.analysis.records.seeds import use_name_as_prompt, with_paired_seeds
+from bench.analysis.records.sources import Sources
 from bench.analysis.stats.intervals import Array
-from bench.analysis.temporal.breaks_table import build_breaks_table
 from bench.store.records import Record
 from generators.api import MethodInfo
 
@@ -38,7 +38,7 @@ class Results:
         method_infos: Descriptions of methods that run.json does not describe.
 
     Attributes:
-        records: The records, with seeds renumbered for pairing (see `bench.analysis.dataframes.seeds`), and with
+        records: The records, with seeds renumbered for pairing (see `bench.analysis.records.seeds`), and with
             broken videos failed at 0 s (see `bench.analysis.broken`). The `videos` DataFrame has the stored seeds.
     """
 

@@ -30,7 +30,7 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
 
     This is a quick look at one file, without a results folder.
     """
-    from bench.analysis.leaderboard.outcomes import describe_video
+    from bench.analysis.sentences.outcomes import describe_video
     from bench.analysis.temporal.onset_breaks import describe_detector_notes
     from bench.analysis.temporal.single_video import has_cut_network, score_and_find_breaks
     from bench.analysis.temporal.stability import read_stability

@@ -37,8 +37,8 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
     from bench.analysis.human_eval.agreement import format_human_evaluation, summarize_judgements
     from bench.analysis.human_eval.judgements import read_judgements, remove_judgements, save_judgements
     from bench.analysis.leaderboard.report import ReportOptions, build_short_report
+    from bench.analysis.records.sources import gather
     from bench.analysis.results import Results
-    from bench.analysis.sources import gather
     from bench.cli.progress import show_spinner
     from bench.reporting import write_report
     from bench.reporting.folder import shows_all_videos

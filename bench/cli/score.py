@@ -266,7 +266,7 @@ def _print_results(records: Sequence[Record], metrics: Sequence[MetricInfo], sto
 
 def _finish(grid: Grid, store: Store, summary: RunSummary, json_path: Path | None) -> NoReturn:
     """Print the scores, write them as JSON if requested, and exit."""
-    from bench.analysis.temporal.stability import describe_detector
+    from bench.analysis.sentences.detector import describe_detector
     from bench.planning.common_format import advise_on_formats
     from bench.reporting.terminal import scores_table
 

@@ -300,6 +300,16 @@ def load_plugin_file(file: str) -> tuple[list[Plugin[MethodInfo]], list[Plugin[M
     return methods, metrics
 
 
+def is_from_plugin_file(metric: MetricInfo) -> bool:
+    """Return whether a metric was loaded from a plugin file. Its version then ends with "+" and the file's hash."""
+    return metric.version != strip_file_hash(metric.version)
+
+
+def strip_file_hash(version: str) -> str:
+    """Return a metric's version as its author declared it, without the hash of a plugin file."""
+    return version.partition("+")[0]
+
+
 def is_trusted_plugin(file: str) -> bool:
     """Return whether this user has loaded a plugin file before, at the same path and with the same content.
 

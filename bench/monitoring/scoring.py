@@ -13,7 +13,7 @@ import msgspec
 
 from bench._system.console import log_message
 from bench.analysis.broken import describe_broken_videos
-from bench.analysis.scores import build_scores_table
+from bench.analysis.dataframes.scores import build_scores_table
 from bench.analysis.stats.intervals import mean_defined
 from bench.analysis.temporal.windows import VIDEO
 from bench.config.environment import stay_offline

@@ -24,9 +24,10 @@ from bench.errors import ConfigError
 from bench.store.run_info import RunInfo
 from generators.weights import MissingWeightsError, resolve_weights
 from metrics.registry import BUILT_IN
+from metrics.stability import DEGRADATION, STABLE_TIME
 from metrics.stability.variants import BUNDLED, DINOV2, LABELS, SIGLIP, TEXTURE
 
-VARIANT_METRICS = ("degradation", "stable_time")
+VARIANT_METRICS = (DEGRADATION, STABLE_TIME)
 """The metrics that have variants. They always use the same one."""
 
 

@@ -17,7 +17,7 @@ from bench.errors import ConfigError, StoreError
 
 if TYPE_CHECKING:
     from bench.analysis.leaderboard.report import ReportOptions
-    from bench.analysis.sources import Sources
+    from bench.analysis.records.sources import Sources
     from bench.store.store import Store
 
 
@@ -38,7 +38,7 @@ def write_report(
         StoreError: A results folder cannot be read, or the report cannot be written.
     """
     from bench.analysis.leaderboard.report import ReportOptions
-    from bench.analysis.sources import gather
+    from bench.analysis.records.sources import gather
     from bench.reporting.export.workbook import require_openpyxl
     from bench.reporting.write import write_report_files
     from bench.store.files import check_output

@@ -14,11 +14,12 @@ from jinja2 import Environment, PackageLoader, StrictUndefined, Template
 from markupsafe import Markup
 
 from bench._system.console import escape_text, to_one_line
-from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS, UNKNOWN_HARDWARE
+from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS
 from bench.analysis.dataframes.summary import index_summaries
-from bench.analysis.leaderboard.inline_code import split_code, without_backticks
+from bench.analysis.hardware import UNKNOWN_HARDWARE
+from bench.analysis.inline_code import split_code, without_backticks
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.leaderboard.rows import TableRow
+from bench.analysis.ranking.rows import TableRow
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.temporal.windows import column_name

@@ -14,9 +14,9 @@ from bench._system.console import escape_lines
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.preview_selection import sample_videos
 from bench.analysis.leaderboard.report import Report, ReportOptions, build_full_report, select_frames
+from bench.analysis.leaderboard.timelines import summarize_time_windows
+from bench.analysis.records.sources import Sources
 from bench.analysis.scores import build_tidy_scores
-from bench.analysis.sources import Sources
-from bench.analysis.temporal.timelines import summarize_time_windows
 from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
 from bench.reporting.export import bundle, data_files, vbench_files, workbook

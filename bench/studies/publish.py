@@ -16,7 +16,7 @@ from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from bench.analysis.sources import Sources, gather
+from bench.analysis.records.sources import Sources, gather
 from bench.reporting.export.bundle import encode_json, write_zip
 from bench.reporting.export.redact_paths import create_redactor
 from bench.reporting.folder import ReportFolder

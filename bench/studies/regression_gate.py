@@ -19,9 +19,9 @@ from functools import cache, partial
 import numpy as np
 import pandas as pd
 
+from bench.analysis.records.sources import Sources
 from bench.analysis.regression.gate import CompareOptions, VersionComparison, compare_versions
 from bench.analysis.regression.runs import SIDES
-from bench.analysis.sources import Sources
 from bench.analysis.temporal.derived_scores import shared_break_metrics, with_breaks, with_noise_and_blur
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt

@@ -13,7 +13,7 @@ from itertools import chain, pairwise
 
 import numpy as np
 
-from bench.analysis.sources import gather
+from bench.analysis.records.sources import gather
 from bench.analysis.stats.intervals import Array
 from bench.analysis.temporal.switches import Switches
 from bench.analysis.temporal.windows import video_layout

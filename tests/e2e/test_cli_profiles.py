@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.sources import gather
+from bench.analysis.records.sources import gather
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from tests.support.reports import make_report

@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 
 from bench import Monitor, compare, run, score
-from bench.analysis.sources import gather
-from bench.analysis.variants import MIXED_VARIANTS
+from bench.analysis.records.sources import gather
+from bench.analysis.records.variants import MIXED_VARIANTS
 from bench.config.degradation_default import marker_path
 from bench.errors import ConfigError
 from bench.store.ffv1 import VideoWriter

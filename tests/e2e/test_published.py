@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from bench.analysis.dataframes.comparisons import paired_values, significant_pairs
-from bench.analysis.sources import gather
+from bench.analysis.records.sources import gather
 from bench.analysis.stats.intervals import summarize_rows
 from bench.reporting.templates import format_results_markdown
 from bench.store.bundles import unpack

@@ -9,7 +9,7 @@ from pathlib import Path
 import numpy as np
 
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.leaderboard.rows import TableRow
+from bench.analysis.ranking.rows import TableRow
 from bench.config.prompt import Prompt
 from bench.store.ffv1 import VideoWriter
 from bench.store.files import file_digest

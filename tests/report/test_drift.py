@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from bench.analysis.dataframes.problems import list_missing_results
-from bench.analysis.temporal.breaks_table import describe_detector_agreement, merge_cuts
+from bench.analysis.dataframes.breaks import describe_detector_agreement, merge_cuts
+from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.temporal.windows import column_name
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError

@@ -17,10 +17,10 @@ import pyarrow.parquet as pq
 import pytest
 
 from bench import load
-from bench.analysis.leaderboard.flags import Flag
-from bench.analysis.leaderboard.footnotes import Note, NoteKind, write_footnotes
+from bench.analysis.leaderboard.protocol_table import ProtocolRow, ProtocolTable
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.protocols.protocol_table import ProtocolRow, ProtocolTable
+from bench.analysis.ranking.flags import Flag
+from bench.analysis.sentences.footnotes import Note, NoteKind, write_footnotes
 from bench.analysis.stats.intervals import Summary
 from bench.config.protocol import packaged_protocols
 from bench.reporting.export.csv_text import format_csv

@@ -15,7 +15,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from bench.analysis.dataframes.problems import list_missing_results
+from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.leaderboard.report import ReportOptions
 from bench.config.prompt import Prompt
 from bench.reporting import write_report

@@ -11,7 +11,7 @@ from dataclasses import replace
 import pytest
 
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
-from bench.analysis.sources import gather
+from bench.analysis.records.sources import gather
 from bench.errors import ConfigError
 from bench.reporting import write_report
 from bench.reporting.figures import filmstrip

@@ -13,23 +13,24 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from bench.analysis.dataframes.breaks import summarize_break_kinds
 from bench.analysis.dataframes.comparisons import holm_family_size
 from bench.analysis.human_eval.agreement import summarize_judgements
 from bench.analysis.human_eval.judgements import FOLDER, JUDGEMENT_FORMAT
-from bench.analysis.leaderboard.caveats import write_caveats
-from bench.analysis.leaderboard.footnotes import NOT_COMPARED
-from bench.analysis.leaderboard.ranking import describe_ranking, rank_models
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.leaderboard.rows import TableRow
+from bench.analysis.ranking.marks import rank_models
+from bench.analysis.ranking.rows import TableRow
+from bench.analysis.records.selection import select_models
 from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
 from bench.analysis.results import Results
-from bench.analysis.sample_size import describe_prompts_needed
-from bench.analysis.selection import select_models
+from bench.analysis.sentences.breaks import describe_breaks
+from bench.analysis.sentences.caveats import write_caveats
+from bench.analysis.sentences.footnotes import NOT_COMPARED
+from bench.analysis.sentences.ranking import describe_ranking
 from bench.analysis.stats.intervals import NO_SUMMARY
+from bench.analysis.stats.sample_size import describe_prompts_needed
 from bench.analysis.stats.significance import paired_tests, prompts_needed, smallest_p
-from bench.analysis.temporal.breaks_summary import describe_breaks
-from bench.analysis.temporal.breaks_table import summarize_break_kinds
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
 from bench.planning.common_format import JUDDER_NOTE, UNKNOWN_RATE_NOTE

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.leaderboard.footnotes import Note, NoteKind
 from bench.analysis.leaderboard.report import Report, ReportOptions
-from bench.analysis.leaderboard.rows import TableRow
-from bench.analysis.sources import gather
+from bench.analysis.ranking.rows import TableRow
+from bench.analysis.records.sources import gather
+from bench.analysis.sentences.footnotes import Note, NoteKind
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting import write_report

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from bench.analysis.leaderboard.flags import Flag, FlagKind
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
-from bench.analysis.temporal.timelines import summarize_time_windows
+from bench.analysis.leaderboard.timelines import summarize_time_windows
+from bench.analysis.ranking.flags import Flag, FlagKind
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.reporting.figures.survival_chart import choose_survival_axis, trace_survival

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from bench.analysis.leaderboard.outcomes import VERBS
+from bench.analysis.sentences.outcomes import VERBS
 from bench.config.prompt import Prompt
 from bench.reporting.tables.display import arrange_for_display
 from bench.reporting.terminal.summary import format_summary

@@ -8,9 +8,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bench.analysis.dataframes.problems import list_missing_results
-from bench.analysis.leaderboard.flags import find_mismatched_models
+from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.ranking.flags import find_mismatched_models
 from bench.reporting import write_report
 from bench.reporting.figures.plots import draw_figures
 from bench.reporting.folder import ReportFolder

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from bench.analysis.leaderboard.report import Report, build_short_report
+from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
-from bench.analysis.sources import Sources
 from bench.store.store import Store
 
 

@@ -18,11 +18,12 @@ from itertools import combinations
 import numpy as np
 import pandas as pd
 
-from bench.analysis.leaderboard.columns import STABLE_TIME, is_stable_time
+from bench.analysis.metric_names import is_stable_time
 from bench.analysis.stats.intervals import DECIBELS, Array
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, PairedTest, paired_tests
 from bench.analysis.temporal.windows import DIFFERENCES, VIDEO, column_metric, column_reading
 from metrics.api import MetricInfo
+from metrics.stability import STABLE_TIME
 
 COLUMNS = {
     **dict.fromkeys(("metric", "first", "second"), "str"),

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import asdict
@@ -11,7 +10,8 @@ import numpy as np
 import pandas as pd
 
 from bench.analysis.dataframes.latency import prompt_latency, simulate_playback
-from bench.store.records import LOADING_IN_TIMES, UNNAMED_RELEASES, Record
+from bench.analysis.hardware import UNKNOWN_HARDWARE, hardware_name
+from bench.store.records import UNNAMED_RELEASES, Record
 
 GENERATION_COSTS = {
     "seconds_per_frame": "s / frame",
@@ -43,9 +43,6 @@ PEAK_COSTS = ["peak_rss_mb", "peak_gpu_mb"]
 
 TIME_COSTS = ["generation_seconds", "seconds_per_frame", "seconds_to_first_chunk", *LIVE_COSTS]
 """Costs that can include loading the weights if a video was a cold start."""
-
-UNKNOWN_HARDWARE = "unknown hardware"
-"""The label for videos whose hardware was not recorded."""
 
 
 def summarize_costs(finished: pd.DataFrame) -> tuple[str, dict[str, float | None]]:
@@ -92,35 +89,6 @@ def video_costs(record: Record) -> dict[str, float | None]:
         costs["seconds_to_first_chunk"] = record.chunks[0].seconds
         costs["seconds_per_frame"] = seconds / sum(chunk.frames for chunk in record.chunks)
     return costs
-
-
-def includes_loading(record: Record) -> bool:
-    """Return whether a video's times include loading the weights.
-
-    This is the case for an external program that starts once per video. Such programs have no recorded peak memory.
-    """
-    cost = record.cost
-    from_early_release = record.release.startswith(LOADING_IN_TIMES) and bool(cost.get("loading_seconds"))
-    return bool(cost.get("cold")) and (from_early_release or cost.get("peak_rss_mb", 0.0) is None)
-
-
-def hardware_name(record: Record) -> str:
-    """Return the name of the GPU or CPU that generated a video. Earlier releases recorded only the host for a CPU.
-
-    Example:
-        >>> from bench.config.prompt import Prompt
-        >>> record = Record("k", "svd", "SVD", Prompt("p", "a fox"), 0, "ok", machine={"device": "cuda:1 (NVIDIA L4)"})
-        >>> hardware_name(record)
-        'NVIDIA L4'
-    """
-    if record.source:
-        return record.timed_on or UNKNOWN_HARDWARE
-    device = record.machine.get("device", "")
-    node = record.machine.get("node", "")
-    if device.startswith("cuda"):
-        gpu_name = re.search(r"\((.+)\)", device)
-        return gpu_name[1] if gpu_name else f"GPU of {node}"
-    return record.machine.get("processor") or (f"processor of {node}" if node else UNKNOWN_HARDWARE)
 
 
 def timed_records_by_hardware(records: Sequence[Record]) -> dict[str, list[Record]]:

@@ -1,1 +1,1 @@
-"""The results table of a report: rows, columns, ranking, headline and notes."""
+"""The content of a report: the results table with its text, and the further tables around it."""

@@ -13,7 +13,7 @@ from itertools import islice
 from typing import TypeVar
 
 from bench._system.console import join_words
-from bench.analysis.leaderboard.inline_code import without_backticks
+from bench.analysis.inline_code import without_backticks
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.stats.intervals import is_defined
 from bench.store.records import Record

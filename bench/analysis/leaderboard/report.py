@@ -17,39 +17,38 @@ import pandas as pd
 
 from bench._system.console import join_words, log_message
 from bench._system.garbage_collection import gc_disabled
+from bench.analysis.dataframes.breaks import describe_detector_agreement
 from bench.analysis.dataframes.comparisons import compare_pairs
-from bench.analysis.first_frames import keep_first_frames
-from bench.analysis.leaderboard import fidelity, ranking
-from bench.analysis.leaderboard.caveats import write_caveats
-from bench.analysis.leaderboard.columns import ONSET_METRICS, STABILITY_METRICS, STABLE_TIME, table_columns
-from bench.analysis.leaderboard.footnotes import Note, NoteKind, write_footnotes
-from bench.analysis.leaderboard.headline import describe_failures, write_headline
-from bench.analysis.leaderboard.names import format_metric_list
-from bench.analysis.leaderboard.outcomes import OutcomeText, summarize_outcome
-from bench.analysis.leaderboard.outdated_scores import describe_outdated_scores
-from bench.analysis.leaderboard.rows import BLOCKS, TableRow, ranked_methods, table_rows
-from bench.analysis.protocols.protocol_table import ProtocolTable, find_protocol, protocol_table
+from bench.analysis.leaderboard import fidelity
+from bench.analysis.leaderboard.protocol_table import ProtocolTable, find_protocol, protocol_table
+from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.ranking.columns import table_columns
+from bench.analysis.ranking.marks import mark_best, sort_rows
+from bench.analysis.ranking.rows import BLOCKS, TableRow, ranked_methods, table_rows
+from bench.analysis.ranking.stability import ModelStability, summarize_stability, with_survival_mean
+from bench.analysis.records.first_frames import keep_first_frames
+from bench.analysis.records.selection import select_metrics
+from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
-from bench.analysis.selection import select_metrics
-from bench.analysis.sources import Sources
-from bench.analysis.temporal import breaks_summary
-from bench.analysis.temporal.breaks_table import describe_detector_agreement
+from bench.analysis.sentences.breaks import describe_breaks
+from bench.analysis.sentences.caveats import write_caveats
+from bench.analysis.sentences.detector import describe_detector, find_detector_accuracies
+from bench.analysis.sentences.footnotes import Note, NoteKind, write_footnotes
+from bench.analysis.sentences.headline import describe_failures, write_headline
+from bench.analysis.sentences.names import format_metric_list
+from bench.analysis.sentences.outcomes import OutcomeText, summarize_outcome
+from bench.analysis.sentences.outdated_scores import describe_outdated_scores
+from bench.analysis.sentences.ranking import describe_each_metric, describe_ranking, plan_prompts
 from bench.analysis.temporal.derived_scores import describe_context
-from bench.analysis.temporal.stability import (
-    ModelStability,
-    describe_detector,
-    find_detector_accuracies,
-    summarize_stability,
-    with_survival_mean,
-)
 from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
-from bench.config.catalog import Catalog, find_plugins, is_trusted_plugin
+from bench.config.catalog import Catalog, find_plugins, is_from_plugin_file, is_trusted_plugin
 from bench.config.training_steps import parse_step_name
 from bench.errors import ConfigError, PluginError
 from bench.store.run_info import RunInfo
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
+from metrics.stability import ONSET_METRICS, STABLE_TIME
 from metrics.stability.accuracy import DetectorAccuracy
 
 MAX_HEADLINE_LINES = 3
@@ -238,9 +237,9 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
         named = {column_metric(column.name): column for column in columns}
         if column_metric(sort) not in named:
             raise ConfigError(f"--sort {sort}: not a column of the table. Available: {', '.join(named) or 'none'}")
-        rows = ranking.sort_rows(rows, named[column_metric(sort)])
+        rows = sort_rows(rows, named[column_metric(sort)])
     comparisons = compare_pairs(ranked_methods(rows, columns), columns, results.scores, durations=results.durations)
-    rows = ranking.mark_best(rows, columns, comparisons)
+    rows = mark_best(rows, columns, comparisons)
     stability = summarize_stability(results, rows) if reading == VIDEO else ()
     if sort == STABLE_TIME:  # A model that never degrades comes first, even if its videos are shorter.
         flawless = {model.row.method for model in stability if not model.onsets and not model.has_other_detector}
@@ -253,11 +252,11 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
         lines = list(stability_summary)
     else:
         main = [column for column in columns if not has_models or column.name not in STABILITY_METRICS]
-        lines = list(ranking.describe_ranking(rows, main, comparisons))
+        lines = list(describe_ranking(rows, main, comparisons))
         lines.insert(1, describe_failures(rows, stability))
     details = (
-        *ranking.describe_each_metric(rows, main, comparisons),
-        *ranking.plan_prompts(rows, columns, comparisons),
+        *describe_each_metric(rows, main, comparisons),
+        *plan_prompts(rows, columns, comparisons),
     )
     headline, findings = _split_headline(lines, details)
     remarks = (*filter(None, [describe_detector(results.records) if stability else ""]), *results.notes)
@@ -331,7 +330,7 @@ def build_full_report(sources: Sources, options: ReportOptions) -> Report:
         build_short_report(results, options.drift or options.scale or VIDEO, options.sort), options
     )
     published = protocol_table(protocol, all_results, report.rows, column_titles) if protocol else None
-    break_sentences = breaks_summary.describe_breaks(results, report.rows)
+    break_sentences = describe_breaks(results, report.rows)
     lines = report.headline
     if not report.leads_with_stability:
         lines = (" ".join(fidelity.describe_fidelity(results)), *lines, *break_sentences[:1])
@@ -385,12 +384,12 @@ def _load_catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, tuple[s
         if named:
             raise
         return find_plugins(), (f"No curves for the metrics of a plugin file: {error}.",)
-    # The version of a plugin file's metric contains a "+". A built-in metric of the same name does not replace it.
+    # A built-in metric does not replace a plugin file's metric of the same name.
     absent = [
         metric.title
         for metric in info.metrics
         if metric.name not in catalog.metrics
-        or ("+" in metric.version and "+" not in catalog.metrics[metric.name].info.version)
+        or (is_from_plugin_file(metric) and not is_from_plugin_file(catalog.metrics[metric.name].info))
     ]
     untrusted = [PurePath(file).name for file in others if file not in trusted]
     if not absent or not untrusted:

@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence, Set
 
 from bench._system.console import join_words
-from bench.analysis.dataframes.costs import hardware_name, includes_loading
+from bench.analysis.hardware import hardware_name, includes_loading
 from bench.analysis.temporal.derived_scores import source_metric
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile, packaged_profiles

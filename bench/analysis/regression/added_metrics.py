@@ -11,6 +11,7 @@ from collections.abc import Collection, Sequence
 
 from bench._system.console import join_words
 from bench.analysis.results import Results
+from bench.config.catalog import is_from_plugin_file
 from bench.store.records import Record
 from metrics.api import MetricInfo
 
@@ -20,8 +21,7 @@ ADDED_METRICS = ("breaks", "degradation", "stagnation", "stable_time", "cuts_mad
 
 def is_added(metric: MetricInfo) -> bool:
     """Return whether a metric is one of `ADDED_METRICS`, and not a plugin file's metric of the same name."""
-    is_from_plugin_file = "+" in metric.version  # the catalog appends the hash of the file
-    return metric.name in ADDED_METRICS and not is_from_plugin_file
+    return metric.name in ADDED_METRICS and not is_from_plugin_file(metric)
 
 
 def list_versions(records: Sequence[Record], metric: str) -> list[str]:

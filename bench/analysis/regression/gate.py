@@ -25,16 +25,15 @@ from bench.analysis.dataframes.comparisons import (
     paired_values,
     prompt_codes,
 )
-from bench.analysis.leaderboard.columns import is_stable_time
-from bench.analysis.leaderboard.flags import find_static_flag
+from bench.analysis.metric_names import EXPOSURE, is_stable_time
+from bench.analysis.ranking.flags import find_static_flag
+from bench.analysis.records.sources import Sources
 from bench.analysis.regression import runs
 from bench.analysis.regression.added_metrics import ADDED_METRICS, describe_too_few_prompts, drop_unusable, is_added
 from bench.analysis.regression.broken_videos import compare_broken_videos
 from bench.analysis.regression.metric_comparison import Change, Margin, MarginTest, MetricComparison, Verdict
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.results import Results
-from bench.analysis.sample_size import estimate_prompts_needed, format_estimate
-from bench.analysis.sources import Sources
 from bench.analysis.stats.intervals import (
     DECIBELS,
     DECIBELS_PER_RELATIVE_ERROR,
@@ -45,6 +44,7 @@ from bench.analysis.stats.intervals import (
     mean_defined,
     mse_to_db,
 )
+from bench.analysis.stats.sample_size import estimate_prompts_needed, format_estimate
 from bench.analysis.stats.significance import (
     SIGNIFICANCE_LEVEL,
     PairedTest,
@@ -54,7 +54,7 @@ from bench.analysis.stats.significance import (
     paired_tests,
     prompts_needed,
 )
-from bench.analysis.temporal.derived_scores import BLUR, EXPOSURE, NOISE
+from bench.analysis.temporal.derived_scores import BLUR, NOISE
 from bench.analysis.temporal.switch_scores import JUMP, find_excused_metrics
 from bench.errors import ConfigError
 from metrics.api import MetricInfo

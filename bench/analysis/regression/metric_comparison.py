@@ -16,7 +16,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
-from bench.analysis.sample_size import PromptEstimate
+from bench.analysis.stats.sample_size import PromptEstimate
 from bench.analysis.stats.significance import PairedTest
 from metrics.api import MetricInfo
 

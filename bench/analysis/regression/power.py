@@ -9,10 +9,10 @@ from dataclasses import dataclass
 import numpy as np
 import pandas as pd
 
+from bench.analysis.records.sources import Sources
 from bench.analysis.regression.gate import CompareOptions, Margin, choose_metrics
 from bench.analysis.regression.runs import add_derived_metrics
 from bench.analysis.results import Results
-from bench.analysis.sources import Sources
 from bench.analysis.stats.intervals import DECIBELS, DECIBELS_PER_RELATIVE_ERROR, db_to_mse
 from bench.analysis.stats.significance import prompts_needed
 from bench.analysis.temporal.windows import VIDEO

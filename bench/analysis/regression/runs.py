@@ -12,13 +12,13 @@ from dataclasses import replace
 from pathlib import Path
 
 from bench._system.console import join_words
-from bench.analysis.dataframes.seeds import use_name_as_prompt
-from bench.analysis.leaderboard import flags
-from bench.analysis.leaderboard.inline_code import without_backticks
+from bench.analysis.inline_code import without_backticks
+from bench.analysis.ranking import flags
+from bench.analysis.records.seeds import use_name_as_prompt
+from bench.analysis.records.sources import Sources, gather
 from bench.analysis.regression.added_metrics import ADDED_METRICS, is_added, list_versions
 from bench.analysis.regression.outdated_frames import OUTDATED_FRAMES, OUTDATED_OBSTACLE, flag_outdated
 from bench.analysis.results import Results
-from bench.analysis.sources import Sources, gather
 from bench.analysis.stats.intervals import is_defined
 from bench.analysis.temporal import derived_scores as derived
 from bench.errors import ConfigError, StoreError

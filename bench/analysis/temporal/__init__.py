@@ -1,1 +1,1 @@
-"""Scores over time: windows, curves, drifts, segments, seams, cuts and breaks."""
+"""One video over time: windows, breaks, prompt switches, the onset of degradation, and derived scores."""

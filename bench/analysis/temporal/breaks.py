@@ -32,16 +32,11 @@ from bench.analysis.temporal.findings import (
     read_series,
     slice_series,
 )
-from bench.analysis.temporal.onset_breaks import (
-    DEGRADATION,
-    STAGNATION,
-    find_degradation,
-    find_stagnation,
-    has_degradation,
-)
+from bench.analysis.temporal.onset_breaks import find_degradation, find_stagnation, has_degradation
 from bench.analysis.temporal.subject_change import find_subject_change
 from bench.analysis.temporal.switches import NO_SWITCHES, Switches
 from bench.analysis.temporal.trends import PROMPT_DRIFT_RULE, find_trend
+from metrics.stability import DEGRADATION, STAGNATION
 from metrics.stability.variants import ScoreLike
 
 __all__ = ["CUT_DETECTORS", "DRIFTS", "GAUGES", "JUMP_UNIT", "KINDS", "Break", "Kind", "breaks_of", "find_breaks"]

@@ -14,13 +14,15 @@ from functools import partial
 from statistics import fmean
 
 from bench._compat.drift_rules import is_legacy_record
+from bench.analysis.metric_names import EXPOSURE
 from bench.analysis.temporal.breaks import find_breaks
-from bench.analysis.temporal.onset_breaks import DEGRADATION, STAGNATION, has_degradation
+from bench.analysis.temporal.onset_breaks import has_degradation
 from bench.analysis.temporal.switches import Switches
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
 from metrics.api import MetricInfo, mean_or_none
+from metrics.stability import DEGRADATION, STAGNATION
 from metrics.vbench.long import count_dynamic_clips
 
 DYNAMIC_DEGREE = "dynamic_degree"
@@ -36,9 +38,6 @@ DYNAMIC_DEGREE_LONG = MetricInfo(
 )
 """VBench-Long's dynamic degree."""
 
-
-EXPOSURE = "exposure"
-"""The metric whose series measure noise and sharpness."""
 
 NOISE = MetricInfo(
     "noise", "Noise", "grey levels", "lower", "1", "Standard deviation of the noise in smooth image regions."

@@ -9,13 +9,11 @@ from types import MappingProxyType
 import numpy as np
 
 from bench.analysis.temporal.findings import Finding, Kind
+from metrics.stability import DEGRADATION, STAGNATION, reports_onset
 from metrics.stability.kinds import KINDS, parse_kinds
 from metrics.stability.notes import describe_notes
 from metrics.stability.severity import CLEAR
 from metrics.stability.variants import ScoreLike
-
-DEGRADATION = "degradation"
-STAGNATION = "stagnation"
 
 BREAK_KINDS: Mapping[str, Kind] = MappingProxyType(
     {
@@ -37,7 +35,9 @@ MIN_STAGNANT_PERCENT = 100 / 3
 def has_degradation(scores: Mapping[str, ScoreLike]) -> bool:
     """Return whether a video has a value from the built-in `degradation` metric."""
     score = scores.get(DEGRADATION)
-    return score is not None and score.value is not None and {"variant", "onset_frame", "kinds"} <= score.parts.keys()
+    if score is None or score.value is None:
+        return False
+    return reports_onset(score) and {"variant", "kinds"} <= score.parts.keys()
 
 
 def find_degradation(score: ScoreLike) -> Iterator[Finding]:

@@ -20,11 +20,12 @@ from metrics.features.networks import transnet_version
 from metrics.files import ScoredFile, score_file
 from metrics.motion.stillness import Stillness
 from metrics.registry import resolve_metrics
+from metrics.stability import DEGRADATION, STABLE_TIME, STAGNATION
 
 WEIGHT_FREE_METRICS = ("scuts", "exposure", "collapse")
 """Metrics that show breaks and need no weights. `stillness` is added separately, without optical flow."""
 
-STABILITY = ("degradation", "stagnation", "stable_time")
+STABILITY = (DEGRADATION, STAGNATION, STABLE_TIME)
 """The metrics whose onsets are listed as drifts."""
 
 SUBJECT_WEIGHTS = "hub:facebook/dinov2-small"

@@ -4,41 +4,22 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from functools import cached_property
 from statistics import fmean, median
 
-from bench._system.console import join_words
-from bench.analysis.leaderboard.columns import (
-    DEGRADATION,
-    ONSET_METRICS,
-    STABILITY_METRICS,
-    STABLE_TIME,
-    STAGNATION,
-    is_stable_time,
-)
-from bench.analysis.leaderboard.flags import FlagKind
-from bench.analysis.leaderboard.rows import BLOCKS, TableRow
-from bench.analysis.results import Results
-from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.stats.survival import RestrictedMean, SurvivalStep, estimate_survival, median_survival
-from bench.analysis.temporal.switch_scores import CUTS_MADE, RESPONSE
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
-from metrics.api import MetricInfo, Score
-from metrics.stability.accuracy import DetectorAccuracy, detector_accuracy
+from metrics.api import Score
+from metrics.stability import DEGRADATION, STABLE_TIME, STAGNATION, reports_onset
 from metrics.stability.kinds import parse_kinds
-from metrics.stability.notes import describe_notes
 from metrics.stability.severity import COLLAPSE, is_borderline
-from metrics.stability.variants import LABELS
 
 MAX_KINDS = 2
 """Kinds of degradation that are named for a model."""
-
-MAX_NOTED_MODELS = 3
-"""A remark of the detector names this many models. With more, it counts them."""
 
 
 @dataclass(frozen=True)
@@ -81,9 +62,7 @@ def read_stability(
 ) -> VideoStability | None:
     """Return how long a video lasts, or None if that was not scored or its frame rate is unknown (`fps` is 0)."""
     # A plugin may have one of these names. Its score has no onset, which must not count as "never degrades".
-    defined = {
-        name: score for name, score in scores.items() if score.value is not None and "onset_frame" in score.parts
-    }
+    defined = {name: score for name, score in scores.items() if score.value is not None and reports_onset(score)}
     degradation = defined.get(DEGRADATION)
     source = degradation or defined.get(STABLE_TIME)
     if source is None or not fps:
@@ -123,15 +102,13 @@ class Outcome(Enum):
 
 
 @dataclass(frozen=True)
-class ModelStability:
+class StabilityStatistics:
     """The stability of one model's videos.
 
     Attributes:
-        row: The model's row in the table.
-        videos: Its videos with a score, by record key. Never empty.
+        videos: The videos with a score, by record key. Never empty.
     """
 
-    row: TableRow
     videos: Mapping[str, VideoStability]
 
     @cached_property
@@ -216,16 +193,6 @@ class ModelStability:
         return 0 < self.checked_for_stagnation <= 2 * self.stagnant
 
     @property
-    def is_static(self) -> bool:
-        """True if the model is not ranked because its videos are frozen or loop."""
-        return any(flag.kind is FlagKind.STATIC and flag.unranked for flag in self.row.flags)
-
-    @property
-    def has_other_detector(self) -> bool:
-        """True if the model was scored with another version or other settings than the models beside it."""
-        return not all(map(self.row.is_comparable, ONSET_METRICS))
-
-    @property
     def kinds(self) -> dict[str, int]:
         """The most frequent kinds of degradation, each with its number of videos. Stronger kinds win a tie."""
         counts = Counter(kind for video in self.degraded for kind in video.kinds)
@@ -233,7 +200,7 @@ class ModelStability:
         ordered = sorted(counts, key=lambda kind: (-counts[kind], ranks[kind]))
         return {kind: counts[kind] for kind in ordered[:MAX_KINDS]}
 
-    def outlasts(self, other: ModelStability) -> bool:
+    def outlasts(self, other: StabilityStatistics) -> bool:
         """Return whether this model has the higher mean stable time within the duration that both models cover."""
         horizon = min(max(self.lengths), max(other.lengths))
         first, second = (RestrictedMean(*model._observe(horizon)).seconds for model in (self, other))
@@ -266,96 +233,3 @@ class ModelStability:
             [video.onset is not None and video.onset <= horizon for video in videos],
             [video.prompt for video in videos],
         )
-
-
-def summarize_stability(results: Results, rows: Sequence[TableRow]) -> tuple[ModelStability, ...]:
-    """Return the stability of every model that has such scores, the longest-lasting first within each block.
-
-    See `_rank_key` for the order. The result is empty if the user's selection of metrics has none of `ONSET_METRICS`.
-    """
-    if not any(metric.name in ONSET_METRICS for metric in results.info.metrics):
-        return ()
-    return tuple(sorted(filter(None, (_read_model(row, results) for row in rows)), key=_rank_key))
-
-
-def with_survival_mean(row: TableRow, columns: Sequence[MetricInfo], results: Results) -> TableRow:
-    """Return a row whose stable time is the area under its survival curve, and is marked if it is a lower bound.
-
-    A plain mean would count the end of a short video as a failure, and would favor prompts with many seeds.
-    """
-    if not any(map(is_stable_time, columns)) or (model := _read_model(row, results)) is None:
-        return row
-    summary = row.scores[STABLE_TIME]
-    mean = model.restricted_mean
-    if summary.mean is not None and summary.n == len(model.videos) and not math.isclose(summary.mean, mean.seconds):
-        low, high = mean.interval
-        summary = replace(summary, mean=mean.seconds, median=model.median_seconds, low=low, high=high)
-    elif model.is_censored or model.median_seconds is None:  # The plain median may be the length of a video.
-        summary = replace(summary, median=model.median_seconds)
-    lower_bounds = frozenset({STABLE_TIME} if model.is_censored else ())
-    return replace(row, scores={**row.scores, STABLE_TIME: summary}, lower_bounds=lower_bounds)
-
-
-def _read_model(row: TableRow, results: Results) -> ModelStability | None:
-    records = results.finished(row.method)
-    videos = {record.key: video for record in records if (video := read_record_stability(record))}
-    return ModelStability(row, videos) if videos else None
-
-
-def is_comparable(row: TableRow) -> bool:
-    """Return whether a model's stable time may be compared with that of the other models."""
-    return all(map(row.is_compared_on, ONSET_METRICS))
-
-
-def _rank_key(model: ModelStability) -> tuple[float, ...]:
-    """Sort by stable time, and break ties by how well a model follows prompt switches, and then by degradation.
-
-    Models that never degrade come first however short their videos are, because their stable time is only a lower
-    bound. Within each of the two groups, comparable models precede the others. Models that were scored with another
-    detector come after both groups, and frozen and looping models come last.
-    """
-    row = model.row
-    is_ranked = row.ranked and is_comparable(row)
-    group = BLOCKS.index(row.block), model.is_static, model.has_other_detector, bool(model.onsets), not is_ranked
-    obedience = (row.scores.get(column.name, NO_SUMMARY).mean or 0.0 for column in (CUTS_MADE, RESPONSE))
-    return *group, -round(model.restricted_mean.seconds, 6), *(-mean for mean in obedience), model.mean_severity
-
-
-# -- The detector ------------------------------------------------------------------------------------------------------
-
-
-def describe_detector(records: Sequence[Record]) -> str:
-    """Name the variant of the degradation metric, and what it left out of which videos. "" if it was not scored."""
-    labels = sorted({LABELS.get(variant, variant) for variant, _ in _list_detectors(records)})
-    if not labels:
-        return ""
-    variants = f"{join_words(labels)} variant{'s' * (len(labels) > 1)}"
-    return " ".join([f"Degradation is detected with the {variants}.", *_describe_detector_notes(records)])
-
-
-def find_detector_accuracies(records: Sequence[Record]) -> dict[str, DetectorAccuracy | None]:
-    """Return the measured accuracy of each detector that scored the videos, by its name. None if it is unknown."""
-    return {
-        f"{LABELS.get(variant, variant)}, version {version}": detector_accuracy(variant, version)
-        for variant, version in sorted(_list_detectors(records))
-    }
-
-
-def _list_detectors(records: Sequence[Record]) -> set[tuple[str, str]]:
-    """Return the variants and metric versions of the scores."""
-    scores = (record.scores.get(name) for record in records for name in ONSET_METRICS)
-    return {(str(score.parts["variant"]), score.version) for score in scores if score and "variant" in score.parts}
-
-
-def _describe_detector_notes(records: Sequence[Record]) -> Iterator[str]:
-    titles_by_note: dict[str, list[str]] = {}
-    for record in records:
-        scores = (record.scores[name] for name in STABILITY_METRICS if name in record.scores and not record.broken)
-        for note in dict.fromkeys(note for score in scores for note in describe_notes(score.parts.get("notes"))):
-            titles_by_note.setdefault(note, []).append(record.title)
-    for note, titles in titles_by_note.items():
-        counts = Counter(titles)
-        if len(counts) > MAX_NOTED_MODELS:
-            counts = Counter({f"{len(counts)} models": len(titles)})
-        videos = [f"{count} video{'s' * (count > 1)} of {title}" for title, count in counts.items()]
-        yield f"In {join_words(videos)}, {note}."

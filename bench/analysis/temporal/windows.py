@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from bench.analysis.stats.intervals import Array
+from bench.config.catalog import strip_file_hash
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.aggregation.drift import (
@@ -34,7 +35,7 @@ from metrics.aggregation.drift import (
     theil_sen,
     window_value,
 )
-from metrics.api import Metric, Series, SupportsBatchedWindows
+from metrics.api import Metric, MetricInfo, Series, SupportsBatchedWindows
 from metrics.per_frame import WindowedMetric
 
 SLIDING_FRAMES = 16
@@ -149,6 +150,14 @@ def restore_metric(score: StoredScore, cls: type[Any]) -> Metric:
     names = {field.name for field in dataclasses.fields(cls) if field.init}
     metric: Metric = cls(**{name: value for name, value in score.settings.items() if name in names})
     return metric
+
+
+def can_read_series(info: MetricInfo, score: StoredScore) -> bool:
+    """Return whether a score's series come from a compatible version of the metric.
+
+    The hash that a plugin file appends to its version is ignored.
+    """
+    return strip_file_hash(score.version) in (info.version, *info.same_series)
 
 
 def is_complete(series: Series) -> bool:

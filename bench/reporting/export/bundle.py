@@ -16,7 +16,7 @@ import zipfile
 from collections.abc import Mapping
 from pathlib import Path
 
-from bench.analysis.sources import Sources
+from bench.analysis.records.sources import Sources
 from bench.reporting.export.redact_paths import create_redactor
 from bench.reporting.folder import ReportFolder
 from bench.store.bundles import BUNDLE_FORMAT

@@ -14,14 +14,14 @@ import numpy as np
 import pandas as pd
 
 from bench._system.garbage_collection import gc_disabled
+from bench.analysis.dataframes.breaks import FIELDS, merge_cuts
 from bench.analysis.dataframes.costs import COSTS, video_costs
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries
-from bench.analysis.leaderboard.flags import settings_labels
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.ranking.flags import settings_labels
 from bench.analysis.results import Results
 from bench.analysis.scores import settings_hash
 from bench.analysis.stats.intervals import NO_SUMMARY
-from bench.analysis.temporal.breaks_table import FIELDS, merge_cuts
 from bench.analysis.temporal.windows import column_metric, column_name
 from bench.config.prompt import Prompt
 from bench.store.records import Record

@@ -19,7 +19,7 @@ from pathlib import Path, PurePath
 from typing import Any
 
 from bench._system.console import escape_text
-from bench.analysis.sources import Sources
+from bench.analysis.records.sources import Sources
 from bench.reporting.tables.tex_source import escape_latex
 from bench.reporting.templates import escape_markdown
 from bench.store.records import Record, StoredScore

@@ -13,8 +13,8 @@ from __future__ import annotations
 import json
 
 from bench._system.console import log_message
+from bench.analysis.leaderboard.protocol_table import protocol_row
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.protocols.protocol_table import protocol_row
 from bench.analysis.results import Results
 from bench.config.profile import load_profile
 from bench.config.protocol import get_protocol

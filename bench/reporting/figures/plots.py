@@ -22,17 +22,18 @@ import numpy as np
 
 from bench._system.console import to_one_line
 from bench.analysis.dataframes.costs import timed_records_by_hardware
-from bench.analysis.leaderboard.columns import STABILITY_METRICS, STABLE_TIME
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.leaderboard.rows import TableRow
+from bench.analysis.leaderboard.timelines import choose_axis_end
+from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.protocols.table_1 import TABLE_1
-from bench.analysis.temporal.timelines import choose_axis_end
+from bench.analysis.ranking.rows import TableRow
 from bench.analysis.temporal.windows import SLIDING_FRAMES, SLIDING_STEP
 from bench.reporting.figures.paper_layout import fit_to_paper
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.formatting import format_header, is_identical
 from bench.store.records import Record
 from metrics.api import MetricInfo
+from metrics.stability import STABLE_TIME
 
 if TYPE_CHECKING:
     import pandas as pd

@@ -13,9 +13,10 @@ from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.timelines import choose_axis_end
+from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.stats.survival import SurvivalStep
-from bench.analysis.temporal.stability import ModelStability, Outcome
-from bench.analysis.temporal.timelines import choose_axis_end
+from bench.analysis.temporal.stability import Outcome
 from bench.reporting.figures.plots import (
     SavedFigure,
     create_figure,

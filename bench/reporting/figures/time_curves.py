@@ -6,10 +6,9 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from bench.analysis.leaderboard.columns import DEGRADATION, STAGNATION
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.temporal.segments import find_common_switches
-from bench.analysis.temporal.timelines import list_durations
+from bench.analysis.leaderboard.segments import find_common_switches
+from bench.analysis.leaderboard.timelines import list_durations
 from bench.reporting.figures.plots import (
     FIGURE_WIDTH,
     ModelCurves,
@@ -30,6 +29,7 @@ from bench.reporting.figures.survival_chart import MAX_BANDS
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.formatting import format_header
 from metrics.api import MetricInfo
+from metrics.stability import DEGRADATION, STAGNATION
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -50,7 +50,7 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
 
     Args:
         report: Gives the models and metrics.
-        windows: The result of `bench.analysis.temporal.timelines.summarize_time_windows`.
+        windows: The result of `bench.analysis.leaderboard.timelines.summarize_time_windows`.
         folder: The report's folder.
     """
     by_metric = group_curves(report, windows)

@@ -5,13 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.leaderboard.rows import TableRow
-from bench.analysis.temporal.onset_breaks import DEGRADATION, describe_detector_notes, find_degraded_spans
+from bench.analysis.ranking.rows import TableRow
+from bench.analysis.temporal.onset_breaks import describe_detector_notes, find_degraded_spans
 from bench.analysis.temporal.stability import VideoStability, read_record_stability
 from bench.analysis.temporal.switches import Switches
 from bench.config.prompt import Prompt
 from bench.reporting.html.previews import Preview, Previews, choose_strip_frames
 from bench.store.records import Record
+from metrics.stability import DEGRADATION
 
 JUMP_KINDS = frozenset({"cut", "seam", "loop", "flash"})
 """Kinds of breaks that happen from one frame to the next."""

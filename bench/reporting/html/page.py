@@ -14,16 +14,16 @@ from importlib import resources
 
 from markupsafe import Markup, escape
 
+from bench.analysis.dataframes.breaks import summarize_break_kinds
 from bench.analysis.dataframes.comparisons import significant_pairs
-from bench.analysis.dataframes.problems import list_missing_results
 from bench.analysis.human_eval.agreement import summarize_judgements
-from bench.analysis.leaderboard.footnotes import MEDIAN_NOTE, NOT_COMPARED, OWN_START, TIED, describe_intervals
-from bench.analysis.leaderboard.inline_code import split_code
-from bench.analysis.leaderboard.outcomes import format_length, name_kinds
+from bench.analysis.inline_code import split_code
+from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.segments import build_segment_tables
+from bench.analysis.sentences.footnotes import MEDIAN_NOTE, NOT_COMPARED, OWN_START, TIED, describe_intervals
+from bench.analysis.sentences.outcomes import format_length, name_kinds
 from bench.analysis.temporal.breaks import KINDS
-from bench.analysis.temporal.breaks_table import summarize_break_kinds
-from bench.analysis.temporal.segments import build_segment_tables
 from bench.reporting.figures.plots import SavedFigure, get_method_style
 from bench.reporting.figures.survival_chart import choose_survival_axis, choose_ticks, trace_survival
 from bench.reporting.figures.time_curves import MAX_LINES

@@ -12,7 +12,6 @@ import math
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from bench.analysis.leaderboard.columns import STABLE_TIME
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.temporal.switches import Switches
 from bench.analysis.temporal.windows import SLIDING_FRAMES
@@ -23,6 +22,7 @@ from bench.reporting.html.previews import Previews
 from bench.reporting.tables.formatting import format_model_name, is_identical
 from bench.store.records import Record
 from metrics.content import KINDS as BROKEN_KINDS
+from metrics.stability import STABLE_TIME
 
 MAX_CURVE_POINTS = 120
 """Maximum number of points in the curve below a player, which is about 200 pixels wide."""

@@ -10,11 +10,11 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 
-from bench.analysis.leaderboard.columns import DEGRADATION
 from bench.analysis.temporal.breaks import DRIFTS, JUMP_UNIT, KINDS, Break
 from bench.analysis.temporal.stability import VideoStability
 from bench.analysis.temporal.subject_change import SUBJECT
 from bench.reporting.terminal.text_table import format_text_table
+from metrics.stability import DEGRADATION
 from metrics.stability.severity import CLEAR
 
 SLIGHT = 1.0

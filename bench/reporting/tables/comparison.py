@@ -14,17 +14,18 @@ from typing import Any
 from xml.etree import ElementTree
 
 from bench._system.console import escape_text, join_words
-from bench.analysis.leaderboard.columns import DEGRADATION, STABILITY_METRICS
-from bench.analysis.leaderboard.footnotes import LOWER_BOUND
+from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.regression.gate import Verdict, VersionComparison
 from bench.analysis.regression.power import PowerAnalysis
-from bench.analysis.sample_size import format_estimate
+from bench.analysis.sentences.footnotes import LOWER_BOUND
+from bench.analysis.stats.sample_size import format_estimate
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.titles import display_title
 from bench.reporting.tables.formatting import ARROWS, format_header, format_value
 from bench.reporting.templates import escape_markdown
 from bench.reporting.terminal.text_table import format_text_table
 from metrics.api import MetricInfo
+from metrics.stability import DEGRADATION
 
 COLUMN_HEADERS = (
     "metric",

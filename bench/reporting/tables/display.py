@@ -6,13 +6,15 @@ import math
 from collections.abc import Sequence
 from dataclasses import replace
 
-from bench.analysis.leaderboard.columns import STABILITY_METRICS, STABLE_TIME
-from bench.analysis.leaderboard.flags import Flag
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.leaderboard.rows import BLOCKS, TableRow
-from bench.analysis.temporal.stability import ModelStability, Outcome
+from bench.analysis.metric_names import STABILITY_METRICS
+from bench.analysis.ranking.flags import Flag
+from bench.analysis.ranking.rows import BLOCKS, TableRow
+from bench.analysis.ranking.stability import ModelStability
+from bench.analysis.temporal.stability import Outcome
 from bench.analysis.titles import display_title
 from metrics.api import MetricInfo
+from metrics.stability import STABLE_TIME
 
 
 def arrange_for_display(report: Report) -> Report:

@@ -14,9 +14,9 @@ from dataclasses import dataclass, replace
 from itertools import groupby
 
 from bench.analysis.dataframes.costs import COSTS
-from bench.analysis.leaderboard.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, TIED
-from bench.analysis.leaderboard.rows import Block, TableRow
 from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.ranking.rows import Block, TableRow
+from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, TIED
 from bench.analysis.stats.intervals import DECIBELS, Summary
 from metrics.api import MetricInfo
 from metrics.reference.fidelity import IDENTICAL_PSNR

@@ -16,13 +16,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from bench._system.console import join_words
-from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS, UNKNOWN_HARDWARE
-from bench.analysis.leaderboard.caveats import write_caveats
-from bench.analysis.leaderboard.columns import DEGRADATION, STABLE_TIME
-from bench.analysis.leaderboard.footnotes import NOT_COMPARED, NoteKind
+from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS
+from bench.analysis.hardware import UNKNOWN_HARDWARE
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.leaderboard.rows import TableRow
-from bench.analysis.sources import STORED_LABELS
+from bench.analysis.ranking.rows import TableRow
+from bench.analysis.records.sources import STORED_LABELS
+from bench.analysis.sentences.caveats import write_caveats
+from bench.analysis.sentences.footnotes import NOT_COMPARED, NoteKind
 from bench.reporting.tables.display import (
     arrange_for_display,
     find_shared_flags,
@@ -44,6 +44,7 @@ from bench.reporting.tables.formatting import (
 )
 from bench.reporting.tables.tex_source import SmallPrint, TexRow, TexTable, escape_latex, render_tex_tables
 from metrics.api import MetricInfo
+from metrics.stability import DEGRADATION, STABLE_TIME
 
 MAX_ROWS_WITH_INTERVALS = 24
 """Maximum number of models for which confidence intervals are shown. A longer table would not fit on a page.

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from bench.analysis.leaderboard.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.leaderboard.rows import TableRow
+from bench.analysis.ranking.rows import TableRow
+from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START
 from bench.reporting.tables.display import arrange_for_display, select_scored_columns
 from bench.reporting.tables.formatting import ARROWS, BLOCK_TITLES, format_model_name, format_score
 from bench.reporting.tables.latex import format_marked_mean, list_comments

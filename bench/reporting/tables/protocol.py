@@ -18,7 +18,7 @@ from itertools import groupby
 import pandas as pd
 
 from bench._system.console import join_words
-from bench.analysis.protocols.protocol_table import MEASURED, ProtocolRow, ProtocolTable
+from bench.analysis.leaderboard.protocol_table import MEASURED, ProtocolRow, ProtocolTable
 from bench.reporting.tables.formatting import ARROWS
 from bench.reporting.tables.tex_source import TexTable, escape_latex, render_tex_tables
 from bench.reporting.templates import load_markdown_template

@@ -6,8 +6,8 @@ from dataclasses import asdict, fields, replace
 
 import pandas as pd
 
-from bench.analysis.leaderboard.columns import STABILITY_METRICS
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.stats.survival import SurvivalStep
 from bench.reporting.tables import latex
 from bench.reporting.tables.display import arrange_for_display

@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from itertools import zip_longest
 
 from bench._system.console import escape_text, to_one_line
-from bench.analysis.leaderboard.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, TIED
+from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, TIED
 
 PREAMBLE = r"% \usepackage[T1]{fontenc} \usepackage{booktabs,graphicx,textcomp}"
 

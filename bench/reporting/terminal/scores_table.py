@@ -17,10 +17,10 @@ from typing import Any
 
 from bench._system.console import join_words
 from bench.analysis.broken import describe_broken_videos, fail_if_broken
+from bench.analysis.dataframes.scores import build_scores_table
 from bench.analysis.dataframes.summary import index_summaries, summarize_scores
-from bench.analysis.leaderboard.columns import is_stable_time
-from bench.analysis.leaderboard.footnotes import LOWER_BOUND
-from bench.analysis.scores import build_scores_table
+from bench.analysis.metric_names import is_stable_time
+from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
 from bench.analysis.temporal.windows import VIDEO
 from bench.analysis.titles import display_title

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from bench.analysis.leaderboard.outcomes import parenthesize
 from bench.analysis.leaderboard.report import Report, build_short_report
-from bench.analysis.leaderboard.rows import TableRow
+from bench.analysis.leaderboard.segments import build_segment_tables
+from bench.analysis.ranking.rows import TableRow
+from bench.analysis.records.sources import gather
 from bench.analysis.results import Results
-from bench.analysis.sources import gather
-from bench.analysis.temporal.segments import build_segment_tables
+from bench.analysis.sentences.outcomes import parenthesize
 from bench.analysis.titles import display_title
 from bench.reporting.tables.display import arrange_for_display, select_scored_columns
 from bench.reporting.tables.formatting import REFERENCE_TITLES, format_header, format_score, format_value

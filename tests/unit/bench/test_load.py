@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from bench import load
+from bench.analysis.records.sources import gather
 from bench.analysis.scores import COLUMNS, Scores
-from bench.analysis.sources import gather
 from bench.errors import BenchError, ConfigError, StoreError
 from bench.store.records import StoredScore
 from bench.store.store import Store

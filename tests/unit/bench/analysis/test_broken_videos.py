@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from bench import compare, load
 from bench.analysis.broken import fail_if_broken
-from bench.analysis.scores import build_scores_table
+from bench.analysis.dataframes.scores import build_scores_table
 from bench.config.prompt import Prompt
 from bench.store.records import StoredScore
 from bench.store.store import Store

@@ -11,8 +11,9 @@ import numpy as np
 import pytest
 
 from bench import score
-from bench.analysis.dataframes.costs import LIVE_COSTS, hardware_name, timed_records_by_hardware, video_costs
+from bench.analysis.dataframes.costs import LIVE_COSTS, timed_records_by_hardware, video_costs
 from bench.analysis.dataframes.latency import Playback, prompt_latency, simulate_playback
+from bench.analysis.hardware import hardware_name
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, CorruptFileError
 from bench.execution.cost import CostMeter

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from bench.analysis.dataframes.seeds import match_seeds, with_paired_seeds
+from bench.analysis.records.seeds import match_seeds, with_paired_seeds
+from bench.analysis.records.sources import gather
 from bench.analysis.scores import load_scores
-from bench.analysis.sources import gather
 from bench.store.records import Record
 from tests.support.reports import make_report
 from tests.support.stores import PROMPTS, info, record, run

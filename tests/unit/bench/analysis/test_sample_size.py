@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from bench.analysis.sample_size import describe_prompts_needed, estimate_prompts_needed
+from bench.analysis.stats.sample_size import describe_prompts_needed, estimate_prompts_needed
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, fewest_prompts, prompts_needed, sign_flip_p
 
 DIFFERENCES = {

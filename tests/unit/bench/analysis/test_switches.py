@@ -6,13 +6,13 @@ import numpy as np
 import pytest
 
 from bench import compare, load
+from bench.analysis.dataframes.breaks import build_breaks_table
 from bench.analysis.leaderboard.report import build_short_report
+from bench.analysis.leaderboard.segments import build_segment_tables, find_common_switches
+from bench.analysis.records.sources import gather
 from bench.analysis.results import Results
-from bench.analysis.sources import gather
 from bench.analysis.temporal.breaks import find_breaks
-from bench.analysis.temporal.breaks_table import build_breaks_table
 from bench.analysis.temporal.derived_scores import with_noise_and_blur
-from bench.analysis.temporal.segments import build_segment_tables, find_common_switches
 from bench.analysis.temporal.switch_scores import with_switch_scores
 from bench.analysis.temporal.switches import Switches
 from bench.config.prompt import Prompt

@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 from baselines.autoregressive import continue_video
-from bench.analysis.leaderboard.flags import collect_flags
+from bench.analysis.ranking.flags import collect_flags
 from bench.config.catalog import find_plugins, strip_description
 from bench.config.profile import Profile, load_profile
 from bench.config.prompt import Prompt

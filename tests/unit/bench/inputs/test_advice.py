@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 import bench
+from bench.analysis.records.sources import gather
 from bench.analysis.results import Results
-from bench.analysis.sources import gather
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.inputs.collection import collect

@@ -10,7 +10,7 @@ import pytest
 from PIL import Image
 
 from bench.analysis.human_eval.judgements import load_saved_judgements, save_judgements
-from bench.analysis.sources import gather
+from bench.analysis.records.sources import gather
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
 from bench.errors import StoreError

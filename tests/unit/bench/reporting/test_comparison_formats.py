@@ -8,12 +8,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from bench.analysis.records.sources import Sources
 from bench.analysis.regression.gate import Margin, MarginTest, MetricComparison, Verdict, assemble_comparison
 from bench.analysis.regression.power import PowerAnalysis
 from bench.analysis.regression.runs import SIDES
 from bench.analysis.results import Results
-from bench.analysis.sample_size import PromptEstimate
-from bench.analysis.sources import Sources
+from bench.analysis.stats.sample_size import PromptEstimate
 from bench.analysis.stats.significance import PairedTest
 from bench.reporting.tables import comparison as formats
 from metrics.api import MetricInfo

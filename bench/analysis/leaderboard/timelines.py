@@ -9,8 +9,8 @@ import numpy as np
 import pandas as pd
 
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, summarize_scores
-from bench.analysis.leaderboard.columns import STABLE_TIME
 from bench.analysis.results import Results
+from metrics.stability import STABLE_TIME
 
 MAX_WINDOWS = 40
 """Maximum number of time windows on the time axis."""

@@ -10,11 +10,12 @@ import pandas as pd
 
 from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import holm_family_size
-from bench.analysis.leaderboard.caveats import MOTION_METRICS, WON_BY_FROZEN_VIDEOS
-from bench.analysis.leaderboard.flags import STILLNESS, settings_labels
-from bench.analysis.leaderboard.inline_code import without_backticks
-from bench.analysis.leaderboard.ranking import describe_tested_prompts, has_too_few_prompts
-from bench.analysis.leaderboard.rows import TableRow
+from bench.analysis.inline_code import without_backticks
+from bench.analysis.metric_names import STILLNESS
+from bench.analysis.ranking.flags import settings_labels
+from bench.analysis.ranking.rows import TableRow
+from bench.analysis.sentences.caveats import MOTION_METRICS, WON_BY_FROZEN_VIDEOS
+from bench.analysis.sentences.ranking import describe_tested_prompts, has_too_few_prompts
 from bench.analysis.stats.intervals import ENOUGH_CLUSTERS, MIN_CLUSTERS
 from bench.analysis.temporal.windows import column_metric, column_reading
 from bench.analysis.titles import display_title

@@ -11,8 +11,9 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from bench.analysis.leaderboard.rows import TableRow
-from bench.analysis.temporal.stability import ModelStability, VideoStability
+from bench.analysis.ranking.rows import TableRow
+from bench.analysis.ranking.stability import ModelStability
+from bench.analysis.temporal.stability import VideoStability
 from metrics import content
 from metrics.stability.kinds import KINDS
 

@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from bench._system.console import join_words
-from bench.analysis.leaderboard.inline_code import without_backticks
+from bench.analysis.inline_code import without_backticks
 from bench.store.records import Record
 
 

@@ -8,8 +8,8 @@ from typing import Literal
 
 from bench.analysis.dataframes.costs import summarize_costs
 from bench.analysis.dataframes.summary import index_summaries
-from bench.analysis.leaderboard.flags import Flag, collect_flags, find_incomparable_metrics
 from bench.analysis.protocols.table_1 import find_published_row
+from bench.analysis.ranking.flags import Flag, collect_flags, find_incomparable_metrics
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.temporal.windows import column_metric, column_reading

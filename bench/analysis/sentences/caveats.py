@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from bench._system.console import join_words
 from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos
-from bench.analysis.leaderboard.flags import (
+from bench.analysis.ranking.flags import (
     FLOW,
     FlagKind,
     depends_on_rate,
@@ -14,8 +14,8 @@ from bench.analysis.leaderboard.flags import (
     find_other_settings,
     uses_optical_flow,
 )
-from bench.analysis.leaderboard.names import MAX_NAMED_MODELS, format_metric_list, format_model_list
-from bench.analysis.leaderboard.rows import TOY_WEIGHTS_PREFIX, TableRow
+from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow
+from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list, format_model_list
 from bench.analysis.temporal.windows import column_metric
 from bench.planning.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
 from bench.store.external_videos import stated_rate

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from bench._system.console import to_one_line
-from bench.analysis.leaderboard.inline_code import without_backticks
+from bench.analysis.inline_code import without_backticks
 from bench.analysis.protocols.imports import (
     ImportedResults,
     check_scale,
@@ -29,10 +29,10 @@ from bench.analysis.protocols.imports import (
     parse_import_argument,
     save_results,
 )
-from bench.analysis.selection import select_models
+from bench.analysis.records.selection import select_models
+from bench.analysis.records.variants import with_common_variant
 from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.analysis.temporal.switch_scores import describe_excused_metrics, with_switch_scores
-from bench.analysis.variants import with_common_variant
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
 from bench.execution.reference_scoring import drop_outdated_scores

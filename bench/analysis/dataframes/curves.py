@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any
 import pandas as pd
 
 from bench.analysis.broken import fail_if_broken
-from bench.analysis.temporal.windows import restore_metric
+from bench.analysis.records.variants import with_common_variant
+from bench.analysis.temporal.windows import can_read_series, restore_metric
 from bench.analysis.titles import display_title
-from bench.analysis.variants import with_common_variant
 from bench.config.catalog import find_plugins, is_trusted_plugin
 from bench.errors import ConfigError
 from bench.store.records import read_record
@@ -70,7 +70,7 @@ def _read_curves(rows: pd.DataFrame, metric_class: type[Any]) -> Iterator[pd.Dat
         score = fail_if_broken(record).scores.get(info.name)
         if score is None or not score.series:
             continue
-        if score.version.partition("+")[0] not in (info.version, *info.same_series):
+        if not can_read_series(info, score):
             raise ConfigError(
                 f"version {info.version} of {info.name} cannot read the series of version {score.version}. Score "
                 f"{record.title} again, or use `series({info.name!r})`."

@@ -13,7 +13,7 @@ from dataclasses import astuple, fields, replace
 import pandas as pd
 
 from bench._compat.drift_rules import is_legacy_record
-from bench.analysis.leaderboard.flags import STILLNESS
+from bench.analysis.metric_names import STILLNESS
 from bench.analysis.temporal.breaks import CUT_DETECTORS, DRIFTS, Break, find_breaks
 from bench.analysis.temporal.switches import Switches
 from bench.store.external_videos import stated_rate

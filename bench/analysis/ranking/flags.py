@@ -21,6 +21,7 @@ from typing import Any
 import numpy as np
 
 from bench._system.console import join_words
+from bench.analysis.metric_names import EXPOSURE, PROMPT_TRUNCATED_KEY, STILLNESS
 from bench.config.settings import COLOR_CONVERSION, UNRECORDED_VERSIONS, get_color_conversion
 from bench.planning.common_format import nearly_equal
 from bench.store.external_videos import ASSUMED_RATE_FLAG, stated_rate, truncation_flag
@@ -31,10 +32,6 @@ from metrics.cards import metrics_with_trait
 from metrics.decoding import END_UNKNOWN, UNEVEN_FPS_PREFIX
 from metrics.decoding.sources import IRREGULAR_STEPS
 
-STILLNESS = "stillness"
-"""The metric whose detail `flag` is "frozen", "loop" or empty."""
-
-EXPOSURE = "exposure"
 APPEARANCE_SERIES = ("luma", "saturation", "contrast")
 """Per-frame series of the `exposure` metric, each in the range 0 to 1."""
 
@@ -43,9 +40,6 @@ FROZEN_TOLERANCE = 1e-5
 
 MIN_STATIC_FRACTION = 0.5
 """Fraction of frozen, looping or broken videos at which a model is no longer ranked, so that it cannot win by them."""
-
-PROMPT_TRUNCATED_KEY = "prompt_truncated"
-"""The score detail that is true if the prompt exceeded the token limit of the metric's model."""
 
 FLOW = "flow"
 """The setting that names a metric's optical flow estimator."""

@@ -10,9 +10,10 @@ import pandas as pd
 
 from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import significant_pairs
-from bench.analysis.leaderboard.columns import ONSET_METRICS
-from bench.analysis.leaderboard.footnotes import LOWER_BOUND
-from bench.analysis.leaderboard.outcomes import (
+from bench.analysis.ranking.rows import TableRow
+from bench.analysis.ranking.stability import ModelStability, is_comparable
+from bench.analysis.sentences.footnotes import LOWER_BOUND
+from bench.analysis.sentences.outcomes import (
     describe_broken,
     describe_degradation,
     describe_kinds,
@@ -21,11 +22,11 @@ from bench.analysis.leaderboard.outcomes import (
     format_time_range,
     parenthesize,
 )
-from bench.analysis.leaderboard.ranking import describe_tested_prompts, describe_unranked, plan_prompts
-from bench.analysis.leaderboard.rows import TableRow
-from bench.analysis.temporal.stability import ModelStability, Outcome, is_comparable
+from bench.analysis.sentences.ranking import describe_tested_prompts, describe_unranked, plan_prompts
+from bench.analysis.temporal.stability import Outcome
 from bench.analysis.titles import display_title
 from metrics.api import MetricInfo
+from metrics.stability import ONSET_METRICS
 
 MAX_NAMED = 4
 """Maximum number of models that a clause lists by name. Failing models are always all named."""

@@ -14,11 +14,11 @@ from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
-from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.protocols.deviations import find_deviations, has_dimension_tags
 from bench.analysis.protocols.imports import MAX_RATING, ImportedResults
+from bench.analysis.ranking.rows import TableRow
+from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
-from bench.analysis.sources import Sources
 from bench.config.profile import load_profile
 from bench.config.prompt import DIMENSION_PREFIX
 from bench.config.protocol import Column, Protocol, get_protocol, is_same_table, read_protocol

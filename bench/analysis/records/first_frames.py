@@ -13,20 +13,18 @@ from typing import Any
 import numpy as np
 
 from bench._system.console import join_words
-from bench.analysis.leaderboard.columns import DEGRADATION, STABLE_TIME, STAGNATION
-from bench.analysis.leaderboard.flags import PROMPT_TRUNCATED_KEY, STILLNESS
-from bench.analysis.leaderboard.inline_code import without_backticks
-from bench.analysis.scores import can_read_series
-from bench.analysis.sources import Sources
+from bench.analysis.inline_code import without_backticks
+from bench.analysis.metric_names import PROMPT_TRUNCATED_KEY, STILLNESS
+from bench.analysis.records.sources import Sources
 from bench.analysis.temporal import switch_scores
 from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE, DYNAMIC_DEGREE_LONG
-from bench.analysis.temporal.windows import restore_metric
+from bench.analysis.temporal.windows import can_read_series, restore_metric
 from bench.errors import ConfigError, PluginError, wrap_errors
 from bench.store.external_videos import stated_rate, truncation_flag
 from bench.store.records import Number, Record, StoredScore
 from metrics.aggregation.drift import window_value
 from metrics.api import Series
-from metrics.stability import stagnation
+from metrics.stability import DEGRADATION, STABLE_TIME, STAGNATION, stagnation
 from metrics.stability.severity import find_onset
 from metrics.vbench.dynamic_degree import is_dynamic
 

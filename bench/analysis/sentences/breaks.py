@@ -15,12 +15,12 @@ from types import MappingProxyType
 import numpy as np
 
 from bench._system.console import join_words
-from bench.analysis.leaderboard.names import MAX_NAMED_MODELS
-from bench.analysis.leaderboard.rows import TableRow
+from bench.analysis.dataframes.breaks import first_breaks
+from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
+from bench.analysis.sentences.names import MAX_NAMED_MODELS
 from bench.analysis.temporal.breaks import CUT_DETECTORS, DRIFTS
-from bench.analysis.temporal.breaks_table import first_breaks
-from bench.analysis.temporal.onset_breaks import DEGRADATION, STAGNATION
+from metrics.stability import DEGRADATION, STAGNATION
 
 MISSED_CUT = "missed cut"
 """A separate kind of break for cuts in videos in which the table's cut detector found no cut."""

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from bench._system.console import join_words
-from bench.analysis.leaderboard.footnotes import Note, NoteKind
-from bench.analysis.leaderboard.inline_code import without_backticks
+from bench.analysis.inline_code import without_backticks
+from bench.analysis.sentences.footnotes import Note, NoteKind
 from bench.store.external_videos import may_be_outdated, outdated_reason
 from bench.store.records import Record
 

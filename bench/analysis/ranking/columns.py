@@ -11,24 +11,7 @@ from bench.analysis.temporal.windows import VBENCH, VIDEO, column_name
 from bench.errors import ConfigError
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
-from metrics.cards import metrics_with_trait
 from metrics.vbench.scale import RANGES
-
-STABLE_TIME, DEGRADATION, STAGNATION = "stable_time", "degradation", "stagnation"
-
-ONSET_METRICS = (STABLE_TIME, DEGRADATION)
-"""The metrics that find the onset of degradation, in the order in which the headline looks for a difference."""
-
-STABILITY_METRICS = metrics_with_trait("stability")
-"""The metrics that measure how long a model's videos stay stable, in the order in which tables show them."""
-
-GUARD_METRICS = frozenset(metrics_with_trait("guard"))
-"""Metrics that only expose a failure. A video that dissolves into noise scores perfectly, so no winner is named."""
-
-
-def is_stable_time(column: MetricInfo) -> bool:
-    """Return whether a column is the built-in stable time. The version of a plugin file's metric contains a "+"."""
-    return column.name == STABLE_TIME and "+" not in column.version
 
 
 def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:

@@ -1,0 +1,1 @@
+"""The text of a report: its headline, findings, warnings and notes."""
