@@ -25,6 +25,7 @@ from bench.cli.options import (
 def list_(kind: str, name: str, plugins: tuple[str, ...], profile: str) -> None:
     """List the available methods (models), metrics, prompt sets or profiles.
 
+    `list metrics` groups the metrics by the question that they answer, and names the one to start with.
     `list metrics METRIC` shows the definition and the settings of one metric.
     """
     from bench.cli import listing
@@ -53,4 +54,4 @@ def list_(kind: str, name: str, plugins: tuple[str, ...], profile: str) -> None:
         "prompts": listing.list_prompt_sets,
         "profiles": listing.list_profiles,
     }[kind]()
-    print_output(format_text_table(rows))
+    print_output(listing.format_metric_groups(rows) if kind == "metrics" else format_text_table(rows))

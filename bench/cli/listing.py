@@ -17,9 +17,11 @@ from bench.config.settings import resolve_settings, shared_settings
 from bench.errors import BenchError
 from bench.inputs.prompt_lists import list_packaged_sets, load_prompts
 from bench.planning.readiness import describe_missing_weights
+from bench.reporting.terminal.text_table import format_text_table
 from generators.api import MethodInfo
 from generators.weights import Weights, required_weights
 from metrics.api import MetricInfo
+from metrics.cards import QUESTIONS, load_cards, metrics_for_question
 
 Rows = list[tuple[str, ...]]
 
@@ -38,11 +40,27 @@ def list_methods(catalog: Catalog, profile: Profile) -> Rows:
 
 def list_metrics(catalog: Catalog) -> Rows:
     """Return a header and one row per metric, with the pretrained models that it needs and their download size."""
-    rows: Rows = [("name", "title", "unit", "better", "version", "weights")]
+    cards = load_cards()
+    rows: Rows = [("name", "title", "use", "unit", "better", "version", "weights")]
     for name, plugin in catalog.metrics.items():
         info = plugin.info
-        rows.append((name, info.title, info.unit, info.better, info.version, _describe_weights(plugin)))
-    return rows + [(name, f"broken: {reason}", "-", "-", "-", "-") for name, reason in _list_broken(catalog, "metric")]
+        title, use = (cards[name].display_title, cards[name].use) if name in cards else (info.title, "")
+        rows.append((name, title, use or "-", info.unit, info.better, info.version, _describe_weights(plugin)))
+    for name, reason in _list_broken(catalog, "metric"):
+        rows.append((name, f"broken: {reason}", "-", "-", "-", "-", "-"))
+    return rows
+
+
+def format_metric_groups(rows: Rows) -> str:
+    """Format the rows of `list_metrics` as one table, with a heading for each question and one for plugins."""
+    header, *lines = format_text_table(rows).splitlines()
+    remaining = {row[0]: line for row, line in zip(rows[1:], lines, strict=True)}
+    groups = {}
+    for question, heading in QUESTIONS.items():
+        groups[heading] = [remaining.pop(name) for name in metrics_for_question(question) if name in remaining]
+    groups["From plugins"] = list(remaining.values())
+    sections = ["\n".join([f"# {heading}", *group]) for heading, group in groups.items() if group]
+    return "\n\n".join([header, *sections])
 
 
 def _describe_weights(plugin: Plugin[MetricInfo]) -> str:

@@ -20,7 +20,20 @@ from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 from pkgutil import resolve_name
+from types import MappingProxyType
 from typing import Any, Literal, get_args
+
+QUESTIONS = MappingProxyType(
+    {
+        "degrade": "Does it degrade?",
+        "move": "Does it move?",
+        "jump": "Does it jump?",
+        "forget": "Does it forget?",
+        "prompt": "Does it follow the prompt?",
+        "reference": "Does it match a reference?",
+    }
+)
+"""The questions about a video by which `list metrics` and the manual group the metrics, in display order."""
 
 Trait = Literal[
     "stability",
@@ -89,11 +102,14 @@ class MetricCard:
         class_path: The metric's class as "module:Class".
         validation: The numbers to validate. Empty if the metric cannot run on toy videos.
         position: The place in lists of metrics. Lower numbers come first.
-        column_title: The column title in the report and the terminal, if the class's title is too terse. Data files
-            keep the class's title, because programs read it.
+        column_title: The display title, if the class's title is too terse. Data files keep the class's title, because
+            programs read it.
         traits: The facts that decide how reports rank the metric.
         resolution: The smallest difference between two means that the metric can resolve, in its unit. A regression
             gate ignores smaller losses.
+        question: The key in `QUESTIONS` of the question that the metric answers.
+        first_choice: Whether this is the metric to use first for its question. Each question has one.
+        reproduces: The paper or benchmark whose numbers the metric exists to reproduce, if that is its purpose.
     """
 
     title: str
@@ -109,6 +125,21 @@ class MetricCard:
     column_title: str = ""
     traits: frozenset[Trait] = frozenset()
     resolution: float = 0.0
+    question: str = ""
+    first_choice: bool = False
+    reproduces: str = ""
+
+    @property
+    def display_title(self) -> str:
+        """The metric's name in everything that people read: tables, figures, messages and the manual."""
+        return self.column_title or self.stored_title
+
+    @property
+    def use(self) -> str:
+        """When to use the metric, for lists of metrics. Empty for a metric that adds detail to the first choice."""
+        if self.first_choice:
+            return "start here"
+        return f"to reproduce {self.reproduces}" if self.reproduces else ""
 
     @property
     def stored_title(self) -> str:
@@ -127,6 +158,17 @@ def metrics_with_trait(trait: Trait) -> tuple[str, ...]:
     return tuple(name for name, card in load_cards().items() if trait in card.traits)
 
 
+def metrics_for_question(question: str) -> list[str]:
+    """Return the built-in metrics that answer a question: the first choice first, and those that reproduce papers last.
+
+    Example:
+        >>> metrics_for_question("prompt")
+        ['clip', 'overall_consistency', 'appearance_style']
+    """
+    cards = {name: card for name, card in load_cards().items() if card.question == question}
+    return sorted(cards, key=lambda name: (not cards[name].first_choice, bool(cards[name].reproduces)))
+
+
 @cache
 def _read_card(path: Path) -> MetricCard:
     fields = tomllib.loads(path.read_text(encoding="utf-8"))
@@ -134,4 +176,6 @@ def _read_card(path: Path) -> MetricCard:
     traits = frozenset(fields.pop("traits", ()))
     if unknown := traits - set(get_args(Trait)):
         raise ValueError(f"{path}: unknown trait {min(unknown)!r}. Available: {', '.join(get_args(Trait))}")
+    if "question" in fields and fields["question"] not in QUESTIONS:
+        raise ValueError(f"{path}: unknown question {fields['question']!r}. Available: {', '.join(QUESTIONS)}")
     return MetricCard(class_path=fields.pop("class"), validation=specs, traits=traits, **fields)

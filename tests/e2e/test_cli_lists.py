@@ -11,6 +11,8 @@ import pytest
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.cli import main
 from bench.config.catalog import find_plugins
+from metrics.cards import QUESTIONS
+from tests.support.tiny_grid import BRIGHTNESS
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -33,6 +35,21 @@ def test_metrics_prompts_and_profiles_are_listed(capsys: pytest.CaptureFixture[s
     files = sorted(file.stem for file in (ROOT / "bench" / "config" / "profiles").glob("*.toml"))
     assert profiles == ["name", *files]
     assert {"mini", "paper", "modern", "vbench"} <= set(files)
+
+
+def test_metrics_are_grouped_by_question_and_plugins_come_last(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
+    plugin = tmp_path / "mine.py"
+    plugin.write_text(BRIGHTNESS)
+    output = "\n".join(lines(capsys, "list", "metrics", "--plugin", str(plugin)))
+    groups = {heading: rows for heading, *rows in map(str.splitlines, output.split("\n\n# ")[1:])}
+    assert list(groups) == [*QUESTIONS.values(), "From plugins"]
+    first, second, *_, last = groups["Does it move?"]
+    assert first.split()[:4] == ["stagnation", "Stagnation", "start", "here"]
+    assert second.split()[:3] == ["stillness", "Frozen", "frames"]
+    assert "to reproduce" in last
+    assert [row.split()[0] for row in groups["From plugins"]] == ["brightness"]
 
 
 def test_metric_settings_are_listed_with_default_and_description(capsys: pytest.CaptureFixture[str]) -> None:

@@ -12,6 +12,7 @@ import pytest
 
 from bench.cli import cli
 from metrics import BUILT_IN
+from metrics.cards import QUESTIONS, load_cards, metrics_for_question
 from tests.conftest import REPOSITORY
 
 PAGES = [
@@ -88,8 +89,13 @@ def test_readme_has_one_line_that_runs_the_tests() -> None:
     assert len(re.findall(r"^python3 -m venv .*bin/tox$", text, re.MULTILINE)) == 1  # .ci/run runs it
 
 
-def test_metrics_page_has_a_row_for_every_built_in_metric() -> None:
-    text = (REPOSITORY / "docs/reference/metrics.md").read_text(encoding="utf-8")
+def test_metrics_page_lists_every_metric_under_its_question_with_its_title_and_use() -> None:
+    text = (REPOSITORY / "docs/reference/metrics.md").read_text(encoding="utf-8").replace("**", "")
+    sections = dict(section.split("\n", 1) for section in text.split("\n## ")[1:])
+    cards = load_cards()
+    for question, heading in QUESTIONS.items():
+        rows = re.findall(r"^\| \[`(\w+)`\].*?\| (.*?) \|.*?\| (.*?) ?\|", sections[heading], re.MULTILINE)
+        assert rows == [(name, cards[name].display_title, cards[name].use) for name in metrics_for_question(question)]
     assert sorted(re.findall(r"^\| \[`(\w+)`\]", text, re.MULTILINE)) == sorted(BUILT_IN)
 
 
