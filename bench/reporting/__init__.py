@@ -52,7 +52,8 @@ def write_report(
     if options.bundle is not None:
         check_output(options.bundle, "--bundle", ".zip", made=folder)
     try:
-        return write_report_files(sources or gather(stores, options.methods, options.imports), folder, options)
+        sources = sources or gather(stores, options.methods, options.imports)
+        return write_report_files(sources, folder, options)
     except OSError as cause:
         raise StoreError(
             f"{folder}: the report cannot be written ({cause.strerror or cause}). "

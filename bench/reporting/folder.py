@@ -12,7 +12,7 @@ Example:
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 
 from bench.errors import StoreError
@@ -81,7 +81,8 @@ class ReportFolder:
         """
         for name in set(list_report_files(self.path)) - self.written:
             path = self.path / name
-            if path.resolve().is_relative_to(self.path.resolve()) and path.is_file():
+            is_inside = path.resolve().is_relative_to(self.path.resolve())
+            if is_inside and path.is_file():
                 path.unlink()
         write_json(self.path / FILE_LIST, {"files": sorted(self.written), "all_videos": all_videos})
 
@@ -94,11 +95,14 @@ def shows_all_videos(path: Path) -> bool:
 def list_report_files(path: Path) -> list[str]:
     """Return the names of the files that the last report wrote into the folder `path`."""
     files = _read_file_list(path).get("files")
-    return [*map(str, files)] if isinstance(files, list) else []
+    if not isinstance(files, list):
+        return []
+    return [str(name) for name in files]
 
 
 def _read_file_list(path: Path) -> Mapping[str, object]:
     """Return the content of a report's `FILE_LIST`, which is empty if the file is missing or corrupt."""
-    with suppress(StoreError):
+    try:
         return read_json(path / FILE_LIST)
-    return {}
+    except StoreError:
+        return {}

@@ -14,6 +14,9 @@ PAPER_FILES = {
 }
 """The description of each candidate, by file name."""
 
+CURVE_PREFIXES = ("training.", "curve-", "window-")
+"""The start of the names of the figures that fill up a short list."""
+
 MAX_FILES = 5
 
 
@@ -27,8 +30,8 @@ def list_paper_files(files: Collection[str]) -> dict[str, str]:
     chosen = {name: text for name, text in PAPER_FILES.items() if name in files}
     if len(chosen) > MAX_FILES:
         del chosen["window-degradation.pdf"]  # The survival chart shows the same metric.
-    curves = sorted(
-        name for name in files if name.startswith(("training.", "curve-", "window-")) and name.endswith(".pdf")
-    )
-    others = {name: "scores over time" for name in curves if name not in PAPER_FILES}
-    return dict([*chosen.items(), *others.items()][:MAX_FILES])
+    for name in sorted(files):
+        is_curve = name.startswith(CURVE_PREFIXES) and name.endswith(".pdf")
+        if is_curve and name not in PAPER_FILES and len(chosen) < MAX_FILES:
+            chosen[name] = "scores over time"
+    return chosen

@@ -84,7 +84,10 @@ def escape_markdown(text: str) -> str:
 
 def format_markdown_note(note: str) -> Markdown:
     """Escape a note for Markdown, keeping its backtick spans as inline code."""
-    return Markdown("").join(_format_code(piece) if code else _to_markdown(piece) for piece, code in split_code(note))
+    pieces: list[Markup] = []
+    for text, is_code in split_code(note):
+        pieces.append(_format_code(text) if is_code else _to_markdown(text))
+    return Markdown("").join(pieces)
 
 
 def _format_code(text: str) -> Markdown:
@@ -92,7 +95,9 @@ def _format_code(text: str) -> Markdown:
 
 
 def _to_markdown(value: object) -> Markup:
-    return value if isinstance(value, Markup) else Markdown(escape_markdown(str(value)))
+    if isinstance(value, Markup):
+        return value
+    return Markdown(escape_markdown(str(value)))
 
 
 def format_results_markdown(report: Report) -> str:
@@ -106,31 +111,42 @@ def format_results_markdown(report: Report) -> str:
 
 def _format_score(row: TableRow, column: MetricInfo) -> Markdown:
     score = formatting.format_score(row, column)
-    number = {"best": f"**{score.number}**", "second": f"<u>{score.number}</u>"}.get(score.mark, score.number)
-    return Markdown(" ".join(filter(None, (score.bound, number, score.sign, score.annotation))))
+    number = score.number
+    if score.mark == "best":
+        number = f"**{number}**"
+    elif score.mark == "second":
+        number = f"<u>{number}</u>"
+    parts = (score.bound, number, score.sign, score.annotation)
+    return Markdown(" ".join(part for part in parts if part))
 
 
 def format_drift_markdown(report: Report) -> str:
     """Return `drift.md`: drift and segment scores per metric, and the limitations of each drift definition."""
-    drift_rows = report.summary[report.summary["reading"].isin(["segment", *DRIFTS])]
-    tests = report.drift_tests.dropna(subset=["p_holm"])
-    significance = {
-        column: (pair_tests["p_holm"] < SIGNIFICANCE_LEVEL).tolist() for column, pair_tests in tests.groupby("metric")
-    }
-    metrics_by_reading = drift_rows.groupby("reading", observed=True)["metric"].unique()
+    readings = ["segment", *DRIFTS]
+    rows = report.summary[report.summary["reading"].isin(readings)]
+    segment_rows = rows[rows["reading"] == "segment"]
     return load_markdown_template("drift.md.j2").render(
         report=report,
-        means=index_summaries(drift_rows, ["segment", *DRIFTS]),
+        means=index_summaries(rows, readings),
         column_name=column_name,
-        significance=significance,
-        drift_metrics=[report.by_name[name] for name in dict.fromkeys(drift_rows["metric"])],
+        significance=_list_significant_drifts(report),
+        drift_metrics=[report.by_name[name] for name in rows["metric"].unique()],
         definitions=DRIFTS,
-        segment_metrics=[report.by_name[name] for name in metrics_by_reading.get("segment", ())],
-        num_segments=max(drift_rows["window"][drift_rows["reading"] == "segment"] + 1, default=0),
+        segment_metrics=[report.by_name[name] for name in segment_rows["metric"].unique()],
+        num_segments=max(segment_rows["window"] + 1, default=0),
         has_prompt_changes=any(record.prompt.changes for record in report.results.records),
         seconds=SEGMENT_SECONDS,
         format_mean_text=format_mean_text,
     )
+
+
+def _list_significant_drifts(report: Report) -> dict[str, list[bool]]:
+    """Return whether each tested pair of models differs significantly, by drift column."""
+    tests = report.drift_tests.dropna(subset=["p_holm"])
+    significance = {}
+    for column, pair_tests in tests.groupby("metric"):
+        significance[column] = (pair_tests["p_holm"] < SIGNIFICANCE_LEVEL).tolist()
+    return significance
 
 
 def format_mean_text(summary: Summary | None, row: TableRow, unit: str = "") -> str:

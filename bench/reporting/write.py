@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from urllib.parse import quote
 
@@ -19,7 +19,7 @@ from bench.analysis.records.sources import Sources
 from bench.analysis.scores import build_tidy_scores
 from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
-from bench.reporting.export import bundle, data_files, vbench_files, workbook
+from bench.reporting.export import bundle, data_files, parquet, vbench_files, workbook
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures.contact_sheets import draw_sheets
 from bench.reporting.figures.filmstrip import choose_filmstrip_videos, draw_filmstrip
@@ -47,55 +47,69 @@ WORKBOOK_SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "co
 
 def write_report_files(sources: Sources, path: Path, options: ReportOptions) -> Path:
     """Write a report into the folder `path` and return the path of its page. See `bench.reporting.write_report`."""
+    # Check all options before the first file is written.
     sources = select_frames(sources, options)
     report = build_full_report(sources, options)
     report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))
-    displayed = arrange_for_display(report)
-    labeled = label_toy_models(displayed)
-    filmstrip_videos = choose_filmstrip_videos(labeled, options.filmstrip)
+    for_page = arrange_for_display(report)
+    for_figures = label_toy_models(for_page)
+    filmstrip_videos = choose_filmstrip_videos(for_figures, options.filmstrip)
+
     folder = ReportFolder(path)
     tables = build_data_tables(report, sources)
-    texts = {name: format_csv(table) for name, table in tables.items()} | build_text_files(report)
+    _write_tables(report, tables, options, folder)
+
+    figures = draw_figures(label_toy_models(report), folder)
+    figures |= draw_time_curves(for_figures, tables[TIME_WINDOWS_FILE], folder)
+    if report.stability:
+        figures["survival"] = draw_survival(for_figures, folder)
+
+    sampled_keys, sampling_note = sample_videos(report, every=options.all_videos)
+    previews = write_previews(sources, sampled_keys, folder)
+    draw_sheets(for_figures, previews, folder)
+    draw_filmstrip(for_figures, filmstrip_videos, previews, folder)
+
+    paper_files = list_paper_files(folder.written)
+
+    def render(video_links: Mapping[str, str]) -> str:
+        return render_page(for_page, figures, previews, (sampled_keys, sampling_note), video_links, paper_files)
+
+    folder.write_text("index.html", render(build_video_links(sources, path)))
+    folder.remove_stale_files(all_videos=options.all_videos)
+    if options.bundle is not None:
+        bundle.write_bundle(sources, folder, render(video_links={}), options.bundle)
+    return path / "index.html"
+
+
+def _write_tables(
+    report: Report, tables: Mapping[str, pd.DataFrame], options: ReportOptions, folder: ReportFolder
+) -> None:
+    """Write the CSV, text, Markdown, LaTeX and Parquet files, and the exports that the options request."""
+    texts = {name: format_csv(table) for name, table in tables.items()}
+    texts |= build_text_files(report)
     if options.export:
         texts |= vbench_files.build_vbench_files(report)
     for name, text in texts.items():
         folder.write_text(name, text)
-    with folder.replacing("scores.parquet") as temporary:
-        data_files.write_parquet(report, temporary)
+    with folder.replacing(parquet.PARQUET_FILE) as temporary:
+        parquet.write_parquet(report, temporary)
     if options.xlsx:
+        sheets = {sheet: tables[name] for sheet, name in WORKBOOK_SHEETS.items()}
         with folder.replacing(workbook.WORKBOOK_FILE) as temporary:
-            workbook.write_workbook({sheet: tables[name] for sheet, name in WORKBOOK_SHEETS.items()}, temporary)
-    figures = draw_figures(label_toy_models(report), folder)
-    figures |= draw_time_curves(labeled, tables[TIME_WINDOWS_FILE], folder)
-    if report.stability:
-        figures["survival"] = draw_survival(labeled, folder)
-    sampled_keys, sampling_note = sample_videos(report, every=options.all_videos)
-    previews = write_previews(sources, sampled_keys, folder)
-    draw_sheets(labeled, previews, folder)
-    draw_filmstrip(labeled, filmstrip_videos, previews, folder)
-    render_with_links = partial(
-        render_page,
-        displayed,
-        figures,
-        previews,
-        (sampled_keys, sampling_note),
-        paper_files=list_paper_files(folder.written),
-    )
-    folder.write_text("index.html", render_with_links(build_video_links(sources, path)))
-    folder.remove_stale_files(all_videos=options.all_videos)
-    if options.bundle is not None:
-        bundle.write_bundle(sources, folder, render_with_links({}), options.bundle)
-    return path / "index.html"
+            workbook.write_workbook(sheets, temporary)
 
 
 def find_highlighted_model(report: Report, name: str) -> str:
     """Return the method that `--highlight` names, or "" if it names none. A model can be given by name or by title."""
     if not name:
         return ""
-    methods = {row.title: row.method for row in report.rows} | {row.method: row.method for row in report.rows}
-    if method := methods.get(name) or methods.get(make_method_name(name)):
-        return method
-    raise ConfigError(f"--highlight {name}: unknown model. Available: {', '.join(row.title for row in report.rows)}")
+    methods = {row.title: row.method for row in report.rows}
+    methods |= {row.method: row.method for row in report.rows}  # A name takes precedence over another model's title.
+    for spelling in (name, make_method_name(name)):
+        if spelling in methods:
+            return methods[spelling]
+    titles = ", ".join(row.title for row in report.rows)
+    raise ConfigError(f"--highlight {name}: unknown model. Available: {titles}")
 
 
 def build_data_tables(report: Report, sources: Sources) -> dict[str, pd.DataFrame]:
@@ -128,7 +142,6 @@ def build_data_tables(report: Report, sources: Sources) -> dict[str, pd.DataFram
 
 def build_text_files(report: Report) -> dict[str, str]:
     """Return the contents of the plain-text, Markdown and LaTeX files, by file name."""
-    summary = [terminal.format_summary(report)]
     texts = {
         "table1.md": format_results_markdown(report),
         "table1.tex": latex.format_results_latex(report),
@@ -136,18 +149,26 @@ def build_text_files(report: Report) -> dict[str, str]:
         PAPER_TABLE_FILE: format_paper_table(label_toy_models(report)),
         "costs.tex": latex.format_costs_latex(report),
         "drift.md": format_drift_markdown(report),
+        terminal.TERMINAL_TABLE_FILE: _format_terminal_text(report),
     }
     if report.stability:
         texts["stability.tex"] = format_stability_latex(report)
     if report.protocol is not None:
-        summary.append(protocol.format_protocol_text(report.protocol))
-        texts |= {
-            "protocol.md": protocol.format_protocol_markdown(report.protocol),
-            "protocol.tex": protocol.format_protocol_latex(report.protocol),
-        }
-    if table := build_first_seconds_table(report):
-        summary.insert(0, format_text_table(table))
-    return texts | {terminal.TERMINAL_TABLE_FILE: escape_lines("\n\n".join(summary))}
+        texts["protocol.md"] = protocol.format_protocol_markdown(report.protocol)
+        texts["protocol.tex"] = protocol.format_protocol_latex(report.protocol)
+    return texts
+
+
+def _format_terminal_text(report: Report) -> str:
+    """Return the text that `report` prints: the distances from a reference, the summary and the protocol's table."""
+    parts = []
+    first_seconds = build_first_seconds_table(report)
+    if first_seconds:
+        parts.append(format_text_table(first_seconds))
+    parts.append(terminal.format_summary(report))
+    if report.protocol is not None:
+        parts.append(protocol.format_protocol_text(report.protocol))
+    return escape_lines("\n\n".join(parts))
 
 
 def label_toy_models(report: Report) -> Report:
@@ -165,7 +186,10 @@ def build_video_links(sources: Sources, folder: Path) -> dict[str, str]:
     for key, path in sources.videos.items():
         if not path_exists(path):
             continue
-        external = bool(sources.places[key][1].source)
-        relative = os.path.relpath(path.absolute(), folder.absolute())
-        urls[key] = path.absolute().as_uri() if external else quote(Path(relative).as_posix())
+        _, record = sources.places[key]
+        if record.source:
+            urls[key] = path.absolute().as_uri()
+        else:
+            relative = os.path.relpath(path.absolute(), folder.absolute())
+            urls[key] = quote(Path(relative).as_posix())
     return urls

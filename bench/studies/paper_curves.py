@@ -15,7 +15,7 @@ from pathlib import Path
 import pandas as pd
 from matplotlib.figure import Figure
 
-from bench.reporting.figures.plots import report_style
+from bench.reporting.figures.style import report_style
 
 FRAMES = (120, 140, 160, 180, 200, 220)
 

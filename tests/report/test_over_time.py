@@ -15,14 +15,9 @@ from bench.analysis.temporal.windows import prefix_lengths
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting import write_report
-from bench.reporting.figures.plots import (
-    COLORS,
-    MARKERS,
-    _plot_means,
-    create_figure,
-    draw_figures,
-    list_labeled_lines,
-)
+from bench.reporting.figures.plots import _plot_means, draw_figures
+from bench.reporting.figures.saving import list_labeled_lines
+from bench.reporting.figures.style import COLORS, MARKERS, create_figure
 from bench.reporting.folder import ReportFolder
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store

@@ -20,7 +20,7 @@ from bench.analysis.leaderboard.report import ReportOptions
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.reporting.figures.contact_sheets import MARGIN, TEXT_WIDTH
-from bench.reporting.figures.plots import can_draw, create_figure, escape_label
+from bench.reporting.figures.style import can_draw, create_figure, escape_label
 from bench.reporting.html.previews import STRIP_GAP, STRIP_HEIGHT, choose_strip_frames
 from bench.reporting.tables.latex import escape_latex
 from bench.store.records import StoredScore

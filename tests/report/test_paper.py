@@ -15,7 +15,8 @@ from bench.analysis.records.sources import gather
 from bench.errors import ConfigError
 from bench.reporting import write_report
 from bench.reporting.figures import filmstrip
-from bench.reporting.figures.plots import COLORS, create_plot, report_style, save_figure
+from bench.reporting.figures.saving import save_figure
+from bench.reporting.figures.style import COLORS, create_plot, report_style
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews

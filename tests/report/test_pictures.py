@@ -11,7 +11,8 @@ import matplotlib as mpl
 
 from bench.analysis.leaderboard.report import Report
 from bench.reporting import write_report
-from bench.reporting.figures.plots import COLORS, create_figure, list_labeled_lines, report_style, save_figure
+from bench.reporting.figures.saving import list_labeled_lines, save_figure
+from bench.reporting.figures.style import COLORS, create_figure, report_style
 from bench.reporting.folder import ReportFolder
 from bench.reporting.write import label_toy_models
 from bench.store.store import Store

@@ -55,7 +55,8 @@ def write_bundle(sources: Sources, report: ReportFolder, page: str, target: Path
     files["run.json"] = encode_json(redactor.redact_run_info(sources.info))
     for record in sources.records:
         files[f"cells/{record.method}/{record.key}.json"] = encode_json(redactor.redact_record(record))
-    for store in {id(store): store for store, _ in sources.places.values()}.values():
+    distinct_stores = {id(store): store for store, _ in sources.places.values()}
+    for store in distinct_stores.values():
         for path in list_visible(store.path / "judgements", "*.json"):
             files[f"judgements/{path.name}"] = path.read_bytes()
     write_zip(files, sources.info.name, target)
@@ -75,16 +76,16 @@ def write_zip(files: Mapping[str, bytes], run: str, target: Path, compression: i
     """
     digests = {name: hashlib.sha256(content).hexdigest() for name, content in files.items()}
     listing = json.dumps({"format": BUNDLE_FORMAT, "run": run, "files": digests}, indent=1, ensure_ascii=False)
+    entries = {"bundle.json": listing.encode(), **files}
     with atomic_write(target) as temporary, zipfile.ZipFile(temporary, "w") as bundle:
-        for name, content in {"bundle.json": listing.encode(), **files}.items():
+        for name, content in entries.items():
             entry = zipfile.ZipInfo(name, _FIXED_TIMESTAMP)
-            entry.external_attr = 0o644 << 16
-            compressible = not name.endswith((".mp4", ".png", ".jpg", ".parquet"))
-            bundle.writestr(entry, content, compression if compressible else zipfile.ZIP_STORED)
+            entry.external_attr = 0o644 << 16  # The upper bits hold the Unix permissions.
+            is_compressed = name.endswith((".mp4", ".png", ".jpg", ".parquet"))
+            bundle.writestr(entry, content, zipfile.ZIP_STORED if is_compressed else compression)
 
 
 def encode_json(part: RunInfo | Record) -> bytes:
     """Encode a run description or a record as JSON."""
-    return json.dumps(nan_to_none(part), indent=1, ensure_ascii=False, allow_nan=False).encode(
-        "utf-8", "backslashreplace"
-    )
+    text = json.dumps(nan_to_none(part), indent=1, ensure_ascii=False, allow_nan=False)
+    return text.encode("utf-8", "backslashreplace")

@@ -1,4 +1,4 @@
-"""Build the report's CSV tables and `scores.parquet`.
+"""Build the report's CSV tables.
 
 The `key` column identifies a video's record (`cells/METHOD/KEY.json`), regardless of its prompt id and seed.
 """
@@ -6,61 +6,75 @@ The `key` column identifies a video's record (`cells/METHOD/KEY.json`), regardle
 from __future__ import annotations
 
 import dataclasses
-import json
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 
 import numpy as np
 import pandas as pd
 
-from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.breaks import FIELDS, merge_cuts
-from bench.analysis.dataframes.costs import COSTS, video_costs
+from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.ranking.flags import settings_labels
+from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
-from bench.analysis.scores import settings_hash
-from bench.analysis.stats.intervals import NO_SUMMARY
+from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.temporal.windows import column_metric, column_name
 from bench.config.prompt import Prompt
-from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS
-from metrics.api import MetricInfo
 
-PARQUET_BATCH_VIDEOS = 1000
-"""Videos per Parquet batch. As Python objects, the rows take about a hundred times the size of the file."""
 
-SUMMARY_COLUMNS = {name: name for name in STATISTIC_COLUMNS}
+@dataclasses.dataclass(frozen=True)
+class SummaryFile:
+    """A CSV file that is a selection of `Report.summary`.
 
-SUMMARY_FILES: Mapping[str, tuple[Collection[str], Mapping[str, str]]] = {
-    "curves.csv": (["prefix"], {"metric": "metric", "method": "method", "stop": "frames", **SUMMARY_COLUMNS}),
-    "timelines.csv": (
-        ["sliding"],
-        {name: name for name in ("metric", "method", "start", "stop", "mean", "n", "undefined")},
+    Attributes:
+        readings: The readings whose rows the file includes.
+        columns: The columns of the summary, in output order.
+        headers: The header of each column that is renamed.
+    """
+
+    readings: Collection[str]
+    columns: Sequence[str]
+    headers: Mapping[str, str] = dataclasses.field(default_factory=dict)
+
+
+SUMMARY_FILES = {
+    "curves.csv": SummaryFile(
+        readings=["prefix"],
+        columns=["metric", "method", "stop", *STATISTIC_COLUMNS],
+        headers={"stop": "frames"},
     ),
-    "drift-ends.csv": (
-        ["first", "last", "change", "slope"],
-        {"metric": "metric", "method": "method", "reading": "quantity", **SUMMARY_COLUMNS},
+    "timelines.csv": SummaryFile(
+        readings=["sliding"],
+        columns=["metric", "method", "start", "stop", "mean", "n", "undefined"],
     ),
-    "drift.csv": (DRIFTS, {"metric": "metric", "reading": "definition", "method": "method", **SUMMARY_COLUMNS}),
-    "seams.csv": (
-        ["seam"],
-        {"method": "method", "start": "frame", "mean": "contrast", **{n: n for n in ("low", "high", "n", "undefined")}},
+    "drift-ends.csv": SummaryFile(
+        readings=["first", "last", "change", "slope"],
+        columns=["metric", "method", "reading", *STATISTIC_COLUMNS],
+        headers={"reading": "quantity"},
+    ),
+    "drift.csv": SummaryFile(
+        readings=DRIFTS,
+        columns=["metric", "reading", "method", *STATISTIC_COLUMNS],
+        headers={"reading": "definition"},
+    ),
+    "seams.csv": SummaryFile(
+        readings=["seam"],
+        columns=["method", "start", "mean", "low", "high", "n", "undefined"],
+        headers={"start": "frame", "mean": "contrast"},
     ),
 }
-"""The CSV files that are selections of `Report.summary`.
-
-Each file name maps to the readings that the file includes and to its headers by source column, in output order.
-"""
 
 
 def tabulate_summary(report: Report, name: str) -> pd.DataFrame:
     """Return the table of one file in `SUMMARY_FILES`, sorted by its identifying columns and then by window."""
-    readings, headers = SUMMARY_FILES[name]
-    rows = report.summary[report.summary["reading"].isin(readings)]
-    order = [column for column in headers if column in ("metric", "method", "reading")]
-    return rows.sort_values([*order, "window"])[[*headers]].rename(columns=headers)
+    file = SUMMARY_FILES[name]
+    rows = report.summary[report.summary["reading"].isin(file.readings)]
+    identifiers = [column for column in file.columns if column in ("metric", "method", "reading")]
+    rows = rows.sort_values([*identifiers, "window"])
+    return rows[list(file.columns)].rename(columns=file.headers)
 
 
 DRIFT_TEST_COLUMNS = (
@@ -81,13 +95,19 @@ DRIFT_TEST_COLUMNS = (
 
 def tabulate_drift_tests(tests: pd.DataFrame) -> pd.DataFrame:
     """Return `drift-tests.csv`: one row per metric, drift definition and pair of models."""
-    name_parts = tests["metric"].str.partition("@") if len(tests) else pd.DataFrame(columns=[0, 1, 2])
-    return tests.assign(metric=name_parts[0], definition=name_parts[2]).rename(columns={"prompts": "n"})[
-        [*DRIFT_TEST_COLUMNS]
-    ]
+    if tests.empty:
+        return pd.DataFrame(columns=DRIFT_TEST_COLUMNS)
+    name_parts = tests["metric"].str.partition("@")  # A drift column is named METRIC@DEFINITION.
+    table = tests.assign(metric=name_parts[0], definition=name_parts[2]).rename(columns={"prompts": "n"})
+    return table[list(DRIFT_TEST_COLUMNS)]
 
 
 # -- Tables of models --------------------------------------------------------------------------------------------------
+
+
+MODEL_COLUMNS = ("method", "title", "block", "group")
+STATUS_COLUMNS = ("own_start", "planned", "ok", "failed", "skipped", "pending", "ranked")
+"""Attributes of `TableRow` that are written as columns of the same name."""
 
 
 def tabulate_results(report: Report) -> pd.DataFrame:
@@ -99,22 +119,30 @@ def tabulate_results(report: Report) -> pd.DataFrame:
     own_summaries = index_summaries(report.summary, ["own"])
     lines = []
     for row in report.rows:
-        names = ("method", "title", "block", "group", "own_start", "planned", "ok", "failed", "skipped", "pending")
-        line = {name: getattr(row, name) for name in (*names, "ranked")}
+        line = {name: getattr(row, name) for name in (*MODEL_COLUMNS, *STATUS_COLUMNS)}
         line["flags"] = "; ".join(flag.word for flag in row.flags)
-        for name in (column.name for column in report.columns):
-            own_summary = own_summaries.get((column_name(name, "own"), row.method, 0), NO_SUMMARY)
-            parts = dataclasses.asdict(row.scores[name]) | {
-                "own_mean": own_summary.mean,
-                "own_n": own_summary.n,
-                "mark": row.marks.get(name, ""),
-                "tied": name in row.tied,
-                "compared": row.is_compared_on(name),
-                "published": row.published.get(name),
-            }
-            line |= {f"{name}_{part}": value for part, value in parts.items()}
-        lines.append({**line, **{key: row.cost[key] for key in COSTS}, "hardware": row.hardware})
+        for column in report.columns:
+            own_summary = own_summaries.get((column_name(column.name, "own"), row.method, 0), NO_SUMMARY)
+            for field, value in _describe_score(row, column.name, own_summary).items():
+                line[f"{column.name}_{field}"] = value
+        for key in COSTS:
+            line[key] = row.cost[key]
+        line["hardware"] = row.hardware
+        lines.append(line)
     return pd.DataFrame(lines, dtype=object)
+
+
+def _describe_score(row: TableRow, column: str, own_summary: Summary) -> dict[str, object]:
+    """Return the fields of `table1.csv` for one model and one column, without the column's name as a prefix."""
+    return {
+        **dataclasses.asdict(row.scores[column]),
+        "own_mean": own_summary.mean,
+        "own_n": own_summary.n,
+        "mark": row.marks.get(column, ""),
+        "tied": column in row.tied,
+        "compared": row.is_compared_on(column),
+        "published": row.published.get(column),
+    }
 
 
 SCORE_ID_COLUMNS = (
@@ -137,26 +165,30 @@ def tabulate_mean_scores(report: Report) -> pd.DataFrame:
     for row in report.rows:
         records = report.results.finished(row.method)
         model_fields = {"run": info.name, "profile": row.profile or info.profile, "prompt_set": info.prompt_set}
-        model_fields |= {name: getattr(row, name) for name in ("method", "title", "block", "group")}
+        model_fields |= {name: getattr(row, name) for name in MODEL_COLUMNS}
         for column in report.columns:
-            metric_fields: dict[str, object] = {"metric": column.name, "unit": column.unit, "better": column.better}
-            metric_fields["compared"] = row.is_compared_on(column.name)
-            metric_fields["lower_bound"] = column.name in row.lower_bounds
-            metric_fields["settings"] = " | ".join(settings_labels(records, column_metric(column.name)))
+            fields = {
+                **model_fields,
+                "metric": column.name,
+                "unit": column.unit,
+                "better": column.better,
+                "compared": row.is_compared_on(column.name),
+                "lower_bound": column.name in row.lower_bounds,
+                "settings": " | ".join(settings_labels(records, column_metric(column.name))),
+            }
+            lines.append({**fields, "frames": "all", **dataclasses.asdict(row.scores[column.name])})
             own_summary = own_summaries.get((column_name(column.name, "own"), row.method, 0))
-            for frames, summary in (("all", row.scores[column.name]), ("own", own_summary)):
-                if summary is not None:
-                    lines.append({**model_fields, **metric_fields, "frames": frames, **dataclasses.asdict(summary)})
+            if own_summary is not None:
+                lines.append({**fields, "frames": "own", **dataclasses.asdict(own_summary)})
     return pd.DataFrame(lines, columns=[*SCORE_ID_COLUMNS, *STATISTIC_COLUMNS, "lower_bound"], dtype=object)
 
 
 def tabulate_training(report: Report) -> pd.DataFrame:
     """Return `training.csv`: the mean score of each metric at each training step."""
-    lines = [
-        {"metric": column.name, "step": step, **dataclasses.asdict(row.scores[column.name])}
-        for column in report.columns
-        for step, row in report.steps.items()
-    ]
+    lines = []
+    for column in report.columns:
+        for step, row in report.steps.items():
+            lines.append({"metric": column.name, "step": step, **dataclasses.asdict(row.scores[column.name])})
     return pd.DataFrame(lines, dtype=object)
 
 
@@ -170,27 +202,34 @@ VIDEO_ID_COLUMNS = ("key", "video", "prompt_text")
 
 def join_video_columns(results: Results, rows: pd.DataFrame, columns: Sequence[str]) -> pd.DataFrame:
     """Join `rows` with `Results.videos` and select `columns`. `rows["video"]` holds positions in `Results.videos`."""
+    # In the files, "video" is the video's path and "prompt" is the prompt's id. Both come from `videos`.
     videos = results.videos.drop(columns="video").rename(columns=VIDEO_COLUMN_NAMES)
-    indexed = rows.drop(columns="prompt", errors="ignore").rename(columns={"video": "at"}).astype({"at": int})
-    return indexed.join(videos[[name for name in columns if name not in indexed]], on="at")[[*columns]]
+    rows = rows.drop(columns="prompt", errors="ignore")
+    rows = rows.rename(columns={"video": "video_index"}).astype({"video_index": int})
+    missing_columns = [name for name in columns if name not in rows]
+    joined = rows.join(videos[missing_columns], on="video_index")
+    return joined[list(columns)]
 
 
 def tabulate_cuts(results: Results) -> pd.DataFrame:
     """Return `cuts.csv`: every cut and the detectors that found it. `frame` is the first frame after the cut."""
-    rows = [(video, *cut) for video, record in enumerate(results.records) for cut in merge_cuts(record)]
+    rows = []
+    for video, record in enumerate(results.records):
+        for frame, seen_by in merge_cuts(record):
+            rows.append((video, frame, seen_by))
     cuts = pd.DataFrame(rows, columns=["video", "frame", "seen_by"])
     return join_video_columns(results, cuts, ["method", "prompt", "seed", "frame", "seen_by", *VIDEO_ID_COLUMNS])
 
 
 def tabulate_chunks(results: Results) -> pd.DataFrame:
     """Return `chunks.csv`: the time at which each chunk of each video was ready."""
-    rows = [
-        (video, chunk.seconds, chunk.frames) for video, record in enumerate(results.records) for chunk in record.chunks
-    ]
+    rows = []
+    for video, record in enumerate(results.records):
+        for chunk in record.chunks:
+            rows.append((video, chunk.seconds, chunk.frames))
     chunks = pd.DataFrame(rows, columns=["video", "seconds", "frames"])
-    return join_video_columns(
-        results, chunks, ["method", "prompt", "seed", "seconds", "frames", "fps", "hardware", *VIDEO_ID_COLUMNS]
-    )
+    columns = ["method", "prompt", "seed", "seconds", "frames", "fps", "hardware", *VIDEO_ID_COLUMNS]
+    return join_video_columns(results, chunks, columns)
 
 
 def tabulate_video_breaks(results: Results) -> pd.DataFrame:
@@ -208,13 +247,17 @@ def tabulate_worst_windows(report: Report) -> pd.DataFrame:
     shared_frames = np.array([results.shared_frames(record) for record in results.records], dtype=int)
     windows = results.scores[(results.scores["reading"] == "sliding") & results.scores["value"].notna()]
     windows = windows[windows["start"] >= shared_frames[windows["video"]]]
-    worst = [windows[:0]]
+    worst = [windows[:0]]  # The empty table supplies the columns if no metric has a window.
     for metric in report.by_name.values():
-        by_model = windows[windows["metric"] == metric.name].groupby("method", observed=True, sort=False)["value"]
-        if metric.better != "neither" and len(by_model):
-            worst.append(windows.loc[by_model.idxmin() if metric.better == "higher" else by_model.idxmax()])
+        metric_windows = windows[windows["metric"] == metric.name]
+        if metric.better == "neither" or metric_windows.empty:
+            continue
+        by_model = metric_windows.groupby("method", observed=True, sort=False)["value"]
+        worst_indices = by_model.idxmin() if metric.better == "higher" else by_model.idxmax()
+        worst.append(windows.loc[worst_indices])
     chosen = pd.concat(worst)
-    chosen["seconds"] = chosen["start"] / results.videos["fps"].to_numpy()[chosen["video"]]
+    frame_rates = results.videos["fps"].to_numpy()
+    chosen["seconds"] = chosen["start"] / frame_rates[chosen["video"]]
     names = ["method", "metric", "value", "start", "stop", "seconds", "seed", "video", "prompt_text"]
     return join_video_columns(results, chosen, names)
 
@@ -238,82 +281,6 @@ def get_segment_prompt(prompt: Prompt, number: int) -> str:
 
 def tabulate_video_scores(scores: pd.DataFrame) -> pd.DataFrame:
     """Return `videos.csv`: the DataFrame of `load`, with each video's key instead of its file paths."""
-    keyed = scores.assign(record=[Path(path).stem for path in scores["record"]]).rename(columns={"record": "key"})
-    return pd.DataFrame(keyed.drop(columns="video"))
-
-
-# -- Parquet -----------------------------------------------------------------------------------------------------------
-
-
-@gc_disabled()
-def write_parquet(report: Report, path: Path) -> None:
-    """Write `scores.parquet` in long form, with one row per video, metric and named value.
-
-    The score itself is named "value", and its numeric details keep their names. Costs are listed under the metric
-    "cost". Scores with the same `settings_hash` have the same metric version and settings, so they can be combined.
-    """
-    import pyarrow as pa
-    import pyarrow.parquet as pq
-
-    records = report.results.sources.records
-    videos = report.results.videos
-    schema = pa.schema(
-        [(name, pa.string()) for name in ("method", "title", "prompt_id", "prompt")]
-        + [("tags", pa.list_(pa.string())), ("seed", pa.type_for_alias(str(videos["seed"].dtype)))]
-        + [("status", pa.string()), ("num_frames", pa.int64()), ("fps", pa.float64())]
-        + [(name, pa.string()) for name in ("start", "video", "video_sha256", "metric", "unit", "better", "name")]
-        + [("value", pa.float64())]
-        + [(name, pa.string()) for name in ("version", "settings", "settings_hash", "reason")]
-    )
-    files = videos["file"].tolist()
-    with pq.ParquetWriter(path, schema) as file:
-        for first in range(0, len(records) or 1, PARQUET_BATCH_VIDEOS):
-            batch = zip(
-                records[first : first + PARQUET_BATCH_VIDEOS], files[first : first + PARQUET_BATCH_VIDEOS], strict=True
-            )
-            rows = [row for record, video_path in batch for row in _iter_parquet_rows(record, report, video_path)]
-            file.write_table(pa.Table.from_pylist(rows, schema=schema))
-
-
-def _iter_parquet_rows(record: Record, report: Report, video_path: str) -> Iterator[dict[str, object]]:
-    video: dict[str, object] = {
-        "method": record.method,
-        "title": record.title,
-        "prompt_id": record.prompt.id,
-        "prompt": record.prompt.text,
-        "tags": list(record.prompt.tags),
-        "seed": record.seed,
-        "status": record.status,
-        "num_frames": record.num_frames or None,
-        "fps": record.fps or None,
-        "start": record.start,
-        "video": video_path,
-        "video_sha256": record.video_sha256,
-    }
-    if record.status != "ok":
-        yield {**video, "reason": record.reason}
-        return
-    columns: Mapping[str, MetricInfo] = report.by_name
-    for name, value in report.values[record.key].items():
-        score = record.scores[column_metric(name)]
-        column = columns.get(name)
-        fields = {
-            **video,
-            "metric": name,
-            "unit": column.unit if column else None,
-            "better": column.better if column else None,
-            "version": score.version,
-            "settings": json.dumps(score.settings, sort_keys=True, ensure_ascii=False),
-            "settings_hash": settings_hash(score),
-            "reason": score.reason,
-        }
-        yield {**fields, "name": "value", "value": value}
-        parts = score.parts if name in record.scores else {}
-        yield from (
-            {**fields, "name": part, "value": float(detail)}
-            for part, detail in parts.items()
-            if isinstance(detail, int | float)
-        )
-    yield from (
-        {**video, "metric": "cost", "name": name, "value": value} for name, value in video_costs(record).items()
-    )
+    keys = [Path(path).stem for path in scores["record"]]
+    table = scores.assign(record=keys).rename(columns={"record": "key"})  # Renaming keeps the column's position.
+    return pd.DataFrame(table.drop(columns="video"))

@@ -44,15 +44,9 @@ class PathRedactor:
     """
 
     def __init__(self, folders: Iterable[str | PurePath], computers: Iterable[str] = ()) -> None:
-        self._host_aliases = {name: f"computer {number}" for number, name in enumerate(sorted(set(computers)), 1)}
-        prefixes = {f"{path}{os.sep}" for path in map(PurePath, folders) if path != path.parent}
-        spellings = {
-            escape(path)
-            for path in prefixes
-            for escape in (str, escape_text, html.escape, escape_markdown, escape_latex)
-        }
-        longest_first = "|".join(map(re.escape, sorted(spellings, key=len, reverse=True)))
-        self._prefix_pattern = re.compile(rf"(?<![\w./-])(?:{longest_first})" if spellings else r"(?!)")
+        host_names = sorted(set(computers))
+        self._host_aliases = {name: f"computer {number}" for number, name in enumerate(host_names, 1)}
+        self._prefix_pattern = _compile_prefix_pattern(folders)
 
     def redact_text(self, text: str) -> str:
         """Redact a string, which may be a sentence or a whole page."""
@@ -77,11 +71,13 @@ class PathRedactor:
 
     def redact_run_info(self, info: RunInfo) -> RunInfo:
         """Redact the plugin paths, settings and provenance of a run, and drop its cluster address."""
-        run = {name: value for name, value in info.settings.get("run", {}).items() if name != "address"}
+        settings = dict(info.settings)
+        if "run" in settings:
+            settings["run"] = {name: value for name, value in settings["run"].items() if name != "address"}
         return replace(
             info,
             plugins=tuple(PurePath(plugin).name for plugin in info.plugins),
-            settings=self._redact_json({**info.settings, **({"run": run} if run else {})}),
+            settings=self._redact_json(settings),
             provenance=self._redact_json(info.provenance),
         )
 
@@ -89,8 +85,11 @@ class PathRedactor:
         """Redact the content of a report file according to its extension."""
         if name.endswith(TEXT_EXTENSIONS):
             return self.redact_text(content.decode()).encode()
-        redactors = {".parquet": self._redact_parquet, ".xlsx": self._redact_workbook}
-        return redactors.get(PurePath(name).suffix, lambda figure: figure)(content)
+        if name.endswith(".parquet"):
+            return self._redact_parquet(content)
+        if name.endswith(".xlsx"):
+            return self._redact_workbook(content)
+        return content
 
     def _redact_parquet(self, content: bytes) -> bytes:
         """Redact all string columns of a Parquet file."""
@@ -100,8 +99,10 @@ class PathRedactor:
         table = pq.read_table(pa.BufferReader(content))
         for number, field in enumerate(table.schema):
             if field.type == pa.string():
+                # Most strings repeat in many rows, so each distinct string is redacted once.
                 column = table.column(number).combine_chunks().dictionary_encode()
-                redacted = pa.array([self.redact_text(text) for text in column.dictionary.to_pylist()], pa.string())
+                distinct = column.dictionary.to_pylist()
+                redacted = pa.array([self.redact_text(text) for text in distinct], pa.string())
                 table = table.set_column(number, field, redacted.take(column.indices))
         out = pa.BufferOutputStream()
         pq.write_table(table, out)
@@ -129,24 +130,46 @@ class PathRedactor:
             return self.redact_text(value)
         if isinstance(value, Mapping):
             return {name: self._redact_json(item) for name, item in value.items()}
-        return [self._redact_json(item) for item in value] if isinstance(value, list | tuple) else value
+        if isinstance(value, list | tuple):
+            return [self._redact_json(item) for item in value]
+        return value
+
+
+def _compile_prefix_pattern(folders: Iterable[str | PurePath]) -> re.Pattern[str]:
+    """Return a pattern that matches a folder at the start of a path, as any file format of a report spells it."""
+    spellings = set()
+    for folder in map(PurePath, folders):
+        if folder == folder.parent:  # a file system root
+            continue
+        prefix = f"{folder}{os.sep}"
+        spellings.add(prefix)
+        for escape in (escape_text, html.escape, escape_markdown, escape_latex):
+            spellings.add(escape(prefix))
+    if not spellings:
+        return re.compile(r"(?!)")  # matches nothing
+    longest_first = sorted(spellings, key=len, reverse=True)
+    alternatives = "|".join(map(re.escape, longest_first))
+    return re.compile(rf"(?<![\w./-])(?:{alternatives})")
 
 
 def create_redactor(sources: Sources) -> PathRedactor:
     """Return a redactor for the results, video and plugin folders, and for any folder that the records mention."""
-    runs = {store.path.absolute() for store, _ in sources.places.values()}
-    files = {PurePath(record.source) for record in sources.records if record.source}
-    files |= set(map(PurePath, sources.info.plugins))
-    free_text = [
-        (r.reason, r.lost, r.extra, [(s.reason, s.settings) for s in r.scores.values()]) for r in sources.records
-    ]
-    mentioned = set(_find_folders([sources.info.settings, sources.info.provenance, *free_text]))
-    installed = {Path(__file__).resolve().parents[3], Path(sys.prefix)}
     home = os.path.expanduser("~")  # noqa: PTH111 - Path.home() raises if the user has no home directory
-    return PathRedactor(
-        {*runs, *(file.parent for file in files), *mentioned, *installed, Path(home), Path.cwd()},
-        [node for record in sources.records if (node := record.machine.get("node"))],
-    )
+    installation = Path(__file__).resolve().parents[3]
+    folders: set[PurePath] = {Path(home), Path.cwd(), installation, Path(sys.prefix)}
+    folders.update(store.path.absolute() for store, _ in sources.places.values())
+    folders.update(PurePath(plugin).parent for plugin in sources.info.plugins)
+    folders.update(_find_folders([sources.info.settings, sources.info.provenance]))
+    host_names = set()
+    for record in sources.records:
+        if record.source:
+            folders.add(PurePath(record.source).parent)
+        folders.update(_find_folders([record.reason, record.lost, record.extra]))
+        for score in record.scores.values():
+            folders.update(_find_folders([score.reason, score.settings]))
+        if record.machine.get("node"):
+            host_names.add(record.machine["node"])
+    return PathRedactor(folders, host_names)
 
 
 def _find_folders(value: Any) -> Iterator[PurePath]:

@@ -37,17 +37,21 @@ def build_vbench_files(report: Report) -> dict[str, str]:
     for model in report.rows:
         if not model.ok:
             continue
-        method = model.method
         row = protocol_row(protocol, report.results, model)
-        means = {name: row.values[name] / protocol.full for name in DIMENSIONS if name in row.values}
-        if not means:
+        content = {}
+        missing = []
+        for dimension in DIMENSIONS:
+            if dimension not in row.values:
+                missing.append(dimension)
+                continue
+            mean = row.values[dimension] / protocol.full
+            metric = protocol.columns[dimension].metric or dimension
+            content[dimension] = [mean, _list_video_results(report.results, model.method, metric)]
+        if not content:
             continue
-        metrics = {name: protocol.columns[name].metric or name for name in means}
-        content = {
-            name: [mean, _list_video_results(report.results, method, metrics[name])] for name, mean in means.items()
-        }
-        texts[f"vbench/{method}_eval_results.json"] = json.dumps(content, indent=1, ensure_ascii=False, allow_nan=False)
-        if missing := [name for name in DIMENSIONS if name not in means]:
+        file_name = f"vbench/{model.method}_eval_results.json"
+        texts[file_name] = json.dumps(content, indent=1, ensure_ascii=False, allow_nan=False)
+        if missing:
             log_message(f"note: {row.title} has no score for {', '.join(missing)}. VBench's script counts these as 0.")
     if not texts:
         raise ConfigError("--export vbench: no model has VBench scores. Score the videos with --metrics vbench first.")
@@ -56,15 +60,18 @@ def build_vbench_files(report: Report) -> dict[str, str]:
 
 def _list_video_results(results: Results, method: str, metric: str) -> list[dict[str, object]]:
     """Return a model's per-video scores in VBench's format."""
-    videos = zip(results.records, results.videos["file"], strict=True)
-    scores = (
-        (file, to_vbench_value(metric, record.scores[metric]))
-        for record, file in videos
-        if record.method == method and metric in record.scores
-    )
-    return [{"video_path": file, "video_results": result} for file, result in scores if result is not None]
+    entries = []
+    for record, file in zip(results.records, results.videos["file"], strict=True):
+        if record.method != method or metric not in record.scores:
+            continue
+        value = to_vbench_value(metric, record.scores[metric])
+        if value is not None:
+            entries.append({"video_path": file, "video_results": value})
+    return entries
 
 
 def to_vbench_value(metric: str, score: StoredScore) -> float | bool | None:
     """Convert a score to VBench's format, in which the dynamic degree is a boolean."""
-    return bool(score.parts["dynamic"]) if metric == "dynamic_degree" and "dynamic" in score.parts else score.value
+    if metric == "dynamic_degree" and "dynamic" in score.parts:
+        return bool(score.parts["dynamic"])
+    return score.value

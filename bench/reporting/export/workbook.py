@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
 import pandas as pd
 
@@ -36,22 +37,28 @@ def require_openpyxl() -> None:
 def write_workbook(sheets: Mapping[str, pd.DataFrame], path: Path) -> None:
     """Write one sheet per table, with a frozen header row."""
     from openpyxl import Workbook
-    from openpyxl.cell import WriteOnlyCell
 
     book = Workbook(write_only=True)
-    for title, frame in sheets.items():
+    for title, table in sheets.items():
         sheet = book.create_sheet(title)
         sheet.freeze_panes = "A2"
-        for row in (tuple(frame.columns), *frame.astype(object).where(frame.notna(), None).itertuples(index=False)):
-            cells = []
-            for value in map(_to_cell_value, row):
-                cell = WriteOnlyCell(sheet, value)
-                if isinstance(value, str):
-                    cell.data_type = "s"
-                    cell.quotePrefix = value.startswith(FORMULA_PREFIXES)  # stays text after the cell is edited
-                cells.append(cell)
-            sheet.append(cells)
+        sheet.append([_create_cell(sheet, header) for header in table.columns])
+        values = table.astype(object).where(table.notna(), None)
+        for row in values.itertuples(index=False):
+            sheet.append([_create_cell(sheet, value) for value in row])
     book.save(path)
+
+
+def _create_cell(sheet: Any, value: object) -> Any:
+    """Return an openpyxl cell with a value. A string is always stored as text."""
+    from openpyxl.cell import WriteOnlyCell
+
+    value = _to_cell_value(value)
+    cell = WriteOnlyCell(sheet, value)
+    if isinstance(value, str):
+        cell.data_type = "s"
+        cell.quotePrefix = value.startswith(FORMULA_PREFIXES)  # stays text after the cell is edited
+    return cell
 
 
 def _to_cell_value(value: object) -> object:
@@ -60,4 +67,6 @@ def _to_cell_value(value: object) -> object:
         return strip_control_characters(value)[:MAX_CELL_LENGTH]
     if isinstance(value, int) and abs(value) > MAX_EXACT_INTEGER:
         return str(value)
-    return None if isinstance(value, float) and not math.isfinite(value) else value
+    if isinstance(value, float) and not math.isfinite(value):
+        return None
+    return value

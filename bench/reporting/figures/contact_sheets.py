@@ -11,7 +11,7 @@ from urllib.parse import quote
 import numpy as np
 
 from bench.analysis.leaderboard.report import Report
-from bench.reporting.figures.plots import can_draw, create_figure, escape_label, report_style
+from bench.reporting.figures.style import can_draw, create_figure, escape_label, report_style
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import STRIP_HEIGHT, Preview, Previews
 from bench.store.records import Record
@@ -35,15 +35,21 @@ CAPTION_LINES = 4
 def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> None:
     """Write a contact sheet for every model, and `together.png` if several models have a video of the first prompt."""
     finished = [record for record in report.results.records if record.status == "ok"]
+    if not finished:
+        return
+    first_prompt_and_seed = (finished[0].prompt_key, finished[0].seed)
+    shown = [record for record in finished if record.key in previews.by_key]
     combined = []
     with report_style():
         for row in report.rows:
-            records = [record for record in finished if record.method == row.method and record.key in previews.by_key]
+            records = [record for record in shown if record.method == row.method]
+            if not records:
+                continue
             strips = [(_choose_caption(record), previews.by_key[record.key]) for record in records[:SHEET_VIDEOS]]
-            if strips:
-                _draw_sheet(strips, f"contact-{quote(row.method, safe='')[:100]}.png", folder)
+            safe_name = quote(row.method, safe="")[:100]
+            _draw_sheet(strips, f"contact-{safe_name}.png", folder)
             for record in records:
-                if (record.prompt_key, record.seed) == (finished[0].prompt_key, finished[0].seed):
+                if (record.prompt_key, record.seed) == first_prompt_and_seed:
                     combined.append((row.title, previews.by_key[record.key]))
         if len(combined) > 1:
             _draw_sheet(combined, "together.png", folder)
@@ -51,8 +57,11 @@ def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> Non
 
 def _choose_caption(record: Record) -> str:
     """Return a video's prompt. If it has none, or no font can display it, return the prompt's id or the key."""
-    visible = " ".join(_wrap(record.prompt.text))
-    return next(text for text in (visible, record.prompt.id, record.key) if text and can_draw(text))
+    visible_text = " ".join(_wrap(record.prompt.text))
+    for caption in (visible_text, record.prompt.id):
+        if caption and can_draw(caption):
+            return caption
+    return record.key
 
 
 def _wrap(caption: str) -> list[str]:
@@ -65,7 +74,8 @@ def _draw_sheet(rows: Sequence[tuple[str, Preview]], name: str, folder: ReportFo
 
     strips = [Image.open(folder.path / preview.strip).convert("RGB") for _, preview in rows]
     height = 2 * MARGIN + ROW_PITCH * len(rows)
-    sheet = Image.new("RGB", (2 * MARGIN + TEXT_WIDTH + max(strip.width for strip in strips), height), "white")
+    width = 2 * MARGIN + TEXT_WIDTH + max(strip.width for strip in strips)
+    sheet = Image.new("RGB", (width, height), "white")
     sheet.paste(_draw_captions([caption for caption, _ in rows], height))
     for position, strip in enumerate(strips, start=1):
         sheet.paste(strip, (MARGIN + TEXT_WIDTH, MARGIN + ROW_PITCH * position - STRIP_HEIGHT))

@@ -20,7 +20,8 @@ from bench._system.resources import count_usable_cores
 from bench.analysis.leaderboard.report import Report
 from bench.errors import ConfigError, StoreError
 from bench.reporting.figures.paper_layout import COLUMN_WIDTH, FONT_SIZE
-from bench.reporting.figures.plots import create_figure, format_legend_label, report_style, save_pdf
+from bench.reporting.figures.saving import save_pdf
+from bench.reporting.figures.style import create_figure, format_legend_label, report_style
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import Previews, decode_scored_frames
 from bench.reporting.html.transcode import decode_plain_video
@@ -37,7 +38,7 @@ FILMSTRIP_FILE = "filmstrip.pdf"
 MAX_ROWS = 12
 """Maximum number of models, so that the figure fits on a page."""
 
-MAX_FRAMES = 8
+MIN_FRAMES, MAX_FRAMES = 4, 8
 ROW_HEIGHT = 0.38
 """The number of frames per row is chosen so that a row is about this high, in inches."""
 
@@ -58,17 +59,21 @@ def choose_filmstrip_videos(report: Report, prompt: str) -> list[Record]:
     Raises:
         ConfigError: `prompt` matches no prompt or several, or none of its videos is available.
     """
-    finished = [record for record in report.results.records if record.status == "ok"]
+    candidates = [record for record in report.results.records if record.status == "ok"]
+    if prompt:
+        candidates = _match_prompt(candidates, prompt)
     viewable = report.results.sources.viewable_keys
-    groups: dict[tuple[str, int], dict[str, Record]] = {}
-    for record in _match_prompt(finished, prompt) if prompt else finished:
+    groups: dict[tuple[str, int], dict[str, Record]] = {}  # The video of each model, by prompt and seed.
+    for record in candidates:
         if record.key in viewable:
-            groups.setdefault((record.prompt_key, record.seed), {})[record.method] = record
+            group = groups.setdefault((record.prompt_key, record.seed), {})
+            group[record.method] = record
     if prompt and not groups:
         raise ConfigError(f"--filmstrip {prompt}: the videos of this prompt are not on this machine")
     videos = max(groups.values(), key=len, default={})
     methods = [row.method for row in report.rows if row.method in videos]
-    shown = sorted(methods, key=lambda method: method != report.highlight)[:MAX_ROWS]
+    highlighted_first = sorted(methods, key=lambda method: method != report.highlight)
+    shown = highlighted_first[:MAX_ROWS]
     if prompt and len(shown) < len(methods):
         log_message(f"note: the filmstrip shows {len(shown)} of {len(methods)} models. Choose them with --methods.")
     return [videos[method] for method in methods if method in shown]
@@ -76,56 +81,78 @@ def choose_filmstrip_videos(report: Report, prompt: str) -> list[Record]:
 
 def _match_prompt(records: Sequence[Record], query: str) -> list[Record]:
     """Return the videos of the one prompt that a query names."""
-
-    def list_names(record: Record) -> tuple[str, ...]:
-        return record.prompt.id, record.prompt.text, PurePath(record.source).name, PurePath(record.source).stem
-
-    matches = [record for record in records if query in list_names(record)]
-    matches = matches or [record for record in records if query.casefold() in record.prompt.text.casefold()]
+    matches = [record for record in records if query in _list_names(record)]
+    if not matches:
+        matches = [record for record in records if query.casefold() in record.prompt.text.casefold()]
     keys = {record.prompt_key for record in matches}
     if len(keys) != 1:
-        prompts = {record.prompt_key: record.prompt for record in matches or records}.values()
-        examples = "; ".join(
-            f"{prompt.id} ({shorten(prompt.text, 50, placeholder='…')})" for prompt in islice(prompts, 5)
-        )
         raise ConfigError(
             f"--filmstrip {query}: matches {len(keys) or 'no'} prompts. Pass the id or some words of one prompt, "
-            f"such as: {examples}"
+            f"such as: {_list_example_prompts(matches or records)}"
         )
     return [record for record in records if record.prompt_key in keys]
+
+
+def _list_names(record: Record) -> tuple[str, ...]:
+    """Return the strings that name a video's prompt exactly."""
+    file = PurePath(record.source)
+    return record.prompt.id, record.prompt.text, file.name, file.stem
+
+
+def _list_example_prompts(records: Sequence[Record]) -> str:
+    prompts = {record.prompt_key: record.prompt for record in records}
+    examples = []
+    for prompt in islice(prompts.values(), 5):
+        text = shorten(prompt.text, 50, placeholder="…")
+        examples.append(f"{prompt.id} ({text})")
+    return "; ".join(examples)
 
 
 def choose_times(ends: Sequence[float], count: int, *, whole: bool = False) -> list[float]:
     """Return round, evenly spread times up to the last frame of the longest video, or of all if they nearly agree.
 
+    Args:
+        ends: The time of each video's last frame.
+        count: The number of times. A very short video gets fewer.
+        whole: Whether the times must be whole numbers. Otherwise, those of a short video have one decimal.
+
     Example:
         >>> choose_times([15.0, 15.5], 5), choose_times([1.9, 5.06], 5)
         ([0.0, 4.0, 8.0, 11.0, 15.0], [0.0, 1.2, 2.5, 3.8, 5.0])
     """
-    end = min(ends) if min(ends) >= 0.9 * max(ends) else max(ends)
-    scale = 1 if whole or end >= 2 * count else 10
-    return [*dict.fromkeys((np.linspace(0, math.floor(end * scale), count).round() / scale).tolist())]
+    nearly_agree = min(ends) >= 0.9 * max(ends)
+    end = min(ends) if nearly_agree else max(ends)
+    steps_per_unit = 1 if whole or end >= 2 * count else 10
+    last_step = math.floor(end * steps_per_unit)
+    times = np.linspace(0, last_step, count).round() / steps_per_unit
+    return sorted(set(times.tolist()))
 
 
 def draw_filmstrip(report: Report, videos: Sequence[Record], previews: Previews, folder: ReportFolder) -> None:
     """Write `filmstrip.pdf`. Times are frame numbers if a video has no frame rate. A shorter video's row ends early."""
     if not videos:
         return
-    is_timed = all(map(stated_rate, videos))
+    is_timed = all(stated_rate(video) for video in videos)
     rates = [video.fps if is_timed else 1.0 for video in videos]
     ends = [(video.num_frames - 1) / rate for video, rate in zip(videos, rates, strict=True)]
-    aspect = statistics.median(video.width / video.height for video in videos)
-    times = choose_times(
-        ends, int(np.clip(round(COLUMN_WIDTH / ROW_HEIGHT / aspect), 4, MAX_FRAMES)), whole=not is_timed
-    )
-    indices = [[round(time * rate) for time in times if time <= end] for rate, end in zip(rates, ends, strict=True)]
+    times = choose_times(ends, _count_frames_per_row(videos), whole=not is_timed)
+    indices = []
+    for rate, end in zip(rates, ends, strict=True):
+        indices.append([round(time * rate) for time in times if time <= end])
     with ThreadPoolExecutor(count_usable_cores()) as pool:
         strips = pool.map(partial(_read_frames, report, previews, folder), videos, indices)
     rows = {video.method: frames for video, frames in zip(videos, strips, strict=True) if frames}
-    if rows:
-        with report_style():
-            labels = [f"{time:g} s" if is_timed else f"#{time:g}" for time in times]
-            save_pdf(_draw_rows(report, rows, labels), FILMSTRIP_FILE, folder)
+    if not rows:
+        return
+    labels = [f"{time:g} s" if is_timed else f"#{time:g}" for time in times]
+    with report_style():
+        save_pdf(_draw_rows(report, rows, labels), FILMSTRIP_FILE, folder)
+
+
+def _count_frames_per_row(videos: Sequence[Record]) -> int:
+    aspect_ratio = statistics.median(video.width / video.height for video in videos)
+    count = round(COLUMN_WIDTH / ROW_HEIGHT / aspect_ratio)
+    return min(max(count, MIN_FRAMES), MAX_FRAMES)
 
 
 def _read_frames(
@@ -137,9 +164,8 @@ def _read_frames(
     except StoreError:
         if video.key not in previews.by_key:
             return []
-        frames = _pick_frames(
-            decode_plain_video(folder.path / previews.by_key[video.key].file, video.num_frames), indices
-        )
+        preview_path = folder.path / previews.by_key[video.key].file
+        frames = _pick_frames(decode_plain_video(preview_path, video.num_frames), indices)
     return [frames[index] for index in indices if index in frames]
 
 
@@ -156,22 +182,28 @@ def _pick_frames(frames: Iterable[VideoFrame], indices: Collection[int]) -> dict
 
 def _draw_rows(report: Report, rows: Mapping[str, Sequence[Frames]], labels: Sequence[str]) -> Figure:
     """Draw each model's name above its frames, and the times below the last row. Coordinates are inches."""
-    pitch = (COLUMN_WIDTH + GAP) / len(labels)
-    heights = {method: (pitch - GAP) * frames[0].shape[0] / frames[0].shape[1] for method, frames in rows.items()}
-    total = sum(heights.values()) + LABEL_HEIGHT * (len(rows) + 1)
-    figure = create_figure(COLUMN_WIDTH, total)
+    pitch = (COLUMN_WIDTH + GAP) / len(labels)  # The distance between the left edges of two frames.
+    row_heights = {}
+    for method, frames in rows.items():
+        height, width = frames[0].shape[:2]
+        row_heights[method] = (pitch - GAP) * height / width
+    figure_height = sum(row_heights.values()) + LABEL_HEIGHT * (len(rows) + 1)
+    figure = create_figure(COLUMN_WIDTH, figure_height)
     axes = figure.add_axes((0, 0, 1, 1))
-    top = 0.0
-    for row in (row for row in report.rows if row.method in rows):
-        top += LABEL_HEIGHT
+    bottom = 0.0
+    for row in report.rows:
+        if row.method not in rows:
+            continue
+        top = bottom + LABEL_HEIGHT
+        bottom = top + row_heights[row.method]
         weight = "bold" if row.method == report.highlight else "normal"
         axes.text(0, top - 0.035, format_legend_label(row), fontsize=FONT_SIZE, fontweight=weight)
         for position, frame in enumerate(rows[row.method]):
-            extent = (position * pitch, (position + 1) * pitch - GAP, top + heights[row.method], top)
-            axes.imshow(frame, extent=extent, interpolation="none")
-        top += heights[row.method]
+            left, right = position * pitch, (position + 1) * pitch - GAP
+            axes.imshow(frame, extent=(left, right, bottom, top), interpolation="none")
     for position, label in enumerate(labels):
-        axes.text((position + 0.5) * pitch - GAP / 2, total - 0.025, label, fontsize=FONT_SIZE, ha="center")
-    axes.set(xlim=(0, COLUMN_WIDTH), ylim=(total, 0))
+        center = (position + 0.5) * pitch - GAP / 2
+        axes.text(center, figure_height - 0.025, label, fontsize=FONT_SIZE, ha="center")
+    axes.set(xlim=(0, COLUMN_WIDTH), ylim=(figure_height, 0))
     axes.set_axis_off()
     return figure

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
@@ -24,9 +25,13 @@ LEGEND_CHARACTERS = 58
 HANDLE_CHARACTERS = 6
 LEGEND_ROW_HEIGHT = 0.135
 
+LINE_WIDTH, HIGHLIGHT_WIDTH = 1.1, 2.0
 HIGHLIGHT_COLOR = "#111827"
 MUTED_ALPHA = 0.6
 """Opacity of the other models' lines if one model is highlighted."""
+
+COUNT_SUFFIX_PATTERN = re.compile(r"\(\d+of\d+\)$")
+"""A count such as "(3 of 4)" at the end of a label whose whitespace has been removed."""
 
 
 def fit_to_paper(figure: Figure, lines: Sequence[Line2D], highlight: str) -> None:
@@ -37,64 +42,113 @@ def fit_to_paper(figure: Figure, lines: Sequence[Line2D], highlight: str) -> Non
         lines: The labeled lines, in the order of the legend.
         highlight: The label of the model to emphasize, or empty.
     """
-    from matplotlib.text import Text
+    legend_columns = _count_legend_columns(lines)
+    _resize(figure, legend_rows=math.ceil(len(lines) / legend_columns))
+    _shrink_text(figure)
+    for axes in figure.axes:
+        for line in axes.lines:
+            line.set_linewidth(min(line.get_linewidth(), LINE_WIDTH))
+    if highlight:
+        _highlight_line(figure, lines, highlight)
+        _highlight_panel(figure, highlight)
+    if lines:
+        _add_legend(figure, lines, legend_columns)  # The legend copies the style that the lines have now.
+    if highlight:
+        _set_label_in_bold(figure, highlight)
 
-    labels = [str(line.get_label()) for line in lines]
-    columns = max(1, LEGEND_CHARACTERS // (max(map(len, labels), default=0) + HANDLE_CHARACTERS))
-    width, height = figure.get_size_inches()
-    is_heat_map = any(axes.get_label() == "<colorbar>" for axes in figure.axes)  # Each of its rows has a label.
-    height = height * (1.0 if is_heat_map else HEIGHT_SCALE) + LEGEND_ROW_HEIGHT * math.ceil(len(lines) / columns)
-    figure.set_size_inches(COLUMN_WIDTH if width < TEXT_WIDTH else TEXT_WIDTH, height)
-    if is_heat_map:
+
+def _count_legend_columns(lines: Sequence[Line2D]) -> int:
+    longest_label = max((len(str(line.get_label())) for line in lines), default=0)
+    return max(1, LEGEND_CHARACTERS // (longest_label + HANDLE_CHARACTERS))
+
+
+def _resize(figure: Figure, legend_rows: int) -> None:
+    """Set the size for the paper, and let Matplotlib fit the margins to the labels."""
+    page_width, height = figure.get_size_inches()
+    is_heat_map = any(axes.get_label() == "<colorbar>" for axes in figure.axes)
+    if is_heat_map:  # It keeps its height, because each of its rows has a label.
         figure.set_layout_engine("tight", pad=0.3)  # The constrained layout cannot place an existing color bar.
     else:
+        height *= HEIGHT_SCALE
         figure.set_layout_engine("constrained", w_pad=0.02, h_pad=0.02)
-    for text in figure.findobj(Text):
-        text.set_fontsize(min(text.get_fontsize(), TITLE_SIZE if text.get_fontweight() == "bold" else FONT_SIZE))
-    for axes in figure.axes:
-        axes.tick_params(labelsize=FONT_SIZE - 0.5, pad=2)
-    _style_lines(figure, lines, highlight)
-    if lines:
-        spacing = {"columnspacing": 1.0, "labelspacing": 0.3, "handletextpad": 0.5, "borderaxespad": 0.0}
-        figure.legend(
-            lines, labels, loc="outside lower center", ncols=columns, frameon=False, fontsize=FONT_SIZE, **spacing
-        )
-    if highlight:
-        _emphasize_label(figure, highlight)
+    width = COLUMN_WIDTH if page_width < TEXT_WIDTH else TEXT_WIDTH
+    figure.set_size_inches(width, height + LEGEND_ROW_HEIGHT * legend_rows)
 
 
-def _style_lines(figure: Figure, lines: Sequence[Line2D], highlight: str) -> None:
-    """Thin all lines. If a line is highlighted, draw it thick, black and on top, and mute the other lines."""
-    chosen = next((line for line in lines if _is_label_of(str(line.get_label()), highlight)), None)
-    for line in (line for axes in figure.axes for line in axes.lines if line is not chosen):
-        line.set_linewidth(min(line.get_linewidth(), 1.1))
-        if chosen is not None and line not in lines and line.get_color() == chosen.get_color():
-            line.set_color(HIGHLIGHT_COLOR)  # its dotted continuation, or its hollow markers
-        elif chosen is not None:
-            line.set_alpha(MUTED_ALPHA)
-    if chosen is not None:
-        chosen.set(color=HIGHLIGHT_COLOR, linewidth=2.0, zorder=3)
-
-
-def _emphasize_label(figure: Figure, highlight: str) -> None:
-    """Set a model's name in bold. If each model has a panel, the other panels are muted."""
+def _shrink_text(figure: Figure) -> None:
     from matplotlib.text import Text
 
-    titles = [axes.get_title("left") for axes in figure.axes]
-    has_panels = any(_is_label_of(title, highlight) for title in titles)
+    for text in figure.findobj(Text):
+        is_title = text.get_fontweight() == "bold"
+        largest_size = TITLE_SIZE if is_title else FONT_SIZE
+        text.set_fontsize(min(text.get_fontsize(), largest_size))
+    for axes in figure.axes:
+        axes.tick_params(labelsize=FONT_SIZE - 0.5, pad=2)
+
+
+def _add_legend(figure: Figure, lines: Sequence[Line2D], num_columns: int) -> None:
+    figure.legend(
+        lines,
+        [str(line.get_label()) for line in lines],
+        loc="outside lower center",
+        ncols=num_columns,
+        frameon=False,
+        fontsize=FONT_SIZE,
+        columnspacing=1.0,
+        labelspacing=0.3,
+        handletextpad=0.5,
+        borderaxespad=0.0,
+    )
+
+
+def _highlight_line(figure: Figure, lines: Sequence[Line2D], highlight: str) -> None:
+    """If the models share one plot, draw the highlighted model thick, black and on top, and mute the other models."""
+    matches = [line for line in lines if _is_label_of(str(line.get_label()), highlight)]
+    if not matches:
+        return
+    chosen = matches[0]
+    model_color = chosen.get_color()
+    for line in figure.axes[0].lines:
+        if line is chosen:
+            line.set(color=HIGHLIGHT_COLOR, linewidth=HIGHLIGHT_WIDTH, zorder=3)
+        elif line not in lines and line.get_color() == model_color:
+            line.set_color(HIGHLIGHT_COLOR)  # The model's dotted continuation, hollow markers or ticks.
+        else:
+            line.set_alpha(MUTED_ALPHA)
+
+
+def _highlight_panel(figure: Figure, highlight: str) -> None:
+    """If each model has a panel, draw the highlighted model thick and black, and mute the other panels."""
+    from matplotlib.text import Text
+
+    chosen = [axes for axes in figure.axes if _is_label_of(axes.get_title("left"), highlight)]
+    if not chosen:
+        return
+    for axes in figure.axes:
+        if axes in chosen:
+            for line in axes.lines:
+                line.set(color=HIGHLIGHT_COLOR, linewidth=HIGHLIGHT_WIDTH)
+        else:
+            for line in axes.lines:
+                line.set_alpha(MUTED_ALPHA)
+            for text in axes.findobj(Text):
+                text.set_fontweight("normal")  # Titles are bold by default.
+
+
+def _set_label_in_bold(figure: Figure, highlight: str) -> None:
+    from matplotlib.text import Text
+
     for text in figure.findobj(Text):
         if _is_label_of(text.get_text(), highlight):
             text.set_fontweight("bold")
-        elif has_panels and text.get_text() in titles:
-            text.set_fontweight("normal")
-    for axes, title in zip(figure.axes, titles, strict=True):
-        for line in axes.lines if has_panels else ():
-            is_chosen = _is_label_of(title, highlight)
-            line.set(**({"color": HIGHLIGHT_COLOR, "linewidth": 2.0} if is_chosen else {"alpha": MUTED_ALPHA}))
 
 
 def _is_label_of(text: str, model: str) -> bool:
     """Return whether a text names a model. It may be wrapped, or end with a count such as "(3 of 4)"."""
-    name, _, count = text.rpartition(" (")
-    candidates = [text, *([name] if " of " in count else [])]
-    return bool(model) and "".join(model.split()) in ("".join(candidate.split()) for candidate in candidates)
+    name = _remove_whitespace(model)
+    label = _remove_whitespace(text)
+    return name in (label, COUNT_SUFFIX_PATTERN.sub("", label))
+
+
+def _remove_whitespace(text: str) -> str:
+    return "".join(text.split())

@@ -17,15 +17,18 @@ from bench.analysis.leaderboard.timelines import choose_axis_end
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.stats.survival import SurvivalStep
 from bench.analysis.temporal.stability import Outcome
-from bench.reporting.figures.plots import (
-    SavedFigure,
-    create_figure,
+from bench.reporting.figures.curves import (
     describe_cut_videos,
+)
+from bench.reporting.figures.saving import SavedFigure, save_figure
+from bench.reporting.figures.style import (
+    FIGURE_WIDTH,
+    create_figure,
+    find_row,
     format_legend_label,
     get_highlight_label,
     get_method_style,
     report_style,
-    save_figure,
 )
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.display import order_survival_curves
@@ -40,9 +43,14 @@ MAX_BANDS = 4
 MAX_NARROW_PANELS = 10
 """Up to this many panels are drawn in pairs, in one column of a paper. More panels are drawn in rows of four."""
 
-PANEL_INCHES = (2.1, 1.05)
+PANEL_WIDTH, PANEL_HEIGHT = 2.1, 1.05
+"""The size of one panel in inches."""
+
 PANEL_TITLE_LENGTH = 22
 """Characters that fit above one panel. A longer title is wrapped."""
+
+TICK_LENGTH = 18
+"""Length of the mark at which a video ends without having degraded, in percent of the height of a curve."""
 
 MAX_TICKS = 8
 TICK_SECONDS = (0.5, 1, 2, 5, 10, 20, 30, 60)
@@ -71,24 +79,36 @@ def trace_survival(model: ModelStability, axis_seconds: float) -> SurvivalPaths:
     """Return the paths of a model's curve on a time axis of `axis_seconds`."""
     steps = _cut_at(_extend_to_end(model), axis_seconds)
     xs = [100 * step.seconds / axis_seconds for step in steps]
-    line = _trace_steps(xs, [step.fraction for step in steps])
-    upper = _trace_steps(xs, [step.high for step in steps])
-    lower = _trace_steps(xs, [step.low for step in steps])
-    ticks = [f"M{x:.2f} {100 * (1 - s.fraction) - 9:.1f}v18" for x, s in zip(xs, steps, strict=True) if s.censored]
+    line = " ".join(_trace_steps(xs, [step.fraction for step in steps]))
+    upper_edge = _trace_steps(xs, [step.high for step in steps])
+    lower_edge = _trace_steps(xs, [step.low for step in steps])
+    band = " ".join([*upper_edge, *reversed(lower_edge)])
+    ticks = []
+    for x, step in zip(xs, steps, strict=True):
+        if step.censored:
+            top = _to_y(step.fraction) - TICK_LENGTH / 2
+            ticks.append(f"M{x:.2f} {top:.1f}v{TICK_LENGTH}")
+    end = 100 * min(1.0, max(model.lengths) / axis_seconds)
     return SurvivalPaths(
-        line=f"M{' '.join(line)}",
-        area=f"M0,100 {' '.join(line)} {xs[-1]:.2f},100Z",
-        band=f"M{' '.join([*upper, *reversed(lower)])}Z",
+        line=f"M{line}",
+        area=f"M0,100 {line} {xs[-1]:.2f},100Z",
+        band=f"M{band}Z",
         censored="".join(ticks),
-        end=round(100 * min(1.0, max(model.lengths) / axis_seconds), 2),
+        end=round(end, 2),
     )
 
 
 def choose_survival_axis(models: Sequence[ModelStability]) -> float:
     """Return the last second of the time axis. It may cut off a few long videos, but never a model's typical onset."""
-    lengths = [seconds for model in models for seconds in model.lengths]
-    latest = max((model.typical_seconds for model in models if model.outcome is Outcome.DEGRADES), default=0.0)
-    return min(max(lengths), max(choose_axis_end(lengths), 1.1 * latest))
+    lengths = _list_lengths(models)
+    typical_onsets = [model.typical_seconds for model in models if model.outcome is Outcome.DEGRADES]
+    end = max(choose_axis_end(lengths), 1.1 * max(typical_onsets, default=0.0))
+    return min(end, max(lengths))
+
+
+def _list_lengths(models: Sequence[ModelStability]) -> list[float]:
+    """Return the length of every video in seconds."""
+    return [seconds for model in models for seconds in model.lengths]
 
 
 def choose_ticks(axis_seconds: float) -> list[float]:
@@ -98,9 +118,17 @@ def choose_ticks(axis_seconds: float) -> list[float]:
         >>> choose_ticks(15.06), choose_ticks(250.0)
         ([0, 2, 4, 6, 8, 10, 12, 14], [0, 60, 120, 180, 240])
     """
-    shortest = axis_seconds / MAX_TICKS
-    step = next((seconds for seconds in TICK_SECONDS if seconds >= shortest), 60 * math.ceil(shortest / 60))
-    return [number * step for number in range(int(axis_seconds / step) + 1)]
+    step = _round_up_step(axis_seconds / MAX_TICKS)
+    num_steps = int(axis_seconds / step)
+    return [number * step for number in range(num_steps + 1)]
+
+
+def _round_up_step(seconds: float) -> float:
+    """Round a duration up to one of `TICK_SECONDS`, or to whole minutes if it is longer."""
+    for step in TICK_SECONDS:
+        if step >= seconds:
+            return step
+    return 60 * math.ceil(seconds / 60)
 
 
 def draw_survival(report: Report, folder: ReportFolder) -> SavedFigure:
@@ -113,10 +141,11 @@ def draw_survival(report: Report, folder: ReportFolder) -> SavedFigure:
 
 def _extend_to_end(model: ModelStability) -> list[SurvivalStep]:
     """Return the steps of a curve. One that has reached zero stays there until the longest video ends."""
-    last, end = model.survival[-1], max(model.lengths)
-    if last.fraction or last.seconds >= end:
-        return list(model.survival)
-    return [*model.survival, SurvivalStep(end, 0.0, last.low, last.high, 0, 0, 0)]
+    steps = list(model.survival)
+    last, end = steps[-1], max(model.lengths)
+    if last.fraction == 0 and last.seconds < end:
+        steps.append(SurvivalStep(end, 0.0, last.low, last.high, 0, 0, 0))
+    return steps
 
 
 def _cut_at(steps: Sequence[SurvivalStep], seconds: float) -> list[SurvivalStep]:
@@ -128,8 +157,7 @@ def _cut_at(steps: Sequence[SurvivalStep], seconds: float) -> list[SurvivalStep]
 
 
 def _label_time_axis(report: Report) -> str:
-    lengths = [seconds for model in report.stability for seconds in model.lengths]
-    note = describe_cut_videos(lengths, choose_survival_axis(report.stability))
+    note = describe_cut_videos(_list_lengths(report.stability), choose_survival_axis(report.stability))
     return f"time (s); {note}" if note else "time (s)"
 
 
@@ -138,16 +166,21 @@ def _trace_steps(xs: Sequence[float], fractions: Sequence[float]) -> list[str]:
     corners = [(xs[0], fractions[0])]
     for x, (before, after) in zip(xs[1:], pairwise(fractions), strict=True):
         corners += [(x, before), (x, after)]
-    return list(dict.fromkeys(f"{x:.2f},{100 * (1 - fraction):.1f}" for x, fraction in corners))
+    points = [f"{x:.2f},{_to_y(fraction):.1f}" for x, fraction in corners]
+    return list(dict.fromkeys(points))  # A step of zero height repeats a point.
+
+
+def _to_y(fraction: float) -> float:
+    """Return the SVG coordinate of a fraction. The y axis of SVG points downward."""
+    return 100 * (1 - fraction)
 
 
 def _draw_overlay(report: Report) -> Figure:
-    figure = create_figure(4.4, 3.1)
+    figure = create_figure(FIGURE_WIDTH, 3.1)
     figure.subplots_adjust(left=0.15, right=0.96, bottom=0.15, top=0.95)
     axes = figure.add_subplot()
-    rows = {row.method: row for row in report.rows}
     for model in report.stability:
-        _plot_curve(axes, report, model, format_legend_label(rows[model.row.method]))
+        _plot_curve(axes, report, model, format_legend_label(find_row(report, model.row.method)))
     _format_axes(axes, report)
     axes.set_xlabel(_label_time_axis(report))
     axes.set_ylabel("videos not yet degraded")
@@ -157,17 +190,17 @@ def _draw_overlay(report: Report) -> Figure:
 def _draw_panels(report: Report) -> Figure:
     columns = 2 if len(report.stability) <= MAX_NARROW_PANELS else 4
     panel_rows = math.ceil(len(report.stability) / columns)
-    height = PANEL_INCHES[1] * panel_rows + 0.4
-    figure = create_figure(PANEL_INCHES[0] * columns, height)
+    height = PANEL_HEIGHT * panel_rows + 0.4
+    figure = create_figure(PANEL_WIDTH * columns, height)
     figure.subplots_adjust(left=0.09, right=0.98, bottom=0.5 / height, top=1 - 0.35 / height, hspace=1.0, wspace=0.12)
-    rows = {row.method: row for row in report.rows}
     for position, model in enumerate(order_survival_curves(report)):
         axes = figure.add_subplot(panel_rows, columns, position + 1)
         _plot_curve(axes, report, model, None)
         _format_axes(axes, report)
-        title = textwrap.fill(format_legend_label(rows[model.row.method]), PANEL_TITLE_LENGTH)
+        title = textwrap.fill(format_legend_label(find_row(report, model.row.method)), PANEL_TITLE_LENGTH)
         axes.set_title(title, fontsize=8, pad=4, y=1.0)
-        axes.tick_params(labelleft=position % columns == 0, labelsize=8)
+        is_leftmost = position % columns == 0
+        axes.tick_params(labelleft=is_leftmost, labelsize=8)
     figure.supxlabel(_label_time_axis(report), fontsize=9)
     figure.supylabel("videos not yet degraded", fontsize=9)
     return figure

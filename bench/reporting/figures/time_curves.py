@@ -2,28 +2,33 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 import numpy as np
+from numpy.typing import NDArray
 
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.segments import find_common_switches
 from bench.analysis.leaderboard.timelines import list_durations
-from bench.reporting.figures.plots import (
-    FIGURE_WIDTH,
+from bench.reporting.figures.curves import (
     ModelCurves,
-    SavedFigure,
+    cut_long_videos,
+    fit_y_axis,
+    group_curves,
+    has_line,
+)
+from bench.reporting.figures.saving import SavedFigure, save_figure
+from bench.reporting.figures.style import (
+    FIGURE_WIDTH,
+    choose_colormap,
     create_figure,
     create_plot,
-    cut_long_videos,
     escape_label,
     format_legend_label,
     get_highlight_label,
     get_method_style,
-    group_curves,
     report_style,
-    save_figure,
-    use_log_scale_if_wide,
 )
 from bench.reporting.figures.survival_chart import MAX_BANDS
 from bench.reporting.folder import ReportFolder
@@ -53,35 +58,37 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
         windows: The result of `bench.analysis.leaderboard.timelines.summarize_time_windows`.
         folder: The report's folder.
     """
-    by_metric = group_curves(report, windows)
-    draw = _draw_lines if sum(row.ok > 0 for row in report.rows) <= MAX_LINES else _draw_heat_map
+    curves_by_metric = group_curves(report, windows)
+    num_models = sum(row.ok > 0 for row in report.rows)
+    draw = _draw_lines if num_models <= MAX_LINES else _draw_heat_map
+    highlight = get_highlight_label(report)
     figures = {}
     with report_style():
         for name, metric in report.by_name.items():
-            lines = by_metric.get(name, {})
-            if not any(line["mean"].count() > 1 for line in lines.values()):
+            curves = curves_by_metric.get(name, {})
+            if not has_line(curves):
                 continue
-            text = f"{metric.title} per time window, by model"
             stem = f"window-{name}"
-            figures[stem] = save_figure(
-                draw(report, metric, lines), stem, text, DATA_FILE, folder, get_highlight_label(report)
-            )
+            text = f"{metric.title} per time window, by model"
+            figures[stem] = save_figure(draw(report, metric, curves), stem, text, DATA_FILE, folder, highlight)
     return figures
 
 
-def _draw_lines(report: Report, metric: MetricInfo, lines: ModelCurves) -> Figure:
+def _draw_lines(report: Report, metric: MetricInfo, curves: ModelCurves) -> Figure:
     """Draw a line per model. It is dotted where only some of the model's videos have a value."""
     figure, axes = create_plot(escape_label(format_header(metric)), escape_label(metric.unit), "time (s)")
-    for row in (row for row in report.rows if row.method in lines):
-        line = lines[row.method]
-        seconds = (line["start_seconds"] + line["stop_seconds"]) / 2
+    for row in report.rows:
+        if row.method not in curves:
+            continue
+        windows = curves[row.method]
+        seconds = (windows["start_seconds"] + windows["stop_seconds"]) / 2
         color, _ = get_method_style(report, row.method)
-        complete = line["mean"].where(line["n"] == line["n"].max())
-        axes.plot(seconds, complete, linewidth=1.6, color=color, label=format_legend_label(row))
-        if complete.count() < line["mean"].count():
-            axes.plot(seconds, line["mean"], linewidth=1.2, linestyle=":", color=color)
-        if len(lines) <= MAX_BANDS:
-            axes.fill_between(seconds, line["low"], line["high"], color=color, alpha=0.1, linewidth=0)
+        complete_means = windows["mean"].where(windows["n"] == windows["n"].max())
+        axes.plot(seconds, complete_means, linewidth=1.6, color=color, label=format_legend_label(row))
+        if complete_means.count() < windows["mean"].count():
+            axes.plot(seconds, windows["mean"], linewidth=1.2, linestyle=":", color=color)
+        if len(curves) <= MAX_BANDS:
+            axes.fill_between(seconds, windows["low"], windows["high"], color=color, alpha=0.1, linewidth=0)
     _mark_switches(axes, report)
     axes.set_xlim(left=0)
     cut_long_videos(axes, list_durations(report.results))
@@ -91,10 +98,8 @@ def _draw_lines(report: Report, metric: MetricInfo, lines: ModelCurves) -> Figur
         axes.set_ylabel("")
     elif metric.name == STAGNATION:
         axes.set_ylim(-3, 103)
-    elif not any(line["mean"].any() for line in lines.values()):
-        axes.set_ylim(-0.05, 1)
     else:
-        use_log_scale_if_wide(axes, lines)
+        fit_y_axis(axes, curves)
     return figure
 
 
@@ -107,28 +112,35 @@ def _mark_switches(axes: Axes, report: Report) -> None:
         axes.set_xlabel("time (s); dashed: prompt switches")
 
 
-def _draw_heat_map(report: Report, metric: MetricInfo, lines: ModelCurves) -> Figure:
-    """Draw a row of colored windows per model. Stronger color is worse."""
-    rows = [row for row in report.rows if row.method in lines]
-    first = lines[rows[0].method].iloc[0]
-    width = first["stop_seconds"] - first["start_seconds"]
-    count = round(max(line["stop_seconds"].max() for line in lines.values()) / width)
-    values = np.full((len(rows), count), np.nan)
-    for position, row in enumerate(rows):
-        line = lines[row.method]
-        values[position, (line["start_seconds"] / width).round().astype(int)] = line["mean"]
+def _draw_heat_map(report: Report, metric: MetricInfo, curves: ModelCurves) -> Figure:
+    """Draw a row of colored windows per model."""
+    rows = [row for row in report.rows if row.method in curves]
+    means, end_seconds = _arrange_in_grid([curves[row.method] for row in rows])
     height = 0.9 + 0.15 * len(rows)
     figure = create_figure(FIGURE_WIDTH, height)
     figure.subplots_adjust(left=0.48, right=0.93, top=1 - 0.4 / height, bottom=0.45 / height)
     axes = figure.add_subplot()
-    colors = "YlOrRd" if metric.better == "lower" else "YlOrRd_r"
-    extent = (0, count * width, len(rows) - 0.5, -0.5)
-    image = axes.imshow(values, cmap=colors, extent=extent, aspect="auto", interpolation="none")
+    extent = (0, end_seconds, len(rows) - 0.5, -0.5)
+    image = axes.imshow(means, cmap=choose_colormap(metric), extent=extent, aspect="auto", interpolation="none")
     axes.set_yticks(range(len(rows)), [format_legend_label(row) for row in rows], fontsize=7)
     axes.tick_params(axis="y", length=0)
     axes.set_title(escape_label(format_header(metric)))
     axes.set_xlabel("time (s)")
     _mark_switches(axes, report)
     cut_long_videos(axes, list_durations(report.results))
-    figure.colorbar(image, ax=axes, pad=0.03, aspect=40).outline.set_visible(False)
+    colorbar = figure.colorbar(image, ax=axes, pad=0.03, aspect=40)
+    colorbar.outline.set_visible(False)
     return figure
+
+
+def _arrange_in_grid(curves: Sequence[pd.DataFrame]) -> tuple[NDArray[np.float64], float]:
+    """Return the means as an array [models, windows] with NaN for gaps, and the time at which the last window ends."""
+    first_window = curves[0].iloc[0]
+    window_seconds = first_window["stop_seconds"] - first_window["start_seconds"]
+    last_stop = max(windows["stop_seconds"].max() for windows in curves)
+    num_windows = round(last_stop / window_seconds)
+    means = np.full((len(curves), num_windows), np.nan)
+    for position, windows in enumerate(curves):
+        window_indices = (windows["start_seconds"] / window_seconds).round().astype(int)
+        means[position, window_indices] = windows["mean"]
+    return means, num_windows * window_seconds

@@ -60,7 +60,9 @@ class Filmstrip:
     @property
     def onset(self) -> Moment | None:
         """The moment from which the video is clearly degraded."""
-        return self._locate_seconds(self.stability.onset if self.stability else None)
+        if self.stability is None:
+            return None
+        return self._locate_seconds(self.stability.onset)
 
     @property
     def degraded(self) -> list[tuple[Moment, Moment]]:
@@ -70,23 +72,30 @@ class Filmstrip:
             spans = [(0, self.record.num_frames)]
         elif score is not None and score.value is not None:
             spans = find_degraded_spans(score, self.record.num_frames)
+        elif self.onset is not None:
+            spans = [(self.onset.frame, self.record.num_frames)]
         else:
-            spans = [(self.onset.frame, self.record.num_frames)] if self.onset else []
+            spans = []
         return [(locate_frame(self.record, start), locate_frame(self.record, stop)) for start, stop in spans]
 
     @property
     def recovery(self) -> Moment | None:
         """The moment from which a degraded video is intact until its end."""
         spans = self.degraded
-        return spans[-1][1] if spans and spans[-1][1].frame < self.record.num_frames else None
+        if not spans:
+            return None
+        _, last_end = spans[-1]
+        return last_end if last_end.frame < self.record.num_frames else None
 
     @property
     def switches(self) -> tuple[Moment, ...]:
         """The moments at which the prompt changes. Their kind is "requested cut" or empty."""
         switches = Switches.of(self.record)
-        return tuple(
-            locate_frame(self.record, at, "requested cut" if at in switches.cuts else "") for at in switches.frames
-        )
+        moments = []
+        for frame in switches.frames:
+            kind = "requested cut" if frame in switches.cuts else ""
+            moments.append(locate_frame(self.record, frame, kind))
+        return tuple(moments)
 
     @property
     def notes(self) -> tuple[str, ...]:
@@ -96,10 +105,14 @@ class Filmstrip:
     @property
     def stagnation(self) -> Moment | None:
         """The moment from which the video shows no progress."""
-        return self._locate_seconds(self.stability.stagnation_onset if self.stability else None)
+        if self.stability is None:
+            return None
+        return self._locate_seconds(self.stability.stagnation_onset)
 
     def _locate_seconds(self, seconds: float | None) -> Moment | None:
-        return None if seconds is None else locate_frame(self.record, round(seconds * self.record.fps))
+        if seconds is None:
+            return None
+        return locate_frame(self.record, round(seconds * self.record.fps))
 
 
 @dataclass(frozen=True)
@@ -127,31 +140,39 @@ def locate_frame(record: Record, frame: int, kind: str = "") -> Moment:
 
 def index_prompts(report: Report, previews: Previews) -> dict[str, int]:
     """Return the index of every prompt that has a preview, by prompt key. Links to the players contain it."""
-    keys = dict.fromkeys(record.prompt_key for record in report.results.records if record.key in previews.by_key)
-    return {key: index for index, key in enumerate(keys)}
+    indices: dict[str, int] = {}
+    for record in report.results.records:
+        if record.key in previews.by_key and record.prompt_key not in indices:
+            indices[record.prompt_key] = len(indices)
+    return indices
 
 
 def build_filmstrips(report: Report, previews: Previews) -> list[FilmstripGroup]:
     """Return the filmstrips of all videos that have a preview, grouped by prompt and seed."""
-    records = report.results.records
+    breaks = _locate_breaks(report, previews)
+    prompt_indices = index_prompts(report, previews)
+    shown = [record for record in report.results.records if record.key in previews.by_key]
+    strips_by_group: dict[tuple[int, int], list[Filmstrip]] = {}
+    for row in report.rows:
+        for record in shown:
+            if record.method == row.method:
+                strip = _build_filmstrip(row, record, previews.by_key[record.key], breaks.get(record.key, []))
+                strips_by_group.setdefault((prompt_indices[record.prompt_key], record.seed), []).append(strip)
+    groups = []
+    for prompt_index, seed in sorted(strips_by_group):
+        strips = strips_by_group[prompt_index, seed]
+        groups.append(FilmstripGroup(f"{prompt_index}/{seed}", strips[0].record.prompt, seed, tuple(strips)))
+    return groups
+
+
+def _locate_breaks(report: Report, previews: Previews) -> dict[str, list[Moment]]:
+    """Return the breaks of each video that has a preview, in the order in which they happen, by record key."""
     breaks: dict[str, list[Moment]] = {}
     for event in report.results.breaks.sort_values("frame", kind="stable").itertuples():
-        record = records[event.video]
+        record = report.results.records[event.video]
         if record.key in previews.by_key:
             breaks.setdefault(record.key, []).append(locate_frame(record, event.frame, event.kind))
-    rows = {row.method: row for row in report.rows}
-    positions = {method: position for position, method in enumerate(rows)}
-    prompts = index_prompts(report, previews)
-    groups: dict[tuple[int, int], list[Filmstrip]] = {}
-    for record in sorted(
-        (record for record in records if record.key in previews.by_key), key=lambda record: positions[record.method]
-    ):
-        strip = _build_filmstrip(rows[record.method], record, previews.by_key[record.key], breaks.get(record.key, []))
-        groups.setdefault((prompts[record.prompt_key], record.seed), []).append(strip)
-    return [
-        FilmstripGroup(f"{index}/{seed}", strips[0].record.prompt, seed, tuple(strips))
-        for (index, seed), strips in sorted(groups.items(), key=lambda item: item[0])
-    ]
+    return breaks
 
 
 def _build_filmstrip(row: TableRow, record: Record, preview: Preview, breaks: list[Moment]) -> Filmstrip:

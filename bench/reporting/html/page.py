@@ -14,6 +14,7 @@ from importlib import resources
 
 from markupsafe import Markup, escape
 
+from bench._system.console import count_noun, pluralize
 from bench.analysis.dataframes.breaks import summarize_break_kinds
 from bench.analysis.dataframes.comparisons import significant_pairs
 from bench.analysis.human_eval.agreement import summarize_judgements
@@ -24,7 +25,8 @@ from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.sentences.footnotes import MEDIAN_NOTE, NOT_COMPARED, OWN_START, TIED, describe_intervals
 from bench.analysis.sentences.outcomes import format_length, name_kinds
 from bench.analysis.temporal.breaks import KINDS
-from bench.reporting.figures.plots import SavedFigure, get_method_style
+from bench.reporting.figures.saving import SavedFigure
+from bench.reporting.figures.style import get_method_style
 from bench.reporting.figures.survival_chart import choose_survival_axis, choose_ticks, trace_survival
 from bench.reporting.figures.time_curves import MAX_LINES
 from bench.reporting.html.filmstrips import FilmstripGroup, build_filmstrips
@@ -40,6 +42,7 @@ from bench.reporting.tables.display import (
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
 from bench.reporting.templates import create_environment
 from bench.store.external_videos import stated_rate
+from bench.store.records import Record
 from metrics.cards import load_cards
 
 SCRIPTS = ("tables.js", "players.js", "compare.js", "judge.js")
@@ -53,6 +56,30 @@ MAX_LISTED_PROMPTS = 8
 
 VISIBLE_CURVES = 3
 """Number of plots that are visible without a click. They fill one row on a desktop screen."""
+
+FIGURE_SECTIONS = ("over time", "curve", "survival", "breaks", "live", "more")
+"""The parts of the page that show figures. Most are named after the first word of their figures' file names."""
+
+HIDDEN_SETTINGS = ("table", "published")
+"""The sections of a profile that the page does not list among the settings. They describe a protocol's table."""
+
+TEMPLATE_HELPERS: dict[str, object] = {
+    "count_noun": count_noun,
+    "describe_broken": describe_broken,
+    "describe_evidence": describe_evidence,
+    "format_mean": formatting.format_mean,
+    "name_kinds": name_kinds,
+    "pluralize": pluralize,
+    "first_seconds_caption": FIRST_SECONDS_CAPTION,
+    "kinds": KINDS,
+    "max_lines": MAX_LINES,
+    "max_listed_prompts": MAX_LISTED_PROMPTS,
+    "max_table_rows": MAX_TABLE_ROWS,
+    "not_compared": NOT_COMPARED,
+    "own_start": OWN_START,
+    "tied": TIED,
+}
+"""The functions and constants that the page's templates use."""
 
 
 def render_page(
@@ -73,69 +100,86 @@ def render_page(
         links: The URL of each full-size video by record key. Unavailable videos are omitted.
         paper_files: The descriptions of the files that a paper needs, by name.
     """
-    results = report.results
     sampled_keys, sampling_note = sample
-    records = results.sources.records
     templates = create_environment(autoescape=True)
     templates.filters["inline_code"] = format_inline_code
     templates.filters["keep_together"] = keep_together
     filmstrips = build_filmstrips(report, previews)
-    return templates.get_template("index.html.j2").render(
-        report=report,
-        info=report.info,
-        figures=group_figures(figures),
-        scored_columns=select_scored_columns(report),
-        first_seconds=build_first_seconds_table(report),
-        first_seconds_caption=FIRST_SECONDS_CAPTION,
-        num_prompts=len({record.prompt_key for record in records if record.prompt.text}),
-        has_incomparable_scores=any(
-            formatting.format_score(row, column).sign == NOT_COMPARED
-            for row in report.rows
-            for column in report.columns
-        ),
-        titles={row.method: formatting.format_model_name(row) for row in report.rows},
-        previews=previews,
-        links=links,
-        paper_files=paper_files or {},
-        filmstrips=filmstrips,
-        first_filmstrips=max(filmstrips, key=lambda group: len(group.strips), default=None),
-        survival=describe_survival_chart(report, filmstrips),
-        shared_flags=find_shared_flags(report.rows),
-        name_kinds=name_kinds,
-        lengths=_describe_lengths(report),
-        videos_by_model={
-            row.method: [record for record in records if record.method == row.method and record.key in sampled_keys]
-            for row in report.rows
-        },
-        sampling_note=sampling_note,
-        segment_tables=build_segment_tables(results),
-        format_mean=formatting.format_mean,
-        judged=summarize_judgements(report),
-        problems=[*list_missing_results(report).items()],
-        differences=[*significant_pairs(report.comparisons).sort_values("p_holm", kind="stable").itertuples()],
-        break_summaries=[*summarize_break_kinds(results.breaks).itertuples()],
-        protocol=None if report.protocol is None else protocol.build_template_context(report.protocol),
-        settings={name: value for name, value in report.info.settings.items() if name not in ("table", "published")},
-        definitions=load_cards(),
-        colors={row.method: get_method_style(report, row.method)[0] for row in report.rows},
-        viewer=to_script_json(build_viewer_data(report, previews)),
-        css=_read_asset("page.css"),
-        scripts=[_read_asset(script) for script in SCRIPTS],
-        start_time=_format_timestamp(report.info.created),
-        describe_evidence=describe_evidence,
-        describe_broken=describe_broken,
-        kinds=KINDS,
-        max_lines=MAX_LINES,
-        max_table_rows=MAX_TABLE_ROWS,
-        max_listed_prompts=MAX_LISTED_PROMPTS,
-        not_compared=NOT_COMPARED,
-        own_start=OWN_START,
-        tied=TIED,
-        brackets=describe_intervals(report.rows, results.records),
-        far_median=MEDIAN_NOTE
-        if any(summary.is_skewed for row in report.rows for summary in row.scores.values())
-        else "",
-    )
+    variables = {
+        "report": report,
+        "info": report.info,
+        "titles": {row.method: formatting.format_model_name(row) for row in report.rows},
+        "colors": {row.method: get_method_style(report, row.method)[0] for row in report.rows},
+        "figures": group_figures(figures),
+        "survival": describe_survival_chart(report, filmstrips),
+        "paper_files": paper_files or {},
+        "css": _read_asset("page.css"),
+        "scripts": [_read_asset(script) for script in SCRIPTS],
+        # The videos
+        "previews": previews,
+        "links": links,
+        "filmstrips": filmstrips,
+        "first_filmstrips": max(filmstrips, key=lambda group: len(group.strips), default=None),
+        "videos_by_model": _group_by_model(report, sampled_keys),
+        "sampling_note": sampling_note,
+        "viewer": to_script_json(build_viewer_data(report, previews)),
+        # The other parts of the page
+        **_describe_header(report),
+        **_describe_score_tables(report),
+        **_describe_details(report),
+    }
+    return templates.get_template("index.html.j2").render(TEMPLATE_HELPERS | variables)
+
+
+def _describe_header(report: Report) -> dict[str, object]:
+    """Return the variables of the line of facts at the top of the page."""
+    records = report.results.records
+    return {
+        "num_prompts": len({record.prompt_key for record in records if record.prompt.text}),
+        "lengths": _describe_lengths(report),
+    }
+
+
+def _describe_score_tables(report: Report) -> dict[str, object]:
+    """Return the variables of `table.html.j2` and `segments.html.j2`."""
+    cells = formatting.format_all_scores(report.rows, report.columns)
+    has_medians = any(cell.median for cell in cells)
+    return {
+        "scored_columns": select_scored_columns(report),
+        "shared_flags": find_shared_flags(report.rows),
+        "has_incomparable_scores": any(cell.sign == NOT_COMPARED for cell in cells),
+        "brackets": describe_intervals(report.rows, report.results.records),
+        "far_median": MEDIAN_NOTE if has_medians else "",
+        "first_seconds": build_first_seconds_table(report),
+        "segment_tables": build_segment_tables(report.results),
+    }
+
+
+def _describe_details(report: Report) -> dict[str, object]:
+    """Return the variables of `details.html.j2` and of the templates that it includes."""
+    differences = significant_pairs(report.comparisons).sort_values("p_holm", kind="stable")
+    protocol_variables = None
+    if report.protocol is not None:
+        protocol_variables = protocol.build_template_context(report.protocol)
+    return {
+        "definitions": load_cards(),
+        "break_summaries": list(summarize_break_kinds(report.results.breaks).itertuples()),
+        "differences": list(differences.itertuples()),
+        "problems": list(list_missing_results(report).items()),
+        "protocol": protocol_variables,
+        "judged": summarize_judgements(report),
+        "start_time": _format_timestamp(report.info.created),
+        "settings": {name: value for name, value in report.info.settings.items() if name not in HIDDEN_SETTINGS},
+    }
+
+
+def _group_by_model(report: Report, keys: Collection[str]) -> dict[str, list[Record]]:
+    """Return the stored records that have one of the keys, by method."""
+    records = [record for record in report.results.sources.records if record.key in keys]
+    by_method = {}
+    for row in report.rows:
+        by_method[row.method] = [record for record in records if record.method == row.method]
+    return by_method
 
 
 def describe_survival_chart(report: Report, filmstrips: Sequence[FilmstripGroup]) -> dict[str, object] | None:
@@ -143,17 +187,23 @@ def describe_survival_chart(report: Report, filmstrips: Sequence[FilmstripGroup]
     if not report.stability:
         return None
     axis_seconds = choose_survival_axis(report.stability)
-    strips = {strip.record.key: strip for group in filmstrips for strip in group.strips}
-    lines = [
-        {
-            "model": model,
-            "paths": trace_survival(model, axis_seconds),
-            "length": format_length(model.lengths),
-            "longest": format_length([max(model.lengths)]) if max(model.lengths) > axis_seconds else "",
-            "example": strips.get(model.pick_typical_video(strips) or ""),
-        }
-        for model in order_survival_curves(report)
-    ]
+    strips = {}
+    for group in filmstrips:
+        for strip in group.strips:
+            strips[strip.record.key] = strip
+    lines = []
+    for model in order_survival_curves(report):
+        longest = max(model.lengths)
+        example_key = model.pick_typical_video(strips)
+        lines.append(
+            {
+                "model": model,
+                "paths": trace_survival(model, axis_seconds),
+                "length": format_length(model.lengths),
+                "longest": format_length([longest]) if longest > axis_seconds else "",
+                "example": strips.get(example_key) if example_key else None,
+            }
+        )
     ticks = [(seconds, round(100 * seconds / axis_seconds, 2)) for seconds in choose_ticks(axis_seconds)]
     return {"lines": lines, "ticks": ticks}
 
@@ -166,21 +216,26 @@ def group_figures(figures: Mapping[str, SavedFigure]) -> dict[str, list[SavedFig
         >>> parts["over time"], parts["curve"], parts["live"], parts["more"]
         (['window-mawe'], ['curve-mawe'], ['live-1'], ['seams'])
     """
-    visible = ["training", *[name for name in figures if name.startswith("window-")][:VISIBLE_CURVES]]
-    parts: dict[str, list[SavedFigure]] = {
-        name: [] for name in ("over time", "curve", "survival", "breaks", "live", "more")
-    }
+    time_curves = [name for name in figures if name.startswith("window-")]
+    visible = ["training", *time_curves[:VISIBLE_CURVES]]
+    sections: dict[str, list[SavedFigure]] = {name: [] for name in FIGURE_SECTIONS}
     for name, figure in figures.items():
-        part = "over time" if name in visible else name.partition("-")[0]
-        parts[part if part in parts else "more"].append(figure)
-    return parts
+        first_word = name.partition("-")[0]
+        if name in visible:
+            sections["over time"].append(figure)
+        elif first_word in sections:
+            sections[first_word].append(figure)
+        else:
+            sections["more"].append(figure)
+    return sections
 
 
 def format_inline_code(sentence: str) -> Markup:
     """Escape a sentence for HTML, and wrap its backtick spans in `<code>` elements."""
-    return Markup("").join(
-        Markup("<code>{}</code>").format(piece) if code else escape(piece) for piece, code in split_code(sentence)
-    )
+    pieces = []
+    for text, is_code in split_code(sentence):
+        pieces.append(Markup("<code>{}</code>").format(text) if is_code else escape(text))
+    return Markup("").join(pieces)
 
 
 def keep_together(text: str) -> str:
@@ -195,8 +250,13 @@ def keep_together(text: str) -> str:
 
 def _describe_lengths(report: Report) -> str:
     """Return the range of the videos' durations, or "" if no video states a frame rate."""
-    finished = (record for record in report.results.records if record.status == "ok")
-    lengths = [record.num_frames / rate for record in finished if (rate := stated_rate(record))]
+    lengths = []
+    for record in report.results.records:
+        if record.status != "ok":
+            continue
+        rate = stated_rate(record)
+        if rate:
+            lengths.append(record.num_frames / rate)
     return format_length(lengths) if lengths else ""
 
 

@@ -13,14 +13,16 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.ranking.rows import TableRow
 from bench.analysis.temporal.switches import Switches
 from bench.analysis.temporal.windows import SLIDING_FRAMES
 from bench.config.prompt import Prompt
-from bench.reporting.figures.plots import get_method_style
+from bench.reporting.figures.style import get_method_style
 from bench.reporting.html.filmstrips import index_prompts
 from bench.reporting.html.previews import Previews
 from bench.reporting.tables.formatting import format_model_name, is_identical
 from bench.store.records import Record
+from metrics.api import MetricInfo
 from metrics.content import KINDS as BROKEN_KINDS
 from metrics.stability import STABLE_TIME
 
@@ -30,6 +32,9 @@ MAX_CURVE_POINTS = 120
 SIGNIFICANT_DIGITS = 5
 """Precision of the numbers embedded in the page. The data files keep full precision."""
 
+VideoCurves = dict[str, list[tuple[int, float | None]]]
+"""The (middle frame, score) pairs of one video's sliding windows, by metric."""
+
 
 def build_viewer_data(report: Report, previews: Previews) -> dict[str, Any]:
     """Return the data for the video players, with models, metrics and prompts in table order.
@@ -38,52 +43,31 @@ def build_viewer_data(report: Report, previews: Previews) -> dict[str, Any]:
     sliding windows, and its `breaks` are (frame, label) pairs. `drawn` lists the metrics that have a curve.
     A video's `switches` are the first frames of its prompt's `texts`, except the first text.
     """
-    breaks: dict[str, list[tuple[int, str]]] = {}
-    for event in report.results.breaks.itertuples():
-        breaks.setdefault(report.results.records[event.video].key, []).append((event.frame, event.label))
     records = [record for record in report.results.records if record.key in previews.by_key]
-    methods = {row.method: index for index, row in enumerate(report.rows)}
     prompts = {record.prompt_key: record.prompt for record in records}
+    method_indices = {row.method: index for index, row in enumerate(report.rows)}
     prompt_indices = index_prompts(report, previews)
-    lines = _build_curves(report, previews.by_key)
+    curves = _build_curves(report, previews.by_key)
+    breaks = _list_breaks(report)
+    videos = []
+    for record in records:
+        videos.append(
+            {
+                "method": method_indices[record.method],
+                "prompt": prompt_indices[record.prompt_key],
+                **_describe_video(record, report, previews),
+                "lines": curves.get(record.key, {}),
+                "breaks": breaks.get(record.key, []),
+            }
+        )
     return {
         "run": report.info.name,
         "created": report.info.created,
-        "methods": [
-            {
-                "name": row.method,
-                "title": format_model_name(row),
-                "block": row.block,
-                "color": get_method_style(report, row.method)[0],
-            }
-            for row in report.rows
-        ],
-        "metrics": [
-            {"name": metric.name, "title": metric.title, "unit": metric.unit, "better": metric.better}
-            for metric in report.by_name.values()
-        ],
-        "drawn": sorted(
-            {
-                name
-                for curves in lines.values()
-                for name, points in curves.items()
-                if any(value is not None for _, value in points)
-            }
-        ),
-        "prompts": [
-            {"id": prompt.id, "text": _describe_prompt(prompt), "texts": prompt.texts if prompt.changes else ()}
-            for prompt in prompts.values()
-        ],
-        "videos": [
-            {
-                "method": methods[record.method],
-                "prompt": prompt_indices[record.prompt_key],
-                **_describe_video(record, report, previews),
-                "lines": lines.get(record.key, {}),
-                "breaks": breaks.get(record.key, []),
-            }
-            for record in records
-        ],
+        "methods": [_describe_model(row, report) for row in report.rows],
+        "metrics": [_describe_metric(metric) for metric in report.by_name.values()],
+        "drawn": _list_drawn_metrics(curves),
+        "prompts": [_describe_prompt(prompt) for prompt in prompts.values()],
+        "videos": videos,
     }
 
 
@@ -95,27 +79,61 @@ def to_script_json(content: Mapping[str, Any]) -> str:
     return text
 
 
-def _build_curves(report: Report, keys: Collection[str]) -> dict[str, dict[str, list[list[float | None]]]]:
-    """Return (middle frame, score) pairs of sliding windows, by record key and metric."""
-    lines: dict[str, dict[str, list[list[float | None]]]] = {}
-    video_indices = [number for number, record in enumerate(report.results.records) if record.key in keys]
-    rows = report.results.scores[report.results.scores["reading"] == "sliding"]
-    rows = rows[rows["metric"] != STABLE_TIME]
-    rows = rows[rows["video"].isin(video_indices)].sort_values(["video", "metric", "start"])
-    columns = (rows[name].tolist() for name in ("video", "metric", "start", "value"))
-    for video, metric, start, value in zip(*columns, strict=True):
-        points = lines.setdefault(report.results.records[video].key, {}).setdefault(metric, [])
-        gap = math.isnan(value) or is_identical(value, report.by_name[metric].unit)
-        points.append([start + SLIDING_FRAMES // 2, _round_significant(None if gap else value)])
-    return {
-        video: {metric: points[:: math.ceil(len(points) / MAX_CURVE_POINTS)] for metric, points in curves.items()}
-        for video, curves in lines.items()
-    }
+def _build_curves(report: Report, keys: Collection[str]) -> dict[str, VideoCurves]:
+    """Return the curves of some videos by record key, each with at most `MAX_CURVE_POINTS` points."""
+    records = report.results.records
+    scores = report.results.scores
+    video_indices = [index for index, record in enumerate(records) if record.key in keys]
+    windows = scores[scores["reading"] == "sliding"]
+    windows = windows[windows["video"].isin(video_indices) & (windows["metric"] != STABLE_TIME)]
+    windows = windows.sort_values(["video", "metric", "start"])
+    metrics = report.by_name
+    curves: dict[str, VideoCurves] = {}
+    for video, metric, start, value in windows[["video", "metric", "start", "value"]].itertuples(index=False):
+        is_gap = math.isnan(value) or is_identical(value, metrics[metric].unit)
+        score = None if is_gap else _round_significant(value)
+        video_curves = curves.setdefault(records[video].key, {})
+        video_curves.setdefault(metric, []).append((start + SLIDING_FRAMES // 2, score))
+    for video_curves in curves.values():
+        for metric, points in video_curves.items():
+            step = math.ceil(len(points) / MAX_CURVE_POINTS)
+            video_curves[metric] = points[::step]
+    return curves
 
 
-def _describe_prompt(prompt: Prompt) -> str:
-    """Return a prompt's text, followed by the scoring prompt if there is a separate one."""
-    return f"{prompt.text} (scoring prompt: {prompt.score_prompt})" if prompt.score_prompt else prompt.text
+def _list_drawn_metrics(curves: Mapping[str, VideoCurves]) -> list[str]:
+    """Return the metrics for which the curve of at least one video has a value."""
+    metrics = set()
+    for video_curves in curves.values():
+        for metric, points in video_curves.items():
+            if any(score is not None for _, score in points):
+                metrics.add(metric)
+    return sorted(metrics)
+
+
+def _list_breaks(report: Report) -> dict[str, list[tuple[int, str]]]:
+    """Return the (frame, label) pairs of each video's breaks, by record key."""
+    breaks: dict[str, list[tuple[int, str]]] = {}
+    for event in report.results.breaks.itertuples():
+        record = report.results.records[event.video]
+        breaks.setdefault(record.key, []).append((event.frame, event.label))
+    return breaks
+
+
+def _describe_model(row: TableRow, report: Report) -> dict[str, str]:
+    color, _ = get_method_style(report, row.method)
+    return {"name": row.method, "title": format_model_name(row), "block": row.block, "color": color}
+
+
+def _describe_metric(metric: MetricInfo) -> dict[str, str]:
+    return {"name": metric.name, "title": metric.title, "unit": metric.unit, "better": metric.better}
+
+
+def _describe_prompt(prompt: Prompt) -> dict[str, Any]:
+    text = prompt.text
+    if prompt.score_prompt:
+        text += f" (scoring prompt: {prompt.score_prompt})"
+    return {"id": prompt.id, "text": text, "texts": prompt.texts if prompt.changes else ()}
 
 
 def _describe_video(record: Record, report: Report, previews: Previews) -> dict[str, Any]:

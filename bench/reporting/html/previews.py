@@ -12,6 +12,7 @@ Example:
 
 from __future__ import annotations
 
+import math
 import shutil
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -83,9 +84,15 @@ class Previews:
 def compute_preview_size(height: int, width: int) -> tuple[int, int]:
     """Return a preview's (height, width). Both are even, and small videos are upscaled by an integer factor."""
     longest = max(height, width)
-    factor: float = min(MAX_UPSCALE, PREVIEW_SIDE // longest) if longest <= PREVIEW_SIDE else PREVIEW_SIDE / longest
-    even = [max(2, 2 * int(side * factor / 2 + 0.5)) for side in (height, width)]
-    return even[0], even[1]
+    factor = PREVIEW_SIDE / longest
+    if factor >= 1:
+        factor = min(MAX_UPSCALE, math.floor(factor))
+    return _round_to_even(height * factor), _round_to_even(width * factor)
+
+
+def _round_to_even(side: float) -> int:
+    """Return the nearest positive even number. H.264 with 4:2:0 chroma subsampling needs even sides."""
+    return max(2, 2 * int(side / 2 + 0.5))
 
 
 def choose_strip_frames(num_frames: int) -> tuple[int, ...]:
@@ -105,17 +112,21 @@ def write_previews(sources: Sources, shown: Collection[str], folder: ReportFolde
     records = [record for record in sources.records if record.status == "ok" and record.key in shown]
     previews = {record.key: _plan_preview(record) for record in records}
     # Identical videos share a preview. It is written once, because two concurrent writers would corrupt it.
-    missing = {
-        previews[record.key].file: record
-        for record in records
-        if not all([folder.keep_existing(previews[record.key].file), folder.keep_existing(previews[record.key].strip)])
-    }
-    notes = [*sources.changed(record for record in records if previews[record.key].file not in missing)]
+    missing: dict[str, Record] = {}
+    reused = []
+    for record in records:
+        preview = previews[record.key]
+        has_video = folder.keep_existing(preview.file)
+        has_strip = folder.keep_existing(preview.strip)
+        if has_video and has_strip:
+            reused.append(record)
+        else:
+            missing[preview.file] = record
+    notes = list(sources.changed(reused))
     with ThreadPoolExecutor(max_workers=count_usable_cores()) as pool:
-        jobs = {
-            file: pool.submit(_write_preview, sources, record, previews[record.key], folder)
-            for file, record in missing.items()
-        }
+        jobs = {}
+        for file, record in missing.items():
+            jobs[file] = pool.submit(_write_preview, sources, record, previews[record.key], folder)
         for file, job in jobs.items():
             try:
                 job.result()
@@ -142,7 +153,8 @@ def _write_preview(sources: Sources, record: Record, preview: Preview, folder: R
         with folder.replacing(preview.file) as temporary:
             if existing is not None:
                 shutil.copyfile(existing, temporary)
-                thumbnails = {index: _make_thumbnail(frame) for index, frame in pick_frames(temporary, indices).items()}
+                for index, frame in pick_frames(temporary, indices).items():
+                    thumbnails[index] = _make_thumbnail(frame)
             else:
                 frames = _collect_thumbnails(decode_scored_frames(sources, record), indices, thumbnails)
                 encode_preview(frames, temporary, (preview.height, preview.width), record.fps)
@@ -155,7 +167,9 @@ def _write_preview(sources: Sources, record: Record, preview: Preview, folder: R
 def decode_scored_frames(sources: Sources, record: Record) -> Iterator[VideoFrame]:
     """Yield the frames that were scored, using the fastest decoding that the video supports."""
     store, stored = sources.places[record.key]
-    if not stored.source or (stored.wanted and stored.wanted.width):
+    is_generated = not stored.source
+    is_resized = stored.wanted is not None and bool(stored.wanted.width)
+    if is_generated or is_resized:
         yield from wrap_rgb_frames(sources.frames(record))
         return
     path = store.verified_video(stored)

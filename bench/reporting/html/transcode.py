@@ -49,11 +49,10 @@ def is_plain_video(path: Path, height: int, width: int) -> bool:
             frame = next(container.decode(video=0), None)
     except av.FFmpegError:
         return False  # The general reader either copes with the file or explains what is wrong with it.
-    return (
-        frame is not None
-        and (frame.format.name, frame.height, frame.width) == ("yuv420p", height, width)
-        and SideDataContainer(frame).get("DISPLAYMATRIX") is None  # type: ignore[call-arg]
-    )
+    if frame is None or frame.format.name != "yuv420p" or (frame.height, frame.width) != (height, width):
+        return False
+    display_matrix = SideDataContainer(frame).get("DISPLAYMATRIX")  # type: ignore[call-arg]
+    return display_matrix is None  # The matrix would rotate or mirror the frames.
 
 
 def decode_plain_video(path: Path, num_frames: int) -> Iterator[VideoFrame]:

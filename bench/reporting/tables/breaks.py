@@ -23,7 +23,9 @@ SLIGHT = 1.0
 
 def describe_slight_degradation(video: VideoStability) -> str:
     """Return a sentence if a video degrades slightly but has no onset. Empty otherwise."""
-    if video.onset is not None or video.severity is None or not SLIGHT <= video.severity < CLEAR:
+    if video.onset is not None or video.severity is None:
+        return ""
+    if not SLIGHT <= video.severity < CLEAR:
         return ""
     score = math.floor(round(100 * video.severity, 6)) / 100  # Rounding up could reach the threshold.
     return f"It shows slight degradation: {score:.2f} of 3, below the threshold of {CLEAR:g} for a break."
@@ -33,18 +35,13 @@ def format_breaks(breaks: Sequence[Break]) -> str:
     """Return the breaks of one video as a table, in the order in which they happen."""
     if not breaks:
         return "No break found."
-    rows = [
-        (
-            "–" if event.seconds is None else f"{event.seconds:.1f} s",
-            str(event.frame),
-            event.label or event.kind,
-            KINDS[event.kind],
-            f"{event.certainty:.0%}",
-            describe_evidence(event),
-        )
-        for event in sorted(breaks, key=lambda event: event.frame)
-    ]
-    return format_text_table([("time", "frame", "kind", "what happens", "confidence", "evidence"), *rows])
+    rows = [("time", "frame", "kind", "what happens", "confidence", "evidence")]
+    for event in sorted(breaks, key=lambda event: event.frame):
+        time = "–" if event.seconds is None else f"{event.seconds:.1f} s"
+        label = event.label or event.kind
+        confidence = f"{event.certainty:.0%}"
+        rows.append((time, str(event.frame), label, KINDS[event.kind], confidence, describe_evidence(event)))
+    return format_text_table(rows)
 
 
 def describe_skipped_checks(reasons: Mapping[str, str]) -> list[str]:
@@ -66,4 +63,6 @@ def describe_evidence(event: Break) -> str:
         return f"this frame changes {event.size:.2g} times as much as usual"
     if event.metric == DEGRADATION:
         return f"degradation {event.size:.1f} of 3"
-    return f"{event.metric} {event.size:{'+' if event.kind in DRIFTS else ''}.3g} {event.unit}"
+    if event.kind in DRIFTS:
+        return f"{event.metric} {event.size:+.3g} {event.unit}"  # The sign gives the direction of the drift.
+    return f"{event.metric} {event.size:.3g} {event.unit}"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from bench.analysis.leaderboard.report import Report
@@ -20,14 +20,20 @@ from metrics.stability import STABLE_TIME
 def arrange_for_display(report: Report) -> Report:
     """Return the report with descriptive titles and, unless an order is given, the longest-lasting models first."""
     columns = [replace(column, title=display_title(column)) for column in report.columns]
-    if report.leads_with_stability and not report.has_column_order:
-        column_order = {name: position for position, name in enumerate(STABILITY_METRICS)}
-        columns.sort(key=lambda column: column_order.get(column.name, len(column_order)))
     rows = list(keep_decided_marks(report).rows)
-    if report.leads_with_stability and not report.has_row_order and STABLE_TIME in {c.name for c in columns}:
-        row_order = {model.row.method: position for position, model in enumerate(report.stability)}
-        rows.sort(key=lambda row: (BLOCKS.index(row.block), row_order.get(row.method, len(row_order))))
+    if report.leads_with_stability:
+        if not report.has_column_order:
+            columns.sort(key=lambda column: _find_position(column.name, STABILITY_METRICS))
+        has_stable_time = any(column.name == STABLE_TIME for column in columns)
+        if has_stable_time and not report.has_row_order:
+            by_stability = [model.row.method for model in report.stability]
+            rows.sort(key=lambda row: (BLOCKS.index(row.block), _find_position(row.method, by_stability)))
     return replace(report, columns=tuple(columns), rows=tuple(rows))
+
+
+def _find_position(name: str, order: Sequence[str]) -> int:
+    """Return the position of a name in an order. Names that are not listed come last."""
+    return order.index(name) if name in order else len(order)
 
 
 def order_survival_curves(report: Report) -> list[ModelStability]:
@@ -49,22 +55,29 @@ def order_survival_curves(report: Report) -> list[ModelStability]:
 
 def select_scored_columns(report: Report) -> tuple[MetricInfo, ...]:
     """Return the columns in which at least one model has a value, or all columns if there is no such column."""
-    rows = report.rows
-    scored = tuple(column for column in report.columns if any(row.scores[column.name].mean is not None for row in rows))
+    scored = tuple(column for column in report.columns if has_any_mean(report.rows, column))
     return scored or report.columns
+
+
+def has_any_mean(rows: Iterable[TableRow], column: MetricInfo) -> bool:
+    """Return whether at least one model has a value in a column."""
+    return any(row.scores[column.name].mean is not None for row in rows)
 
 
 def find_shared_flags(rows: Sequence[TableRow]) -> list[Flag]:
     """Return the flags that every model with videos has. A table states these once instead of in every row."""
-    first, *others = [row.flags for row in rows if row.ok] or [()]
-    return [flag for flag in first if others and all(flag in flags for flags in others)]
+    with_videos = [row for row in rows if row.ok]
+    if len(with_videos) < 2:
+        return []
+    first, *others = with_videos
+    return [flag for flag in first.flags if all(flag in row.flags for row in others)]
 
 
 def keep_decided_marks(report: Report) -> Report:
     """Return the report with marks and ties only in the columns that have a winner. Every table applies this rule."""
     decided = {column.name for column in report.columns if report.has_winner(column.name)}
-    rows = (
-        replace(row, marks={name: mark for name, mark in row.marks.items() if name in decided}, tied=row.tied & decided)
-        for row in report.rows
-    )
+    rows = []
+    for row in report.rows:
+        marks = {name: mark for name, mark in row.marks.items() if name in decided}
+        rows.append(replace(row, marks=marks, tied=row.tied & decided))
     return replace(report, rows=tuple(rows))

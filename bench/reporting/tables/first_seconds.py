@@ -12,16 +12,15 @@ FIRST_SECONDS_CAPTION = "Distance from the reference in the first seconds, compu
 def build_first_seconds_table(report: Report) -> list[tuple[str, ...]]:
     """Return the header and the rows as strings, or an empty list if no video was compared with a reference."""
     fidelity = fidelity_table(report.results)
-    metrics = report.by_name
-    windows = [*fidelity[["metric", "start_seconds", "stop_seconds"]].drop_duplicates().itertuples(index=False)]
+    compared_methods = set(fidelity["method"])
+    rows = [row for row in report.rows if row.method in compared_methods]
+    if not rows:
+        return []
     values = fidelity.set_index(["method", "metric", "start_seconds"])["value"]
-    header = ("model", *(f"{metrics[name].title} {start:g}–{stop:g} s" for name, start, stop in windows))
-    rows = [
-        (
-            row.title,
-            *(format_value(values.get((row.method, name, start)), metrics[name].unit) for name, start, _ in windows),
-        )
-        for row in report.rows
-        if row.method in {*fidelity["method"]}
-    ]
-    return [header, *rows] if rows else []
+    windows = fidelity[["metric", "start_seconds", "stop_seconds"]].drop_duplicates()
+    columns = [["model", *(row.title for row in rows)]]
+    for name, start, stop in windows.itertuples(index=False):
+        metric = report.by_name[name]
+        cells = [format_value(values.get((row.method, name, start)), metric.unit) for row in rows]
+        columns.append([f"{metric.title} {start:g}–{stop:g} s", *cells])
+    return list(zip(*columns, strict=True))

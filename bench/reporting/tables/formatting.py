@@ -66,7 +66,9 @@ def format_cost(value: float | None) -> str:
         >>> format_cost(0.0000081), format_cost(0.018), format_cost(0.0)
         ('< 0.001', '0.018', '0.00')
     """
-    return "< 0.001" if value is not None and 0 < value < 0.001 else format_value(value)
+    if value is not None and 0 < value < 0.001:
+        return "< 0.001"
+    return format_value(value)
 
 
 def format_header(metric: MetricInfo) -> str:
@@ -99,9 +101,14 @@ class FormattedScore:
     @property
     def annotation(self) -> str:
         """The small print after the number: confidence interval, median and video count."""
-        median = f"median {self.median}" if self.median else ""
-        count = f"({self.count})" if self.count else ""
-        return " ".join(filter(None, (self.interval, median, count)))
+        parts = []
+        if self.interval:
+            parts.append(self.interval)
+        if self.median:
+            parts.append(f"median {self.median}")
+        if self.count:
+            parts.append(f"({self.count})")
+        return " ".join(parts)
 
 
 def format_mean(summary: Summary, videos: int, unit: str = "", mark: str = "", sign: str = "") -> FormattedScore:
@@ -112,33 +119,50 @@ def format_mean(summary: Summary, videos: int, unit: str = "", mark: str = "", s
         >>> format_mean(summary, 4).annotation
         '[51.00, 53.00] (3 of 4)'
     """
-    has_interval = summary.low is not None and summary.high is not None
-    interval = f"[{format_value(summary.low, unit)}, {format_value(summary.high, unit)}]" if has_interval else ""
-    count = "" if summary.n in (0, videos) else f"{summary.n} of {videos}"
-    median = format_value(summary.median, unit) if summary.is_skewed else ""
+    interval = median = count = ""
+    if summary.low is not None and summary.high is not None:
+        interval = f"[{format_value(summary.low, unit)}, {format_value(summary.high, unit)}]"
+    if summary.is_skewed:
+        median = format_value(summary.median, unit)
+    if summary.n not in (0, videos):
+        count = f"{summary.n} of {videos}"
     return FormattedScore(format_value(summary.mean, unit), mark, sign, interval, median, count)
 
 
 def format_score(row: TableRow, column: MetricInfo) -> FormattedScore:
     """Format a model's score in one column of the results table."""
     summary = row.scores[column.name]
-    sign = TIED if column.name in row.tied else ""
+    sign = ""
     if summary.mean is not None and not row.is_compared_on(column.name):
         sign = NOT_COMPARED
+    elif column.name in row.tied:
+        sign = TIED
     score = format_mean(summary, row.ok, column.unit, row.marks.get(column.name, ""), sign)
-    return replace(score, bound=LOWER_BOUND) if column.name in row.lower_bounds and summary.n else score
+    if summary.n and column.name in row.lower_bounds:
+        return replace(score, bound=LOWER_BOUND)
+    return score
+
+
+def format_all_scores(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[FormattedScore]:
+    """Format every cell of a table. A legend uses this to find the marks that it must explain."""
+    return [format_score(row, column) for row in rows for column in columns]
 
 
 def format_video_count(row: TableRow) -> str:
     """Return "finished/planned", followed by the numbers of failed, skipped and pending videos."""
-    unfinished = [(row.failed, "failed"), (row.skipped, "skipped"), (row.pending, "pending")]
-    details = ", ".join(f"{number} {status}" for number, status in unfinished if number)
-    return f"{row.ok}/{row.planned}" + (f" ({details})" if details else "")
+    count = f"{row.ok}/{row.planned}"
+    unfinished = {"failed": row.failed, "skipped": row.skipped, "pending": row.pending}
+    details = [f"{number} {status}" for status, number in unfinished.items() if number]
+    if not details:
+        return count
+    return f"{count} ({', '.join(details)})"
 
 
 def format_published(row: TableRow) -> str:
     """Return a model's published scores as "MAWE / SCuts / CLIP", or "" if there are none."""
-    return " / ".join(f"{row.published[metric]:g}" for metric in TABLE_1) if row.published else ""
+    if not row.published:
+        return ""
+    return " / ".join(f"{row.published[metric]:g}" for metric in TABLE_1)
 
 
 def format_model_name(row: TableRow) -> str:
@@ -148,7 +172,8 @@ def format_model_name(row: TableRow) -> str:
 
 def format_cost_label(row: TableRow) -> str:
     """Return a model's name for a cost table, noting if its times include loading the weights."""
-    return f"{format_model_name(row)} (with loading)" if row.with_loading else format_model_name(row)
+    name = format_model_name(row)
+    return f"{name} (with loading)" if row.with_loading else name
 
 
 def group_by_block(rows: Sequence[TableRow]) -> Iterator[tuple[Block, list[TableRow]]]:
@@ -159,7 +184,11 @@ def group_by_block(rows: Sequence[TableRow]) -> Iterator[tuple[Block, list[Table
 
 def select_cost_headers(rows: Sequence[TableRow], costs: Mapping[str, str] = COSTS) -> dict[str, str]:
     """Return the headers of the cost columns in which at least one model has a value, by cost key."""
-    return {key: title for key, title in costs.items() if any(row.cost[key] is not None for row in rows)}
+    headers = {}
+    for key, title in costs.items():
+        if any(row.cost[key] is not None for row in rows):
+            headers[key] = title
+    return headers
 
 
 def group_by_hardware(rows: Sequence[TableRow]) -> list[tuple[str, list[TableRow]]]:

@@ -12,13 +12,14 @@ comments above the table. The label of a table is `tab:` followed by the name of
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 
-from bench._system.console import join_words
+from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS
 from bench.analysis.hardware import UNKNOWN_HARDWARE
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.ranking.flags import Flag
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import STORED_LABELS
 from bench.analysis.sentences.caveats import write_caveats
@@ -33,6 +34,7 @@ from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_fi
 from bench.reporting.tables.formatting import (
     BLOCK_TITLES,
     FormattedScore,
+    format_all_scores,
     format_cost,
     format_cost_label,
     format_header,
@@ -56,6 +58,23 @@ MAX_NAMED_COLUMNS = 3
 """Maximum number of columns that a caption lists by title."""
 
 
+@dataclass(frozen=True)
+class _ScoreLayout:
+    """The parts that a score table shows.
+
+    Attributes:
+        columns: The metrics, from left to right.
+        show_counts: Whether a last column gives each model's number of videos.
+        show_intervals: Whether the small print includes confidence intervals and medians.
+        shared_flags: The flags of every model. The caption states them, so the rows do not.
+    """
+
+    columns: Sequence[MetricInfo]
+    show_counts: bool
+    show_intervals: bool
+    shared_flags: Sequence[Flag]
+
+
 def format_results_latex(report: Report) -> str:
     """Return `table1.tex`: the scores with their stored titles and order, and any distances from a reference run."""
     return render_tex_tables([build_score_table(report, "table1"), *_build_first_seconds_tables(report, "table1")])
@@ -74,139 +93,224 @@ def build_score_table(report: Report, label: str, *, with_units: bool = False) -
     """
     report = keep_decided_marks(report)
     columns = select_scored_columns(report)
-    show_counts = len({(row.ok, row.planned) for row in report.rows}) > 1
-    num_median_rows = sum(any(row.scores[column.name].is_skewed for column in columns) for row in report.rows)
-    show_intervals = len(report.rows) + num_median_rows / 2 <= MAX_ROWS_WITH_INTERVALS
-    shared_flags = find_shared_flags(report.rows)  # The caption states these.
-
-    def format_model(row: TableRow) -> Iterator[TexRow]:
-        cells = [format_score(row, column) for column in columns]
-        flags = " ".join(rf"\emph{{({escape_latex(flag.word)})}}" for flag in row.flags if flag not in shared_flags)
-        count = [f"{row.ok}/{row.planned}"] if show_counts else []
-        yield [escape_latex(format_model_name(row)), *map(format_marked_mean, cells), *count]
-        for texts in filter(any, _list_small_print(flags, cells, show_intervals)):
-            yield SmallPrint(rf"{{\tiny {text}}}" if text else "" for text in [*texts, *[""] * len(count)])
-
-    groups = [
-        ("" if block == "systems" else BLOCK_TITLES[block], [line for row in rows for line in format_model(row)])
-        for block, rows in group_by_block(report.rows)
+    layout = _choose_layout(report.rows, columns)
+    groups = []
+    for block, rows in group_by_block(report.rows):
+        title = "" if block == "systems" else BLOCK_TITLES[block]
+        lines = []
+        for row in rows:
+            lines += _format_model(row, layout)
+        groups.append((title, lines))
+    headers = [format_header(column) for column in columns]
+    units = [column.unit for column in columns]
+    if layout.show_counts:
+        headers.append("n")
+        units.append("videos")
+    sentences = [
+        _describe_sample(report),
+        *_list_caveats(report, layout),
+        *_explain_marks(report, layout),
     ]
-    headers = [*map(format_header, columns), *(["n"] if show_counts else [])]
-    units = [*(column.unit for column in columns), *(["videos"] if show_counts else [])]
-    caption = " ".join([*_describe_sample(report, columns), *_explain_marks(report, columns, show_intervals)])
-    return TexTable(caption, headers, groups, list_comments(report), label, units if with_units else ())
+    return TexTable(" ".join(sentences), headers, groups, list_comments(report), label, units if with_units else ())
+
+
+def _choose_layout(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> _ScoreLayout:
+    num_median_rows = 0
+    for row in rows:
+        if any(row.scores[column.name].is_skewed for column in columns):
+            num_median_rows += 1
+    video_counts = {(row.ok, row.planned) for row in rows}
+    return _ScoreLayout(
+        columns=columns,
+        show_counts=len(video_counts) > 1,
+        show_intervals=len(rows) + num_median_rows / 2 <= MAX_ROWS_WITH_INTERVALS,
+        shared_flags=find_shared_flags(rows),
+    )
+
+
+def _format_model(row: TableRow, layout: _ScoreLayout) -> list[TexRow]:
+    """Return a model's row of means, followed by its rows in small print."""
+    cells = [format_score(row, column) for column in layout.columns]
+    means = [escape_latex(format_model_name(row)), *map(format_marked_mean, cells)]
+    if layout.show_counts:
+        means.append(f"{row.ok}/{row.planned}")
+    own_flags = [flag for flag in row.flags if flag not in layout.shared_flags]
+    flags = " ".join(rf"\emph{{({escape_latex(flag.word)})}}" for flag in own_flags)
+    lines: list[TexRow] = [means]
+    for texts in _list_small_print(flags, cells, layout.show_intervals):
+        if not any(texts):
+            continue
+        if layout.show_counts:
+            texts.append("")
+        lines.append(SmallPrint(rf"{{\tiny {text}}}" if text else "" for text in texts))
+    return lines
 
 
 def list_comments(report: Report) -> list[str]:
     """Return the notes to write as comments above a score table."""
-    run_note = f"Profile {report.profile}; seeds {', '.join(map(str, report.results.seeds))}."
-    return [*dict.fromkeys((run_note, *report.caveats, *report.notes))]
+    seeds = ", ".join(map(str, report.results.seeds))
+    comments = [f"Profile {report.profile}; seeds {seeds}.", *report.caveats, *report.notes]
+    return list(dict.fromkeys(comments))
 
 
-def _build_first_seconds_tables(report: Report, main_label: str) -> Iterator[TexTable]:
-    if table := build_first_seconds_table(report):
-        groups = [("", [[*map(escape_latex, cells)] for cells in table[1:]])]
-        yield TexTable(f"{FIRST_SECONDS_CAPTION}.", table[0][1:], groups, label=f"{main_label}-first-seconds")
+def _build_first_seconds_tables(report: Report, main_label: str) -> list[TexTable]:
+    """Return a list with the table of the first seconds, or an empty list if the run has no reference."""
+    table = build_first_seconds_table(report)
+    if not table:
+        return []
+    header, *rows = table
+    escaped_rows = [list(map(escape_latex, row)) for row in rows]
+    label = f"{main_label}-first-seconds"
+    return [TexTable(f"{FIRST_SECONDS_CAPTION}.", header[1:], [("", escaped_rows)], label=label)]
 
 
 def format_costs_latex(report: Report) -> str:
     """Return `costs.tex`: the cost of generation, and the speed of playback during generation."""
-    is_scoring_only = set(select_cost_headers(report.rows, GENERATION_COSTS)) == {"metric_seconds"}
-    caption = (
-        "Scoring time: mean per video." if is_scoring_only else "Generation cost: mean per video, and peak memory."
-    )
-    return render_tex_tables(
-        [
-            *_build_cost_tables(report, GENERATION_COSTS, caption, "costs"),
-            *_build_cost_tables(report, LIVE_COSTS, "Playback during generation: mean per video.", "costs-playback"),
-        ]
-    )
+    measured_costs = set(select_cost_headers(report.rows, GENERATION_COSTS))
+    if measured_costs == {"metric_seconds"}:
+        caption = "Scoring time: mean per video."
+    else:
+        caption = "Generation cost: mean per video, and peak memory."
+    tables = _build_cost_tables(report, GENERATION_COSTS, caption, "costs")
+    tables += _build_cost_tables(report, LIVE_COSTS, "Playback during generation: mean per video.", "costs-playback")
+    return render_tex_tables(tables)
 
 
 def _build_cost_tables(report: Report, costs: Mapping[str, str], caption: str, label: str) -> list[TexTable]:
     """Return a list with one cost table, or an empty list if none of the costs was measured."""
     headers = select_cost_headers(report.rows, costs)
-    groups = [
-        (
-            "" if hardware == UNKNOWN_HARDWARE else f"Generated on {hardware}",
-            [
-                [escape_latex(format_cost_label(row)), *(escape_latex(format_cost(row.cost[key])) for key in headers)]
-                for row in rows
-            ],
-        )
-        for hardware, rows in group_by_hardware(report.rows)
-    ]
-    return [TexTable(caption, list(headers.values()), groups, label=label)] if headers else []
+    if not headers:
+        return []
+    groups = []
+    for hardware, rows in group_by_hardware(report.rows):
+        title = "" if hardware == UNKNOWN_HARDWARE else f"Generated on {hardware}"
+        groups.append((title, [_format_cost_row(row, headers) for row in rows]))
+    return [TexTable(caption, list(headers.values()), groups, label=label)]
+
+
+def _format_cost_row(row: TableRow, keys: Iterable[str]) -> TexRow:
+    costs = [format_cost(row.cost[key]) for key in keys]
+    return [escape_latex(text) for text in (format_cost_label(row), *costs)]
 
 
 def _list_small_print(flags: str, cells: Sequence[FormattedScore], show_intervals: bool) -> list[list[str]]:
     """Return the rows below a model's means. Beside the interval, a median would double the width of its column."""
     if not show_intervals:
-        return [[flags, *(cell.count for cell in cells)]]
-    return [
-        [flags, *(replace(cell, median="").annotation for cell in cells)],
-        ["", *(f"median {cell.median}" if cell.median else "" for cell in cells)],
-    ]
+        counts = [cell.count for cell in cells]
+        return [[flags, *counts]]
+    intervals_and_counts = [replace(cell, median="").annotation for cell in cells]
+    medians = [f"median {cell.median}" if cell.median else "" for cell in cells]
+    return [[flags, *intervals_and_counts], ["", *medians]]
 
 
 def format_marked_mean(cell: FormattedScore) -> str:
     """Return a mean in bold if it is the best, underlined if it is the second best, and with its signs."""
-    number = escape_latex(cell.number)
-    marked = {"best": rf"\textbf{{{number}}}", "second": rf"\underline{{{number}}}"}
-    bound = rf"{escape_latex(cell.bound)}\," if cell.bound else ""
-    sign = rf"\rlap{{{escape_latex(cell.sign)}}}" if cell.sign else ""  # Without a width, so that the digits align.
-    return bound + marked.get(cell.mark, number) + sign
+    text = escape_latex(cell.number)
+    if cell.mark == "best":
+        text = rf"\textbf{{{text}}}"
+    elif cell.mark == "second":
+        text = rf"\underline{{{text}}}"
+    if cell.bound:
+        text = rf"{escape_latex(cell.bound)}\,{text}"
+    if cell.sign:
+        text += rf"\rlap{{{escape_latex(cell.sign)}}}"  # The sign takes no width, so that the digits align.
+    return text
 
 
-def _describe_sample(report: Report, columns: Sequence[MetricInfo]) -> Iterator[str]:
-    """Yield the first sentences of a caption: the number of videos, how they were scored, and the caveats."""
-    num_prompts = sum(bool(prompt.text) for prompt in report.info.prompts)
-    prompts = f"{num_prompts} prompt{'s' * (num_prompts != 1)}"
-    if len({frozenset(r.prompt_key for r in report.results.finished(row.method)) for row in report.rows if row.ok}) > 1:
-        prompts += " in total"
-    if report.info.prompt_set not in STORED_LABELS.values():
-        prompts += f" from {escape_latex(report.info.prompt_set)}"
-    seeds = f", {len(report.results.seeds)} seeds" if len(report.results.seeds) > 1 else ""
-    sample = f" ({prompts}{seeds})" if num_prompts else ""
+def _describe_sample(report: Report) -> str:
+    """Return the first sentence of a caption: the numbers of videos, prompts and seeds."""
     counts = {row.ok for row in report.rows}
-    videos = f"$n={min(counts)}$ video{'s' * (counts != {1})}" if len(counts) == 1 else "$n$ videos"
-    yield f"Mean scores over {videos} per model{sample}."
-    shared = find_shared_flags(report.rows)
-    has_detector = any(column.name in (STABLE_TIME, DEGRADATION) for column in columns)
-    sentences = [
-        f"Every model: {', '.join(flag.word for flag in shared)}." if shared else "",
-        report.detector if has_detector else "",
-        *(report.protocol.caveats if report.protocol else ()),
-        *write_caveats(report.rows, columns, report.results.records, advise=False),
-    ]
-    for sentence in filter(None, sentences):  # A model's name may start with a lowercase letter.
-        yield escape_latex(f"Note: {sentence}" if sentence[0].islower() else sentence)
+    if len(counts) == 1:
+        (count,) = counts
+        videos = f"$n={count}$ {pluralize(count, 'video')}"
+    else:
+        videos = "$n$ videos"  # The table has a column n.
+    prompts = _describe_prompts(report)
+    if not prompts:
+        return f"Mean scores over {videos} per model."
+    return f"Mean scores over {videos} per model ({prompts})."
+
+
+def _describe_prompts(report: Report) -> str:
+    """Return a phrase such as "50 prompts from vbench, 2 seeds", or "" if the videos have no prompts."""
+    num_prompts = sum(bool(prompt.text) for prompt in report.info.prompts)
+    if not num_prompts:
+        return ""
+    phrase = count_noun(num_prompts, "prompt")
+    if _models_differ_in_prompts(report):
+        phrase += " in total"
+    if report.info.prompt_set not in STORED_LABELS.values():
+        phrase += f" from {escape_latex(report.info.prompt_set)}"
+    num_seeds = len(report.results.seeds)
+    if num_seeds > 1:
+        phrase += f", {num_seeds} seeds"
+    return phrase
+
+
+def _models_differ_in_prompts(report: Report) -> bool:
+    prompt_sets = set()
+    for row in report.rows:
+        if row.ok:
+            videos = report.results.finished(row.method)
+            prompt_sets.add(frozenset(video.prompt_key for video in videos))
+    return len(prompt_sets) > 1
+
+
+def _list_caveats(report: Report, layout: _ScoreLayout) -> Iterator[str]:
+    """Yield the sentences of a caption that say how the videos were scored, and what limits the comparison."""
+    sentences = []
+    if layout.shared_flags:
+        words = ", ".join(flag.word for flag in layout.shared_flags)
+        sentences.append(f"Every model: {words}.")
+    if report.detector and has_detector_column(layout.columns):
+        sentences.append(report.detector)
+    if report.protocol:
+        sentences += report.protocol.caveats
+    sentences += write_caveats(report.rows, layout.columns, report.results.records, advise=False)
+    for sentence in sentences:
+        if sentence[:1].islower():  # It starts with a model's name, which must keep its spelling.
+            yield escape_latex(f"Note: {sentence}")
+        else:
+            yield escape_latex(sentence)
+
+
+def has_detector_column(columns: Sequence[MetricInfo]) -> bool:
+    """Return whether a table shows a score that depends on the degradation detector."""
+    return any(column.name in (STABLE_TIME, DEGRADATION) for column in columns)
 
 
 def _describe_unmarked(report: Report, columns: Sequence[MetricInfo]) -> str:
     """Return a clause about the columns in which no score is marked as the best. Empty if there are none."""
-    titles = [column.title for column in columns if not any(format_score(row, column).mark for row in report.rows)]
+    titles = []
+    for column in columns:
+        if not any(column.name in row.marks for row in report.rows):
+            titles.append(column.title)
+    if not titles:
+        return ""
     if len(titles) > MAX_NAMED_COLUMNS:
         return ", where a metric has a significant winner"
-    return escape_latex(f", except for {join_words(titles)}") if titles else ""
+    return escape_latex(f", except for {join_words(titles)}")
 
 
-def _explain_marks(report: Report, columns: Sequence[MetricInfo], show_intervals: bool) -> Iterator[str]:
+def _explain_marks(report: Report, layout: _ScoreLayout) -> Iterator[str]:
     """Yield an explanation of every mark that appears in the table."""
-    cells = [format_score(row, column) for row in report.rows for column in columns]
+    cells = format_all_scores(report.rows, layout.columns)
     has_marks = any(cell.mark for cell in cells)
     if has_marks:
-        yield rf"Best in \textbf{{bold}}, second best \underline{{underlined}}{_describe_unmarked(report, columns)}."
+        exceptions = _describe_unmarked(report, layout.columns)
+        yield rf"Best in \textbf{{bold}}, second best \underline{{underlined}}{exceptions}."
     elif len(report.comparisons):
         yield "No metric has a significant winner."
     if any(cell.sign == NOT_COMPARED for cell in cells):
         yield escape_latex(f"{NOT_COMPARED}: not compared with the other models.")
-    applies = {
+    is_in_caption = {
         NoteKind.OWN_START: True,
         NoteKind.OUTDATED_FRAMES: True,
         NoteKind.TESTS: has_marks,
         NoteKind.LOWER_BOUND: any(cell.bound for cell in cells),
-        NoteKind.INTERVALS: show_intervals and any(cell.interval for cell in cells),
-        NoteKind.MEDIAN: show_intervals and any(cell.median for cell in cells),
+        NoteKind.INTERVALS: layout.show_intervals and any(cell.interval for cell in cells),
+        NoteKind.MEDIAN: layout.show_intervals and any(cell.median for cell in cells),
     }
-    yield from (escape_latex(note.text.replace("`", "")) for note in report.footnotes if applies.get(note.kind))
+    for note in report.footnotes:
+        if is_in_caption.get(note.kind):
+            yield escape_latex(note.text.replace("`", ""))

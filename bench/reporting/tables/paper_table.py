@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from bench._system.console import count_noun
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START
+from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, TIED
 from bench.reporting.tables.display import arrange_for_display, select_scored_columns
-from bench.reporting.tables.formatting import ARROWS, BLOCK_TITLES, format_model_name, format_score
+from bench.reporting.tables.formatting import ARROWS, BLOCK_TITLES, format_all_scores, format_model_name, format_score
 from bench.reporting.tables.latex import format_marked_mean, list_comments
 from bench.reporting.tables.tex_source import TexRow, TexTable, escape_latex, render_tex_tables
 from metrics.api import MetricInfo
@@ -25,18 +26,12 @@ UNRANKED = "Not ranked"
 def format_paper_table(report: Report) -> str:
     """Return `paper-table.tex`. It has the ranking metrics, or the metrics that the user chose."""
     report = arrange_for_display(report)
-    scored = select_scored_columns(report)
-    columns = [column for column in scored if report.has_column_order or column.better != "neither"] or scored
-    has_ranking = any(row.ranked for row in report.rows)
-    groups: dict[str, list[TexRow]] = {"": [], UNRANKED: []}
-    for row in report.rows:
-        title = BLOCK_TITLES[row.block] if row.block != "systems" else UNRANKED if has_ranking and row.unranked else ""
-        groups.setdefault(title, []).append(_format_row(row, columns))
+    columns = _select_columns(report)
     table = TexTable(
         caption=_write_caption(report, columns),
         headers=[column.title for column in columns],
-        units=[*map(_format_unit, columns)],
-        groups=[(title, rows) for title, rows in groups.items() if rows],
+        units=[_format_unit(column) for column in columns],
+        groups=_group_rows(report.rows, columns),
         notes=list_comments(report),
         label="paper-table",
         is_plain=True,
@@ -44,34 +39,84 @@ def format_paper_table(report: Report) -> str:
     return render_tex_tables([table])
 
 
+def _select_columns(report: Report) -> Sequence[MetricInfo]:
+    scored = select_scored_columns(report)
+    if report.has_column_order:
+        return scored
+    ranking = [column for column in scored if column.better != "neither"]
+    return ranking or scored
+
+
+def _group_rows(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[tuple[str, list[TexRow]]]:
+    """Return the title and the rows of each group: ranked models, unranked models, and then the other blocks."""
+    has_ranking = any(row.ranked for row in rows)
+    groups: dict[str, list[TexRow]] = {"": [], UNRANKED: []}
+    for row in rows:
+        if row.block != "systems":
+            title = BLOCK_TITLES[row.block]
+        elif has_ranking and row.unranked:
+            title = UNRANKED
+        else:
+            title = ""
+        groups.setdefault(title, []).append(_format_row(row, columns))
+    return [(title, lines) for title, lines in groups.items() if lines]
+
+
 def _format_unit(column: MetricInfo) -> str:
+    """Return the second line of a header: the unit if it is short, and the arrow."""
     unit = column.unit.partition(" ")[0]
-    return f"{f'({unit})' if unit in SHORT_UNITS else ''} {ARROWS[column.better]}".strip()
+    arrow = ARROWS[column.better]
+    if unit not in SHORT_UNITS:
+        return arrow
+    return f"({unit}) {arrow}".strip()
 
 
 def _format_row(row: TableRow, columns: Sequence[MetricInfo]) -> TexRow:
-    cells = [format_score(row, column) for column in columns]
-    without_ties = [cell if cell.sign == NOT_COMPARED else replace(cell, sign="") for cell in cells]
-    return [escape_latex(format_model_name(row)), *map(format_marked_mean, without_ties)]
+    cells = [escape_latex(format_model_name(row))]
+    for column in columns:
+        score = format_score(row, column)
+        if score.sign == TIED:
+            score = replace(score, sign="")
+        cells.append(format_marked_mean(score))
+    return cells
 
 
 def _write_caption(report: Report, columns: Sequence[MetricInfo]) -> str:
     """Return one sentence on the number of videos, the marks, and the signs that the table contains."""
-    counts = {row.scores[column.name].n for row in report.rows for column in columns} - {0} or {0}
-    videos = " to ".join(map(str, sorted({min(counts), max(counts)})))
-    sentence = f"Mean scores over {videos} video{'s' * (counts != {1})} per model"
-    if any(report.has_winner(column.name) for column in columns):
+    sentence = f"Mean scores over {_count_videos(report.rows, columns)} per model"
+    has_winner = [report.has_winner(column.name) for column in columns]
+    if any(has_winner):
         sentence += r", with the best in \textbf{bold} and the second \underline{underlined}"
-        if not all(report.has_winner(column.name) for column in columns):
+        if not all(has_winner):
             sentence += " where a metric has a significant winner"
     elif len(report.comparisons):
         sentence += "; no metric has a significant winner"
-    cells = [format_score(row, column) for row in report.rows for column in columns]
-    remarks = {
-        f"{LOWER_BOUND}: lower bound": any(cell.bound for cell in cells),
-        f"{NOT_COMPARED}: not comparable": any(cell.sign == NOT_COMPARED for cell in cells),
-        f"{OWN_START}: own first frames": any(row.own_start for row in report.rows),
-        "broken videos count as failed": any(row.broken for row in report.rows),
-    }
-    legend = escape_latex("; ".join(remark for remark, applies in remarks.items() if applies))
-    return f"{sentence} ({legend})." if legend else f"{sentence}."
+    legend = _list_legend(report.rows, columns)
+    if legend:
+        sentence += escape_latex(f" ({'; '.join(legend)})")
+    return f"{sentence}."
+
+
+def _count_videos(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> str:
+    """Return the number of videos in a mean, such as "4 videos" or "3 to 8 videos"."""
+    counts = [row.scores[column.name].n for row in rows for column in columns]
+    fewest = min((count for count in counts if count), default=0)
+    most = max(counts, default=0)
+    if fewest == most:
+        return count_noun(most, "video")
+    return f"{fewest} to {most} videos"
+
+
+def _list_legend(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[str]:
+    """Return a few words on each sign that occurs in the table."""
+    cells = format_all_scores(rows, columns)
+    legend = []
+    if any(cell.bound for cell in cells):
+        legend.append(f"{LOWER_BOUND}: lower bound")
+    if any(cell.sign == NOT_COMPARED for cell in cells):
+        legend.append(f"{NOT_COMPARED}: not comparable")
+    if any(row.own_start for row in rows):
+        legend.append(f"{OWN_START}: own first frames")
+    if any(row.broken for row in rows):
+        legend.append("broken videos count as failed")
+    return legend

@@ -17,10 +17,10 @@ from itertools import groupby
 
 import pandas as pd
 
-from bench._system.console import join_words
+from bench._system.console import count_noun, join_words
 from bench.analysis.leaderboard.protocol_table import MEASURED, ProtocolRow, ProtocolTable
 from bench.reporting.tables.formatting import ARROWS
-from bench.reporting.tables.tex_source import TexTable, escape_latex, render_tex_tables
+from bench.reporting.tables.tex_source import TexRow, TexTable, escape_latex, render_tex_tables
 from bench.reporting.templates import load_markdown_template
 from bench.reporting.terminal.text_table import format_text_table
 
@@ -37,16 +37,20 @@ IMPORTED_MARK = "‡"
 def format_protocol_value(table: ProtocolTable, line: ProtocolRow, name: str) -> str:
     """Format a value with its column's number of decimals, and mark it if it was imported."""
     value = line.values.get(name)
+    if value is None:
+        return MISSING_VALUE
+    decimals = table.columns[name].decimals
     mark = IMPORTED_MARK if name in line.imported else ""
-    return MISSING_VALUE if value is None else f"{value:.{table.columns[name].decimals}f}{mark}"
+    return f"{value:.{decimals}f}{mark}"
 
 
 def format_protocol_headers(table: ProtocolTable) -> dict[str, str]:
     """Return the column headers by name, with an arrow in the better direction if that is known."""
-    return {
-        name: f"{column.title} {ARROWS[table.better.get(name, 'neither')]}".strip()
-        for name, column in table.columns.items()
-    }
+    headers = {}
+    for name, column in table.columns.items():
+        arrow = ARROWS[table.better.get(name, "neither")]
+        headers[name] = f"{column.title} {arrow}".strip()
+    return headers
 
 
 def list_remarks(table: ProtocolTable) -> Iterator[str]:
@@ -55,10 +59,8 @@ def list_remarks(table: ProtocolTable) -> Iterator[str]:
     models_by_gap: dict[tuple[str, tuple[str, ...]], list[str]] = {}
     for row in table.rows:
         if row.imported:
-            yield (
-                f"{IMPORTED_MARK} Imported, not measured in this run: {row.title}, "
-                f"{', '.join(titles[name] for name in row.imported)}."
-            )
+            imported_titles = ", ".join(titles[name] for name in row.imported)
+            yield f"{IMPORTED_MARK} Imported, not measured in this run: {row.title}, {imported_titles}."
         for total, missing in row.missing.items():
             models_by_gap.setdefault((total, missing), []).append(row.title)
     for (total, missing), models in models_by_gap.items():
@@ -71,22 +73,22 @@ def list_remarks(table: ProtocolTable) -> Iterator[str]:
 def format_protocol_text(table: ProtocolTable) -> str:
     """Format the table for a terminal, with at most `MAX_TERMINAL_COLUMNS` score columns."""
     names = list(table.columns)[:MAX_TERMINAL_COLUMNS]
-    rows = [
-        (line.title, *(format_protocol_value(table, line, name) for name in names), _shorten_source(line.source))
-        for line in table.lines
-    ]
-    header = ("model", *(format_protocol_headers(table)[name] for name in names), "source")
+    headers = format_protocol_headers(table)
+    rows = [("model", *(headers[name] for name in names), "source")]
+    for line in table.lines:
+        values = [format_protocol_value(table, line, name) for name in names]
+        rows.append((line.title, *values, _shorten_source(line.source)))
+    parts = [table.protocol.title, format_text_table(rows)]
     num_hidden = len(table.columns) - len(names)
-    return "\n".join(
-        [
-            table.protocol.title,
-            format_text_table([header, *rows]),
-            *([f"{num_hidden} more columns are in the report."] if num_hidden else []),
-            *list_remarks(table),
-            describe_comparability(table),
-            *(f"- {sentence}" for sentence in table.deviations),
-        ]
-    )
+    if num_hidden:
+        parts.append(f"{count_noun(num_hidden, 'more column is', 'more columns are')} in the report.")
+    return "\n".join([*parts, *_list_notes(table)])
+
+
+def _list_notes(table: ProtocolTable) -> list[str]:
+    """Return the lines that accompany the table: the remarks, the verdict on comparability, and the deviations."""
+    deviations = [f"- {sentence}" for sentence in table.deviations]
+    return [*list_remarks(table), describe_comparability(table), *deviations]
 
 
 def describe_comparability(table: ProtocolTable) -> str:
@@ -105,41 +107,36 @@ def format_protocol_markdown(table: ProtocolTable) -> str:
 
 def tabulate_protocol(table: ProtocolTable) -> pd.DataFrame:
     """Return `protocol.csv`: one row per model, with the source of its scores and its imported columns."""
-    rows = [
-        [line.title, line.source, *(line.values.get(name) for name in table.columns), " ".join(line.imported)]
-        for line in table.lines
-    ]
+    rows = []
+    for line in table.lines:
+        values = [line.values.get(name) for name in table.columns]
+        rows.append([line.title, line.source, *values, " ".join(line.imported)])
     return pd.DataFrame(rows, columns=["system", "source", *table.columns, "imported"], dtype=object)
 
 
 def format_protocol_latex(table: ProtocolTable) -> str:
     """Return `protocol.tex`."""
-    groups = [
-        (
-            "Measured here" if source == MEASURED else source,
-            [
-                [
-                    escape_latex(line.title),
-                    *(escape_latex(format_protocol_value(table, line, name)) for name in table.columns),
-                ]
-                for line in lines
-            ],
-        )
-        for source, lines in groupby(table.lines, key=lambda line: line.source)
-    ]
-    notes = [*list_remarks(table), describe_comparability(table), *(f"- {sentence}" for sentence in table.deviations)]
+    groups = []
+    for source, lines in groupby(table.lines, key=lambda line: line.source):
+        title = "Measured here" if source == MEASURED else source
+        groups.append((title, [_format_latex_row(table, line) for line in lines]))
+    caption = escape_latex(_write_caption(table))
     headers = list(format_protocol_headers(table).values())
-    return render_tex_tables([TexTable(escape_latex(_write_caption(table)), headers, groups, notes, "protocol")])
+    return render_tex_tables([TexTable(caption, headers, groups, _list_notes(table), "protocol")])
+
+
+def _format_latex_row(table: ProtocolTable, line: ProtocolRow) -> TexRow:
+    values = [format_protocol_value(table, line, name) for name in table.columns]
+    return [escape_latex(text) for text in (line.title, *values)]
 
 
 def _write_caption(table: ProtocolTable) -> str:
     """Return a caption with the protocol's title, the meaning of the marks and the number of deviations."""
-    number = len(table.deviations)
     sentences = [table.protocol.title]
     if any(row.imported for row in table.rows):
         sentences.append(f"{IMPORTED_MARK}: imported, not measured here")
-    if number:
-        sentences.append(f"Measured with {number} deviation{'s' * (number != 1)} from the protocol")
+    if table.deviations:
+        sentences.append(f"Measured with {count_noun(len(table.deviations), 'deviation')} from the protocol")
     return " ".join(f"{sentence}." for sentence in sentences)
 
 

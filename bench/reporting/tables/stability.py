@@ -17,12 +17,12 @@ from bench.reporting.tables.tex_source import render_tex_tables
 def tabulate_survival(report: Report) -> pd.DataFrame:
     """Return the table of `survival.csv`: one row per model and step of its Kaplan-Meier curve."""
     curves = {model.row.method: model.survival for model in report.stability}
-    lines = [
-        {"method": row.method, "title": row.title, **asdict(step)}
-        for row in report.rows
-        for step in curves.get(row.method, ())
-    ]
-    return pd.DataFrame(lines, columns=["method", "title", *(field.name for field in fields(SurvivalStep))])
+    lines = []
+    for row in report.rows:
+        for step in curves.get(row.method, ()):
+            lines.append({"method": row.method, "title": row.title, **asdict(step)})
+    step_columns = [field.name for field in fields(SurvivalStep)]
+    return pd.DataFrame(lines, columns=["method", "title", *step_columns])
 
 
 def format_stability_latex(report: Report) -> str:
@@ -31,4 +31,5 @@ def format_stability_latex(report: Report) -> str:
     by_name = {column.name: column for column in displayed.columns}
     columns = [by_name[name] for name in STABILITY_METRICS if name in by_name]
     columns = [replace(column, title=f"{column.title} ({column.unit})") for column in columns]
-    return render_tex_tables([latex.build_score_table(replace(displayed, columns=tuple(columns)), "stability")])
+    table = latex.build_score_table(replace(displayed, columns=tuple(columns)), "stability")
+    return render_tex_tables([table])

@@ -34,6 +34,9 @@ COLUMN_CHARACTERS = 72
 PLAIN_GAP = 1.5
 """The space between two columns of a plain table, in characters."""
 
+_MARKUP_PATTERN = re.compile(r"\\[a-z]+|[\\{}$]")
+"""Commands and delimiters, which take no space in print."""
+
 _LATEX_ESCAPES = str.maketrans(
     {
         "\\": r"\textbackslash{}",
@@ -105,13 +108,20 @@ def escape_latex(text: str) -> str:
 
 def render_tex_tables(tables: Sequence[TexTable]) -> str:
     """Render tables as LaTeX source."""
-    return f"{PREAMBLE}\n" + "\n".join("\n".join(_write_table(table)) + "\n" for table in tables)
+    sources = ["\n".join(_write_table(table)) for table in tables]
+    return PREAMBLE + "\n" + "\n".join(f"{source}\n" for source in sources)
 
 
 def _write_table(table: TexTable) -> Iterator[str]:
-    environment = "table" if table.is_plain and _estimate_width(table) <= COLUMN_CHARACTERS else "table*"
-    font, gap = (r"\footnotesize", "3pt") if environment == "table" else (r"\small", "5pt")
-    yield from (f"% {to_one_line(note)}" for note in table.notes)
+    """Yield the lines of a table's source."""
+    fits_one_column = table.is_plain and _estimate_width(table) <= COLUMN_CHARACTERS
+    if fits_one_column:
+        environment, font, gap = "table", r"\footnotesize", "3pt"
+    else:
+        environment, font, gap = "table*", r"\small", "5pt"
+    alignments = "l" + "r" * len(table.headers)
+    for note in table.notes:
+        yield f"% {to_one_line(note)}"
     yield rf"\begin{{{environment}}}"
     yield rf"\centering{font}\setlength{{\tabcolsep}}{{{gap}}}"
     yield rf"\caption{{{table.caption}}}"
@@ -119,45 +129,69 @@ def _write_table(table: TexTable) -> Iterator[str]:
         yield rf"\label{{tab:{table.label}}}"
     yield r"\smallskip"
     yield r"\resizebox{\ifdim\width>\linewidth\linewidth\else\width\fi}{!}{%"
-    yield rf"\begin{{tabular}}{{@{{}}l{'r' * len(table.headers)}}}"
+    yield rf"\begin{{tabular}}{{@{{}}{alignments}}}"
     yield r"\toprule"
-    yield from (" & ".join(cells) + r" \\" for cells in _list_header_rows(table))
+    for cells in _list_header_rows(table):
+        yield _write_row(cells)
     for title, rows in table.groups:
         yield r"\midrule"
         if title:
-            yield rf"\multicolumn{{{len(table.headers) + 1}}}{{@{{}}l}}{{\emph{{{escape_latex(title)}}}}} \\"
-        for row, below in zip_longest(rows, rows[1:]):
-            space = "[-3pt]" if isinstance(below, SmallPrint) else "[1pt]" if isinstance(row, SmallPrint) else ""
-            yield " & ".join(row) + rf" \\{space}"
+            heading = rf"\emph{{{escape_latex(title)}}}"
+            yield _write_row([rf"\multicolumn{{{len(alignments)}}}{{@{{}}l}}{{{heading}}}"])
+        for row, row_below in zip_longest(rows, rows[1:]):
+            yield _write_row(row) + _choose_row_spacing(row, row_below)
     yield r"\bottomrule"
     yield r"\end{tabular}}"
     yield rf"\end{{{environment}}}"
 
 
-def _list_header_rows(table: TexTable) -> Iterator[TexRow]:
-    if table.units:
-        yield ["Method", *(_stack(_wrap(header, HEADER_WIDTH), "b") for header in table.headers)]
-    else:
-        yield ["Method", *map(escape_latex, table.headers)]
-    if table.units:
-        yield ["", *(rf"{{\scriptsize {_stack(_wrap(unit, UNIT_WIDTH), 't')}}}" for unit in table.units)]
+def _write_row(cells: TexRow) -> str:
+    return " & ".join(cells) + r" \\"
+
+
+def _choose_row_spacing(row: TexRow, row_below: TexRow | None) -> str:
+    """Return the optional argument of the line break after a row. Small print stays close to the row above it."""
+    if isinstance(row_below, SmallPrint):
+        return "[-3pt]"
+    if isinstance(row, SmallPrint):
+        return "[1pt]"
+    return ""
+
+
+def _list_header_rows(table: TexTable) -> list[TexRow]:
+    """Return the row of headers, followed by the row of units if the table has units."""
+    if not table.units:
+        return [["Method", *map(escape_latex, table.headers)]]
+    headers = [_stack(_wrap(header, HEADER_WIDTH), "b") for header in table.headers]
+    units = [_stack(_wrap(unit, UNIT_WIDTH), "t") for unit in table.units]
+    small_units = [rf"{{\scriptsize {unit}}}" for unit in units]
+    return [["Method", *headers], ["", *small_units]]
 
 
 def _wrap(header: str, width: int) -> list[str]:
     """Split a header into lines to keep its column narrow. An arrow stays with the last word."""
-    words, arrow = (header[:-2], header[-2:]) if header.endswith((" ↑", " ↓")) else (header, "")
-    *lines, last = textwrap.wrap(words, width, break_long_words=False) or [""]
-    return [*lines, last + arrow]
+    words, arrow = header, ""
+    if header.endswith((" ↑", " ↓")):
+        words, arrow = header[:-2], header[-2:]
+    lines = textwrap.wrap(words, width, break_long_words=False) or [""]
+    lines[-1] += arrow
+    return lines
 
 
 def _stack(lines: Sequence[str], anchor: str) -> str:
     """Return a cell with several lines. `anchor` aligns its top ("t") or its bottom ("b") with the other cells."""
     stacked = r"\\".join(map(escape_latex, lines))
-    return rf"\begin{{tabular}}[{anchor}]{{@{{}}r@{{}}}}{stacked}\end{{tabular}}" if len(lines) > 1 else stacked
+    if len(lines) == 1:
+        return stacked
+    return rf"\begin{{tabular}}[{anchor}]{{@{{}}r@{{}}}}{stacked}\end{{tabular}}"
 
 
 def _estimate_width(table: TexTable) -> float:
     """Return the approximate width of a plain table in characters."""
-    headers = ["Method", *(max(_wrap(header, HEADER_WIDTH), key=len) for header in table.headers)]
-    rows = [[re.sub(r"\\[a-z]+|[\\{}$]", "", cell) for cell in row] for _, rows in table.groups for row in rows]
-    return sum(max(map(len, column)) + PLAIN_GAP for column in zip(headers, *rows, strict=True))
+    longest_header_lines = [max(_wrap(header, HEADER_WIDTH), key=len) for header in table.headers]
+    printed_rows = [["Method", *longest_header_lines]]
+    for _, rows in table.groups:
+        for row in rows:
+            printed_rows.append([_MARKUP_PATTERN.sub("", cell) for cell in row])
+    widths = [max(map(len, column)) for column in zip(*printed_rows, strict=True)]
+    return sum(widths) + PLAIN_GAP * len(widths)

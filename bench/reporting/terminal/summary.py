@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from bench._system.console import count_noun
 from bench.analysis.leaderboard.report import Report, build_short_report
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.ranking.rows import TableRow
@@ -36,34 +37,42 @@ def format_summary(report: Report) -> str:
     metrics = _choose_columns(select_scored_columns(report))
     if not metrics or not any(row.ok for row in report.rows):
         return ""
-    visible_metrics = metrics[:MAX_TERMINAL_COLUMNS]
-    columns = [
-        ("model", *(row.title for row in report.rows)),
-        *((format_header(metric), *(_format_score(row, metric) for row in report.rows)) for metric in visible_metrics),
-        *_count_videos(report.rows),
-    ]
-    notes = _write_notes(report, visible_metrics)
+    lines = [*report.caveats, _format_table(report, metrics[:MAX_TERMINAL_COLUMNS])]
+    num_hidden = len(metrics) - MAX_TERMINAL_COLUMNS
+    if num_hidden > 0:
+        lines.append(f"{count_noun(num_hidden, 'more metric is', 'more metrics are')} in the report.")
+    lines += report.unscored_notes
+    if report.detector:
+        lines.append(report.detector)
+    paragraphs = ["\n".join(lines), _format_segments(report), "\n".join(report.headline)]
+    return "\n\n".join(paragraph for paragraph in paragraphs if paragraph)
+
+
+def _format_table(report: Report, metrics: Sequence[MetricInfo]) -> str:
+    """Return a table with a row per model: its scores, its numbers of videos, and a note."""
+    columns = [("model", *(row.title for row in report.rows))]
+    for metric in metrics:
+        scores = [_format_score(row, metric) for row in report.rows]
+        columns.append((format_header(metric), *scores))
+    columns += _count_videos(report.rows)
+    notes = [_write_note(report, row, metrics) for row in report.rows]
     if any(notes):
         columns.append(("", *notes))
-    lines = [*report.caveats, format_text_table(list(zip(*columns, strict=True)))]
-    if hidden := len(metrics) - len(visible_metrics):
-        lines.append(f"{hidden} more {'metric is' if hidden == 1 else 'metrics are'} in the report.")
-    lines += [*report.unscored_notes, report.detector]
-    blocks = ("\n".join(filter(None, lines)), _format_segments(report), "\n".join(report.headline))
-    return "\n\n".join(filter(None, blocks))
+    return format_text_table(list(zip(*columns, strict=True)))
 
 
 def _format_segments(report: Report) -> str:
     """Return the first table per prompt segment, or "" if no prompt changes or no series were read."""
-    table = next(iter(build_segment_tables(report.results)), None)
-    if table is None:
+    tables = build_segment_tables(report.results)
+    if not tables:
         return ""
-    rows = [
-        (row.title, *(format_value(summary.mean, table.metric.unit) for summary in table.means[row.method]))
-        for row in report.rows
-        if row.ok
-    ]
-    return format_text_table([(f"{display_title(table.metric)} per prompt", *table.headers), *rows])
+    table = tables[0]
+    rows = [(f"{display_title(table.metric)} per prompt", *table.headers)]
+    for row in report.rows:
+        if row.ok:
+            means = [format_value(summary.mean, table.metric.unit) for summary in table.means[row.method]]
+            rows.append((row.title, *means))
+    return format_text_table(rows)
 
 
 def _choose_columns(columns: Sequence[MetricInfo]) -> list[MetricInfo]:
@@ -74,7 +83,12 @@ def _choose_columns(columns: Sequence[MetricInfo]) -> list[MetricInfo]:
 
 def _format_score(row: TableRow, column: MetricInfo) -> str:
     cell = format_score(row, column)
-    return " ".join(filter(None, (cell.bound, cell.number, f"({cell.count})" if cell.count else "")))
+    text = cell.number
+    if cell.bound:
+        text = f"{cell.bound} {text}"
+    if cell.count:
+        text += f" ({cell.count})"
+    return text
 
 
 def _count_videos(rows: Sequence[TableRow]) -> list[tuple[str, ...]]:
@@ -89,23 +103,20 @@ def _count_videos(rows: Sequence[TableRow]) -> list[tuple[str, ...]]:
     return [(title, *map(str, values)) for title, values in counts.items()]
 
 
-def _write_notes(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
-    """Return the last column: each model's outcome, and the reason if it is not ranked or not compared."""
-    outcomes = {
-        method: verdict + parenthesize([detail.text for detail in details])
-        for method, (verdict, details) in report.outcomes.items()
-        if report.leads_with_stability
-    }
-    notes = []
-    for row in report.rows:
-        parts = [outcomes.get(row.method), REFERENCE_TITLES.get(row.block)]
-        if row.own_start:
-            parts.append("own first frames")
-        if row.unranked and row.ok:
-            parts.append(f"not ranked: {row.unranked}")
-        elif titles := [
-            column.title for column in columns if row.scores[column.name].n and not row.is_compared_on(column.name)
-        ]:
-            parts.append(f"not compared on {', '.join(titles)}")
-        notes.append("; ".join(filter(None, parts)))
-    return notes
+def _write_note(report: Report, row: TableRow, columns: Sequence[MetricInfo]) -> str:
+    """Return a model's last column: its outcome, and the reason if it is not ranked or not compared."""
+    parts = []
+    if report.leads_with_stability and row.method in report.outcomes:
+        verdict, details = report.outcomes[row.method]
+        parts.append(verdict + parenthesize([detail.text for detail in details]))
+    if row.block in REFERENCE_TITLES:
+        parts.append(REFERENCE_TITLES[row.block])
+    if row.own_start:
+        parts.append("own first frames")
+    scored = [column for column in columns if row.scores[column.name].n]
+    not_compared = [column.title for column in scored if not row.is_compared_on(column.name)]
+    if row.unranked and row.ok:
+        parts.append(f"not ranked: {row.unranked}")
+    elif not_compared:
+        parts.append(f"not compared on {', '.join(not_compared)}")
+    return "; ".join(parts)

@@ -19,8 +19,13 @@ def format_text_table(rows: Sequence[tuple[str, ...]]) -> str:
     """Align rows in columns separated by two spaces. Unprintable characters are escaped."""
     rows = [tuple(map(escape_text, row)) for row in rows]
     widths = [max(map(cell_len, column)) for column in zip(*rows, strict=True)]
-    lines = (
-        "  ".join(cell + " " * (width - cell_len(cell)) for cell, width in zip(row, widths, strict=True))
-        for row in rows
-    )
-    return "\n".join(line.rstrip() for line in lines)
+    lines = []
+    for row in rows:
+        cells = [_pad(cell, width) for cell, width in zip(row, widths, strict=True)]
+        lines.append("  ".join(cells).rstrip())
+    return "\n".join(lines)
+
+
+def _pad(text: str, width: int) -> str:
+    """Pad a text to a width on the screen. Unlike `str.ljust`, this counts wide characters twice."""
+    return text + " " * (width - cell_len(text))

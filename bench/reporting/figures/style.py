@@ -1,0 +1,158 @@
+"""The style that all figures share: fonts, sizes, and the color, marker and label of each model.
+
+Only Matplotlib's object-oriented interface is used, so no global state is left behind.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from bench._system.console import to_one_line
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.ranking.rows import TableRow
+from metrics.api import MetricInfo
+
+if TYPE_CHECKING:
+    import pandas as pd
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
+
+COLORS = (
+    *("#2563eb", "#dc2626", "#059669", "#e69f00", "#7c3aed", "#56b4e9", "#e377c2", "#64748b"),
+    *("#92400e", "#a3b000", "#17becf", "#be185d", "#f97316", "#a78bfa", "#155e75", "#7f1d1d"),
+)
+"""One color per model. The first eight differ clearly in hue. Models that share a color have different markers."""
+
+MARKERS = "osD^vPX*<>p"
+
+FIGURE_WIDTH = 4.4
+"""Figure width in inches. One figure fits on a phone, and three fit side by side on a desktop screen."""
+
+MAX_LABEL_LENGTH = 36
+"""Model titles with more characters than this are abbreviated."""
+
+FONTS = ("DejaVu Sans", "Noto Sans CJK SC", "Noto Sans Arabic", "Noto Sans Devanagari", "Noto Emoji")
+"""Matplotlib's bundled font, followed by fallbacks for other scripts that are used if they are installed."""
+
+RC_PARAMS = {
+    "svg.hashsalt": "longvideo-bench",
+    "font.size": 9.0,
+    "axes.spines.top": False,
+    "axes.spines.right": False,
+    "axes.edgecolor": "#94a3b8",
+    "axes.axisbelow": True,
+    "axes.labelcolor": "#334155",
+    "axes.titlesize": 10.5,
+    "axes.titleweight": "bold",
+    "axes.titlelocation": "left",
+    "axes.titlepad": 10.0,
+    "axes.titley": 1.0,  # Automatic placement would measure every tick label again in each draw.
+    "grid.color": "#e2e8f0",
+    "text.color": "#0f172a",
+    "text.hinting": "no_hinting",  # Hinting is slow, and does not affect SVG and PDF.
+    "xtick.color": "#475569",
+    "ytick.color": "#475569",
+}
+
+
+@contextmanager
+def report_style() -> Iterator[None]:
+    """Apply the report's Matplotlib style inside the block, ignoring the user's matplotlibrc."""
+    import matplotlib as mpl
+
+    with mpl.rc_context():
+        mpl.rcdefaults()
+        mpl.rcParams.update({**RC_PARAMS, "font.family": _list_installed_fonts()})
+        yield
+
+
+def _list_installed_fonts() -> list[str]:
+    from matplotlib.font_manager import get_font_names
+
+    installed = set(get_font_names())
+    return [font for font in FONTS if font in installed]
+
+
+def can_draw(text: str) -> bool:
+    """Return whether the installed `FONTS` cover every character of a string."""
+    from matplotlib.font_manager import findfont, get_font
+
+    fonts = [get_font(findfont(name)) for name in _list_installed_fonts()]
+
+    def has_glyph(character: str) -> bool:
+        return any(font.get_char_index(ord(character)) for font in fonts)
+
+    return all(map(has_glyph, to_one_line(text)))
+
+
+def create_figure(width: float, height: float) -> Figure:
+    """Return an off-screen figure with the given size in inches."""
+    from matplotlib.backends.backend_agg import FigureCanvasAgg
+    from matplotlib.figure import Figure
+
+    figure = Figure(figsize=(width, height))
+    FigureCanvasAgg(figure)
+    return figure
+
+
+def create_plot(title: str, unit: str, x_label: str) -> tuple[Figure, Axes]:
+    """Return a new figure and its labeled, empty axes."""
+    figure = create_figure(FIGURE_WIDTH, 3.1)
+    figure.subplots_adjust(left=0.15, right=0.96, bottom=0.14, top=0.9)
+    axes = figure.add_subplot()
+    axes.grid(visible=True)
+    axes.set_title(title)
+    axes.set_xlabel(x_label)
+    axes.set_ylabel(unit)
+    return figure, axes
+
+
+def get_method_style(report: Report, method: str) -> tuple[str, str]:
+    """Return a model's color and marker, which are the same in every figure and player."""
+    index = report.info.methods.index(method)
+    return COLORS[index % len(COLORS)], MARKERS[index % len(MARKERS)]
+
+
+def choose_colormap(metric: MetricInfo) -> str:
+    """Return the name of the colormap for a heat map of a metric. Stronger color is worse."""
+    return "YlOrRd" if metric.better == "lower" else "YlOrRd_r"
+
+
+def find_row(report: Report, method: str) -> TableRow:
+    """Return a model's row in the table."""
+    return next(row for row in report.rows if row.method == method)
+
+
+def format_legend_label(row: TableRow, counts: pd.Series | None = None) -> str:
+    """Return a model's label for a figure, shortened in the middle if it is long.
+
+    Args:
+        row: The model.
+        counts: The number of videos behind each point. If some points lack videos, the smallest count is appended.
+    """
+    label = row.title
+    if len(label) > MAX_LABEL_LENGTH:
+        half = MAX_LABEL_LENGTH // 2
+        label = f"{label[:half].rstrip()} … {label[-half:].lstrip()}"
+    if counts is not None and counts.any():
+        fewest = counts[counts > 0].min()
+        if fewest != row.ok:
+            label += f" ({fewest} of {row.ok})"
+    return escape_label(label)
+
+
+def get_highlight_label(report: Report) -> str:
+    """Return the label of the model that `--highlight` names, or ""."""
+    if not report.highlight:
+        return ""
+    return format_legend_label(find_row(report, report.highlight))
+
+
+def escape_label(text: str) -> str:
+    """Escape untrusted text so that Matplotlib draws it literally, on one line.
+
+    Matplotlib parses text between dollar signs as math, and SVG files cannot contain control characters.
+    """
+    return to_one_line(text).replace("$", r"\$")

@@ -1,0 +1,117 @@
+"""Draw the timelines of `breaks.svg`: a panel per metric, with a row of colored sliding windows per model."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.temporal.windows import SLIDING_FRAMES, SLIDING_STEP
+from bench.reporting.figures.curves import ModelCurves, cut_long_videos, list_frame_counts, list_means, needs_log_scale
+from bench.reporting.figures.style import choose_colormap, create_figure, escape_label, find_row, format_legend_label
+from bench.reporting.tables.formatting import format_header
+from metrics.api import MetricInfo
+
+if TYPE_CHECKING:
+    import pandas as pd
+    from matplotlib.axes import Axes
+    from matplotlib.colors import Normalize
+    from matplotlib.figure import Figure
+
+TIMELINE_WIDTH = 9.0
+"""Width of the timeline figure in inches."""
+
+PANEL_GAP = 0.7
+"""Inches between two panels, for the tick labels and the next title."""
+
+STRIP_EXTENT = (-0.36, 0.30)
+TICK_EXTENT = (0.33, 0.46)
+"""The top and bottom of a model's colored strip, and of the ticks below it, relative to the center of its row."""
+
+FIRST_CHUNK_STYLE: dict[str, Any] = {
+    "facecolor": "#94a3b8",
+    "edgecolor": "#64748b",
+    "alpha": 0.35,
+    "hatch": "///",
+    "lw": 0,
+}
+"""Style of the shared first chunk in a timeline."""
+
+
+def draw_timelines(report: Report, timelines: Mapping[str, ModelCurves]) -> Figure:
+    """Draw a panel for each metric. `timelines` has the scores of the sliding windows by metric."""
+    num_panels = len(timelines)
+    num_models = max(len(curves) for curves in timelines.values())
+    panel_height = 0.2 + 0.24 * num_models  # All sizes are in inches.
+    height = (panel_height + PANEL_GAP) * num_panels + 0.15
+    figure = create_figure(TIMELINE_WIDTH, height)
+    for position, (name, curves) in enumerate(timelines.items(), 1):
+        axes = figure.add_subplot(num_panels, 1, position)
+        _draw_panel(figure, axes, report, report.by_name[name], curves)
+        axes.xaxis.label.set_visible(position == num_panels)
+    labels = [label.get_text() for axes in figure.axes for label in axes.get_yticklabels()]
+    label_width = 0.3 + 0.075 * max(map(len, labels))
+    figure.subplots_adjust(
+        left=label_width / TIMELINE_WIDTH,
+        right=1.0,
+        top=1 - 0.35 / height,
+        bottom=0.5 / height,
+        hspace=PANEL_GAP / panel_height,
+    )
+    return figure
+
+
+def _draw_panel(figure: Figure, axes: Axes, report: Report, column: MetricInfo, curves: ModelCurves) -> None:
+    """Draw one metric as a colored row per model."""
+    norm = _choose_color_scale(curves)
+    labels = []
+    for position, (method, windows) in enumerate(curves.items()):
+        x_edges = _find_window_edges(windows)
+        y_edges = [position + offset for offset in STRIP_EXTENT]
+        strip = windows[["mean"]].to_numpy().T
+        mesh = axes.pcolormesh(x_edges, y_edges, strip, cmap=choose_colormap(column), norm=norm, rasterized=True)
+        _mark_seams_and_first_chunk(axes, report, method, position)
+        labels.append(format_legend_label(find_row(report, method), windows["n"]))
+    last_start = max(windows["start"].max() for windows in curves.values())
+    axes.set_xlabel("frame (ticks: seams; hatched: the shared first chunk)")
+    axes.set_xlim(0, last_start + SLIDING_FRAMES)
+    cut_long_videos(axes, list_frame_counts(report))
+    axes.set_ylim(len(curves) - 0.4, -0.6)
+    axes.set_yticks(range(len(curves)), labels)
+    axes.tick_params(axis="y", length=0)
+    axes.spines[["left", "bottom"]].set_visible(False)
+    axes.set_title(f"{escape_label(format_header(column))}, windows of {SLIDING_FRAMES} frames")
+    colorbar = figure.colorbar(mesh, ax=axes, pad=0.01, aspect=12)
+    colorbar.outline.set_visible(False)
+
+
+def _choose_color_scale(curves: ModelCurves) -> Normalize:
+    """Return the mapping from scores to colors, which all models of a panel share."""
+    from matplotlib.colors import LogNorm, Normalize
+
+    means = list_means(curves)
+    if not means:
+        return Normalize(0.0, 1.0)
+    if needs_log_scale(means):
+        return LogNorm(min(means), max(means))
+    return Normalize(min(means), max(means))
+
+
+def _find_window_edges(windows: pd.DataFrame) -> list[float]:
+    """Return the frames at which the color changes. Windows overlap, so each one colors the frames at its center."""
+    starts = windows["start"].to_numpy()
+    centers = starts + SLIDING_FRAMES / 2
+    inner_edges = centers[1:] - SLIDING_STEP / 2
+    return [starts[0], *inner_edges, starts[-1] + SLIDING_FRAMES]
+
+
+def _mark_seams_and_first_chunk(axes: Axes, report: Report, method: str, position: int) -> None:
+    """Put a tick below a model's row at each seam, and hatch the frames of the shared first chunk."""
+    videos = report.results.finished(method)
+    seams = videos[0].seams if videos else ()
+    tick_top, tick_bottom = TICK_EXTENT
+    axes.vlines(seams, position + tick_top, position + tick_bottom, color="#334155", linewidth=0.8)
+    shared_frames = max(map(report.results.shared_frames, videos), default=0)
+    if shared_frames:
+        top, bottom = STRIP_EXTENT
+        axes.broken_barh([(0, shared_frames)], (position + top, bottom - top), **FIRST_CHUNK_STYLE)
