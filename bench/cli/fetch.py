@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 @click.command(
     cls=Command,
     short_help="Download pretrained weights for models or metrics.",
-    examples=["fetch mawe clip", "fetch svd --weights-dir /data/weights"],
+    examples=["fetch degradation", "fetch mawe clip", "fetch svd --weights-dir /data/weights"],
 )
 @click.argument("names", nargs=-1, required=True, metavar="NAME...")
 @click.option("--weights-dir", default="", metavar="DIR", help="Download to DIR. Default: the Hugging Face cache.")
@@ -39,7 +39,7 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
     from bench.config.pretrained_weights import SEE_MODEL_CARD, fetch_model, list_hub_models
     from bench.config.profile import load_profile
     from bench.planning.variants import VARIANT_METRICS
-    from generators.weights import MissingWeightsError, required_weights, weights_table
+    from generators.weights import MissingWeightsError, find_entry, required_weights, weights_table
     from generators.weights.download import fetch_weights
     from metrics.stability.variants import DINOV2, LABELS, SIGLIP
 
@@ -58,13 +58,9 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
         raise ConfigError(f"degradation cannot use {unknown[0]}. Choose {DINOV2} or {SIGLIP}.")
     models = {location: name for location, name in models.items() if name not in VARIANT_METRICS}
     tasks = {location: partial(fetch_model, location, name, weights_dir) for location, name in models.items()}
-    entries = [
-        entry
-        for name in names
-        if name not in models.values()
-        for entry in required_weights(name)
-        if name not in VARIANT_METRICS or not variants or f"hub:{entry.repository}" in variants
-    ]
+    replaced = {*models.values(), *(VARIANT_METRICS if variants else ())}
+    entries = [entry for name in names if name not in replaced for entry in required_weights(name)]
+    entries += filter(None, map(find_entry, variants))
     tasks |= {entry.repository: partial(fetch_weights, entry, weights_dir) for entry in entries}
     licenses = {entry.repository: entry.licence for entry in entries}
     failed = {}

@@ -48,6 +48,8 @@ def list_named_weights(metric: str, settings: Settings) -> list[tuple[str, Weigh
     names = {}
     if settings.get("flow_weights") == "":
         names["flow_weights"] = str(settings.get("flow"))
+    if settings.get("head") == "":
+        names["head"] = "aesthetic head"
     for prefix in CLIP_PREFIXES:
         if settings.get(f"{prefix}weights") == "" and settings.get(f"{prefix}model"):
             names[f"{prefix}pretrained"] = f"{settings[f'{prefix}model']}/{settings.get(f'{prefix}pretrained')}"

@@ -11,16 +11,22 @@ import json
 import shutil
 import socket
 import urllib.error
-from collections.abc import Iterator
+import urllib.request
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from fnmatch import fnmatch
 from http import HTTPStatus
+from http.client import HTTPException
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any
+
+from msgspec.structs import replace
 
 from generators.weights.locations import (
     MissingWeightsError,
     check_repository_name,
+    describe_checksum_mismatch,
     download_instructions,
     find_weights,
     hub_snapshot,
@@ -40,6 +46,8 @@ UNEXPECTED_RESPONSE = (
     "Check HF_ENDPOINT, HTTPS_PROXY and your network login, then run the same command again"
 )
 
+GITHUB_FILE_URL = "https://raw.githubusercontent.com/{repository}/{revision}/{name}"
+
 TIMEOUT_SECONDS = 30.0
 """Timeout for the requests that the download libraries would otherwise send without one."""
 
@@ -57,10 +65,11 @@ def fetch_weights(entry: Weights, weights_dir: str = "") -> Path:
     if entry.read_by:
         weights_dir = ""
     existing = find_weights(entry, weights_dir) if entry.renamed_from else None
-    fetch = _fetch_hub if entry.source == "hub" else _fetch_torchvision
-    path = existing or fetch(entry, weights_dir)
-    verify_checksums(path, entry)
-    return path
+    fetch = {"hub": _fetch_hub, "torchvision": _fetch_torchvision, "github": _fetch_github}[entry.source]
+    if existing is None:
+        return fetch(entry, weights_dir)
+    verify_checksums(existing, entry)
+    return existing
 
 
 def repository_info(entry: Weights, weights_dir: str = "") -> ModelInfo:
@@ -129,8 +138,46 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
             # The client silently returns the local files if it cannot list the repository. List it to raise the cause.
             list(HfApi().list_repo_tree(entry.repository, recursive=True, revision=info.sha))
             raise OSError(f"{', '.join(incomplete)} could not be downloaded completely")
+    _verify_download(folder, entry, to_download)
     marker.unlink(missing_ok=True)
     return folder
+
+
+def _verify_download(folder: Path, entry: Weights, downloaded: Collection[str]) -> None:
+    """Verify the checksums of a folder. A wrong file that was just downloaded is removed, so that nothing uses it."""
+    for name, digest in entry.sha256.items():
+        try:
+            verify_checksums(folder, replace(entry, sha256={name: digest}))
+        except MissingWeightsError as mismatch:
+            if name not in downloaded:
+                raise
+            problem = describe_checksum_mismatch(folder / name, digest)
+            (folder / name).resolve().unlink()  # files in the Hub cache are symbolic links
+            (folder / name).unlink(missing_ok=True)
+            raise MissingWeightsError(
+                f"could not fetch {entry.repository}: the downloaded {name} {problem}, and was removed. "
+                f"A proxy or a mirror may have changed it: check the network, or {RETRY_HINT}",
+                entry,
+            ) from mismatch
+
+
+def _fetch_github(entry: Weights, weights_dir: str) -> Path:
+    """Download a small file from a GitHub repository. It gets its final name only after its hash is verified."""
+    (name,) = entry.files
+    folder = Path(weights_dir) / entry.repository if weights_dir else torch_checkpoints()
+    if (folder / name).is_file():
+        verify_checksums(folder, entry)
+        return folder / name
+    url = GITHUB_FILE_URL.format(repository=entry.repository, revision=entry.revision, name=name)
+    with _translate_errors(entry, folder):
+        with urllib.request.urlopen(url, timeout=TIMEOUT_SECONDS) as response:  # noqa: S310 - the scheme is fixed
+            content = response.read(int(entry.size_gb * 1e9))
+        folder.mkdir(parents=True, exist_ok=True)
+        with TemporaryDirectory(dir=folder) as temporary:
+            download = Path(temporary, name)
+            download.write_bytes(content)
+            _verify_download(download.parent, entry, [name])
+            return download.replace(folder / name)
 
 
 def _fetch_torchvision(entry: Weights, weights_dir: str) -> Path:
@@ -147,6 +194,7 @@ def _fetch_torchvision(entry: Weights, weights_dir: str) -> Path:
         with _translate_errors(entry, folder), _socket_timeout():
             folder.mkdir(parents=True, exist_ok=True)
             torch.hub.download_url_to_file(url, str(folder / name), hash_prefix=digest, progress=True)
+    verify_checksums(folder / name, entry)
     return folder / name
 
 
@@ -235,7 +283,7 @@ def _translate_errors(entry: Weights, destination: Path, weights_dir: str = "") 
         yield
     except (json.JSONDecodeError, UnicodeDecodeError) as error:
         raise MissingWeightsError(f"could not fetch {entry.repository}: {UNEXPECTED_RESPONSE}", entry) from error
-    except (HTTPError, OSError, RuntimeError) as error:  # hf_xet, the Hub's storage client, raises RuntimeError
+    except (HTTPError, HTTPException, OSError, RuntimeError) as error:  # the Hub's Xet client raises RuntimeError
         raise _download_error(error, entry, destination, weights_dir) from error
 
 

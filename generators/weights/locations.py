@@ -29,7 +29,7 @@ class MissingWeightsError(Exception):
 
 def required_weights(method: str) -> tuple[Weights, ...]:
     """Return the table entries that a method or metric needs; empty if it needs no pretrained weights."""
-    return tuple(entry for entry in weights_table() if method in entry.methods)
+    return tuple(entry for entry in weights_table() if method in entry.methods and not entry.on_request)
 
 
 def companion_weights(location: str) -> tuple[Weights, ...]:
@@ -73,9 +73,23 @@ def resolve_weights(location: str, weights_dir: str = "", revision: str = "") ->
 def find_weights(entry: Weights, weights_dir: str = "") -> Path | None:
     """Return the local path of an entry's weights, or None if they are missing or incomplete."""
     local = find_in_weights_dir(entry, weights_dir) if weights_dir and not entry.read_by else None
-    if entry.source == "torchvision":
+    if entry.source != "hub":
         return local or _first_complete(entry, [torch_checkpoints()])
-    return local or _first_complete(entry, [hub_snapshot(name, entry.revision) for name in entry.names])
+    return local or _first_complete(entry, _list_snapshots(entry))
+
+
+def _list_snapshots(entry: Weights) -> list[Path]:
+    """Return the folders of the Hub cache that may hold an entry's weights.
+
+    After the entry's revision comes a download of the main branch, if that has the same tensors. Releases that did not
+    pin the revision made such downloads. The cache names a large file by its SHA-256, so nothing has to be read.
+    """
+    snapshots = [hub_snapshot(name, entry.revision) for name in entry.names]
+    main = hub_snapshot(entry.repository, "main")
+    hashes = {name: digest for name, digest in entry.sha256.items() if name.endswith(".safetensors")}
+    if hashes and all((main / name).resolve().name == digest for name, digest in hashes.items()):
+        snapshots.append(main)
+    return snapshots
 
 
 def find_in_weights_dir(entry: Weights, weights_dir: str) -> Path | None:
@@ -85,9 +99,9 @@ def find_in_weights_dir(entry: Weights, weights_dir: str) -> Path | None:
 
 
 def _first_complete(entry: Weights, folders: Sequence[Path]) -> Path | None:
-    """Return the first folder that has all of an entry's files. For torchvision weights, return the file itself."""
+    """Return the first folder that has all of an entry's files. If they are not on the Hub, return the file itself."""
     folder = next((folder for folder in folders if not missing_patterns(folder, entry.files)), None)
-    return folder / entry.files[0] if folder and entry.source == "torchvision" else folder
+    return folder / entry.files[0] if folder and entry.source != "hub" else folder
 
 
 def missing_patterns(folder: Path, patterns: tuple[str, ...]) -> tuple[str, ...]:
@@ -113,19 +127,22 @@ def verify_checksums(path: Path, entry: Weights) -> None:
     """Raise MissingWeightsError if a file in `path`, or `path` itself, does not have its expected SHA-256."""
     for name, expected in entry.sha256.items():
         file = (path if path.is_file() else path / name).resolve()  # files in the Hub cache are symbolic links
-        with file.open("rb") as stream:
-            digest = hashlib.file_digest(stream, "sha256").hexdigest()
-        if not digest.startswith(expected):
-            raise MissingWeightsError(
-                f"{file} has SHA-256 {digest}, not {expected}. It is corrupt or a different file: delete it and "
-                f"download it again",
-                entry,
-            )
+        if mismatch := describe_checksum_mismatch(file, expected):
+            advice = "It is corrupt or a different file: delete it and download it again"
+            raise MissingWeightsError(f"{file} {mismatch}. {advice}", entry)
+
+
+def describe_checksum_mismatch(file: Path, expected: str) -> str:
+    """Return "has SHA-256 X, not Y", or "" if the file's SHA-256 starts with `expected`."""
+    with file.open("rb") as stream:
+        digest = hashlib.file_digest(stream, "sha256").hexdigest()
+    return "" if digest.startswith(expected) else f"has SHA-256 {digest}, not {expected}"
 
 
 def download_instructions(entry: Weights, weights_dir: str = "", *, gated: bool = False) -> str:
     """Return instructions for downloading an entry, including how to accept the license of a gated repository."""
-    command = f"`{fetch_command(entry.methods[:1], weights_dir)}` ({entry.size_gb:g} GB; {entry.licence})"
+    selection = f" --set metrics.{entry.methods[0]}.model=hub:{entry.repository}" if entry.on_request else ""
+    command = f"`{fetch_command(entry.methods[:1], weights_dir)}{selection}` ({entry.size_gb:g} GB; {entry.licence})"
     if not (gated or entry.gated):
         return f"run {command}"
     return (
@@ -203,7 +220,7 @@ def _resolve_hub(name: str, weights_dir: str, explicit_revision: str) -> Path:
         patterns = (subpath,)
     revision = explicit_revision or revision or (entry.revision if entry else "main")
     missing: tuple[str, ...] = ()
-    for folder in _existing_folders(entry.names if entry else (repository,), revision, weights_dir):
+    for folder in _existing_folders(repository, entry, revision, weights_dir):
         missing = () if subpath and (folder / subpath).exists() else missing_patterns(folder, patterns)
         if not missing:
             return folder / subpath
@@ -217,8 +234,12 @@ def _resolve_hub(name: str, weights_dir: str, explicit_revision: str) -> Path:
     raise MissingWeightsError(f"{problem} (revision {revision}) on this machine: {remedy}", entry)
 
 
-def _existing_folders(repositories: Sequence[str], revision: str, weights_dir: str) -> list[Path]:
-    """Return the existing folders of the repositories, first those in `weights_dir` and then those in the Hub cache."""
+def _existing_folders(repository: str, entry: Weights | None, revision: str, weights_dir: str) -> list[Path]:
+    """Return the existing folders of a repository, first those in `weights_dir` and then those in the Hub cache."""
+    repositories = entry.names if entry else (repository,)
     below = [Path(weights_dir) / name for name in repositories] if weights_dir else []
-    cached = [hub_snapshot(name, revision) for name in repositories]
+    if entry is not None and revision == entry.revision:
+        cached = _list_snapshots(entry)
+    else:
+        cached = [hub_snapshot(name, revision) for name in repositories]
     return [folder for folder in (*below, *cached) if folder.is_dir()]

@@ -17,7 +17,8 @@ class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     """One repository of pretrained weights.
 
     Attributes:
-        repository: Hub repository "owner/name", or torchvision's name of the weights if `source` is "torchvision".
+        repository: "owner/name" on the Hub or on GitHub, or torchvision's name of the weights if `source` is
+            "torchvision".
         system: name of the model or component, as in its paper.
         methods: the methods and metrics that need these weights.
         files: required file names or patterns, relative to the repository. A single file satisfies a pattern, so
@@ -28,12 +29,13 @@ class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
         parameters: billions of parameters by pipeline component; empty if they have not been counted.
         revision: branch, tag or commit.
         sha256: SHA-256, or a prefix of it, by file name, where known.
-        source: where the weights are downloaded from.
+        source: where the weights are downloaded from. Entries that are not on the Hub have exactly one file.
         gated: True if the license must be accepted on the model page first.
         renamed_from: the repository's former name. Folders that were downloaded earlier still have it.
         read_by: third-party Python package that loads these weights by itself, in addition to a method's own weights.
             It reads only the Hub cache.
         known_as: the name that selects these weights in metric settings.
+        on_request: True if the weights are an alternative that `fetch` downloads only if `--set` selects it.
     """
 
     repository: str
@@ -47,11 +49,12 @@ class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     parameters: Mapping[str, float] = {}
     revision: str = "main"
     sha256: Mapping[str, str] = {}
-    source: Literal["hub", "torchvision"] = "hub"
+    source: Literal["hub", "torchvision", "github"] = "hub"
     gated: bool = False
     renamed_from: str = ""
     read_by: str = ""
     known_as: str = ""
+    on_request: bool = False
 
     @property
     def names(self) -> tuple[str, ...]:

@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING
 
 from metrics.errors import SettingError, WeightsError
 from metrics.features.hub_models import HUB_PREFIX, find_model_folder, get_display_name, needs_lowercase
-from metrics.runtime.availability import is_openai_clip_missing, is_torch_installed
+from metrics.features.openai_clip import OPENAI_CLIP_CHECKPOINTS, ClipCheckpoint
+from metrics.runtime.availability import is_torch_installed
 from metrics.runtime.weights import fingerprint_files
 
 if TYPE_CHECKING:
@@ -133,14 +134,20 @@ class ClipFeatures(ClipSettings):
         if self._is_transformers_model():
             return clip_network.PretrainedClip(self.model, self.dtype, self.device)
         resize_mode = RESIZE_MODES.get(self.fitted())
-        return clip_network.OpenClip(self.model, self.pretrained, self.weights, self.dtype, self.device, resize_mode)
+        checkpoint = self._default_checkpoint()
+        pretrained = self.pretrained if checkpoint is None else str(checkpoint.require())
+        return clip_network.OpenClip(self.model, pretrained, self.weights, self.dtype, self.device, resize_mode)
 
     def is_unavailable(self) -> bool:
         """Return whether the model needs torch or default weights that this machine does not have."""
         return not is_torch_installed() or self._lacks_default_weights()
 
     def _lacks_default_weights(self) -> bool:
-        return not self.weights and self.pretrained == "openai" and is_openai_clip_missing(self.model)
+        checkpoint = self._default_checkpoint()
+        return checkpoint is not None and checkpoint.is_missing()
+
+    def _default_checkpoint(self) -> ClipCheckpoint | None:
+        return OPENAI_CLIP_CHECKPOINTS.get(self.model) if not self.weights and self.pretrained == "openai" else None
 
     def _is_transformers_model(self) -> bool:
         return self.model.startswith(HUB_PREFIX) or (Path(self.model) / "config.json").is_file()

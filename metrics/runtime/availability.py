@@ -10,22 +10,10 @@ import sys
 from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
-from types import MappingProxyType
 from typing import ClassVar, Protocol, runtime_checkable
 
 OMITTED = "omitted"
 """Key in `Score.parts` that names the optional part of a metric that could not be computed."""
-
-OPENAI_CLIP_REPOSITORIES = MappingProxyType(
-    {
-        "ViT-B-32-quickgelu": "timm/vit_base_patch32_clip_224.openai",
-        "ViT-L-14-quickgelu": "timm/vit_large_patch14_clip_224.openai",
-    }
-)
-"""Hub repositories from which open_clip loads the "openai" weights of the models that the built-in metrics use."""
-
-OPEN_CLIP_FILES = ("open_clip_model.safetensors", "open_clip_pytorch_model.bin")
-"""The names of a checkpoint in such a repository; open_clip accepts either."""
 
 
 @dataclass(frozen=True)
@@ -68,14 +56,3 @@ def find_torch_checkpoints() -> Path:
         return Path(sys.modules["torch"].hub.get_dir()) / "checkpoints"
     home = os.environ.get("TORCH_HOME", Path(os.environ.get("XDG_CACHE_HOME", "~/.cache")) / "torch")
     return Path(os.path.expanduser(home)) / "hub" / "checkpoints"  # noqa: PTH111 - Path.expanduser raises without a home
-
-
-def is_openai_clip_missing(model: str) -> bool:
-    """Return whether OpenAI's weights for a model are known to be neither in the hub cache nor downloadable."""
-    from huggingface_hub import constants
-
-    repository = OPENAI_CLIP_REPOSITORIES.get(model)
-    if repository is None or not constants.HF_HUB_OFFLINE:
-        return False
-    snapshots = Path(constants.HF_HUB_CACHE) / f"models--{repository.replace('/', '--')}" / "snapshots"
-    return not any(path.is_file() for name in OPEN_CLIP_FILES for path in snapshots.glob(f"*/{name}"))

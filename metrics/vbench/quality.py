@@ -24,8 +24,11 @@ from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, V
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.features.networks import MusiqScores
 from metrics.per_frame import SeriesMean
+from metrics.runtime.availability import find_torch_checkpoints
 
 __all__ = ["AestheticQuality", "ImagingQuality"]
+
+AESTHETIC_HEAD_FILE = "sa_0_4_vit_l_14_linear.pth"
 
 
 @metric(
@@ -78,7 +81,7 @@ class AestheticQuality(ClipSettings, SeriesMean, FeatureReader):
     Series: `score`, one value per frame, about 0..10.
 
     Attributes:
-        head: the file `sa_0_4_vit_l_14_linear.pth` of LAION-AI/aesthetic-predictor (4 kB, MIT), or one like it.
+        head: the weights of the linear head. If empty, the published head that `fetch vbench` downloads.
 
     Source: VBench 45e79ec, `vbench/aesthetic_quality.py:42-75`.
     """
@@ -99,12 +102,13 @@ class AestheticQuality(ClipSettings, SeriesMean, FeatureReader):
         """The head's weights [D] and its bias."""
         from metrics.runtime.weights import read_tensors
 
-        if not Path(self.head).is_file():
+        file = Path(self.head or find_torch_checkpoints() / AESTHETIC_HEAD_FILE)
+        if not file.is_file():
             raise WeightsError(
-                f'no aesthetic head at "{self.head}": get sa_0_4_vit_l_14_linear.pth (4 kB) from '
-                "LAION-AI/aesthetic-predictor and pass it with --set metrics.aesthetic_quality.head=FILE"
+                f'no aesthetic head at "{file}": run `python -m bench fetch aesthetic_quality`, or set `head` to the '
+                f"path of {AESTHETIC_HEAD_FILE} from LAION-AI/aesthetic-predictor"
             )
-        tensors = read_tensors(Path(self.head))
+        tensors = read_tensors(file)
         return tensors["weight"].numpy().reshape(-1), float(tensors["bias"])
 
     def open(self, feature: Feature, prompt: str) -> FeaturePass:

@@ -10,14 +10,14 @@ from bench.config.degradation_default import marker_path
 from bench.errors import ConfigError
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
-from generators.weights import required_weights
+from generators.weights import find_entry, find_weights
 from metrics.stability.variants import DINOV2, PIXELS, SIGLIP, TEXTURE
-from tests.support.hub import Hub, use_hub
+from tests.support.hub import Hub, accept_mock_files, use_hub
 from tests.support.tiny_grid import call
 
 STABILITY = ["degradation", "stagnation", "stable_time"]
 SERIAL = {"executor": "serial", "cache": False}
-WEIGHTS = required_weights("degradation")
+WEIGHTS = [find_entry(DINOV2), find_entry(SIGLIP)]
 
 
 def make_frames(seed=0):
@@ -41,6 +41,7 @@ def _hub_with_fake_models(tmp_path, monkeypatch):
 
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.setattr("metrics.stability.embeddings.load_encoder", lambda model, device: encode)
+    accept_mock_files(monkeypatch)
     config = {entry.repository: f'{{"name": "{entry.repository}"}}'.encode() for entry in WEIGHTS}
     repositories = {entry.repository: dict.fromkeys(entry.files, config[entry.repository]) for entry in WEIGHTS}
     with use_hub(Hub(repositories), tmp_path / "hub"):
@@ -70,6 +71,11 @@ def test_only_fetch_makes_dinov2_the_default_and_only_of_score(tmp_path, score_i
     means = Monitor(tmp_path / "training", metrics=STABILITY).log(1, make_frames())
     assert set(means) == set(STABILITY)
     assert variants_in(tmp_path / "training") == {TEXTURE}
+
+
+def test_siglip_is_downloaded_only_on_request():
+    assert call("fetch", "degradation", "stable_time") == 0
+    assert [find_weights(entry) is not None for entry in WEIGHTS] == [True, False]
 
 
 def test_siglip_stays_the_default_of_users_who_fetched_it(score_into):

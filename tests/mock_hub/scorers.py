@@ -90,6 +90,9 @@ METRIC_REPOSITORIES: Mapping[str, Callable[[], Files]] = {
     "chaofengc/IQA-PyTorch-Weights": lambda: {
         "musiq_spaq_ckpt-358bb6af.pth": pickle_bytes(randomize(SmallMusiq()).state_dict()),
     },
+    "LAION-AI/aesthetic-predictor": lambda: {
+        "sa_0_4_vit_l_14_linear.pth": pickle_bytes(randomize(nn.Linear(768, 1)).state_dict()),
+    },
     "lalala125/AMT": lambda: {"amt-s.pth": pickle_bytes({"state_dict": randomize(AmtS()).state_dict()})},
     "OpenGVLab/VBench_Used_Models": lambda: {
         "ViClip-InternVid-10M-FLT.pth": pickle_bytes({"model": randomize(viclip.ViClip(SmallSizes())).state_dict()})

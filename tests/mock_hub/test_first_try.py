@@ -13,7 +13,6 @@ from pathlib import Path
 import diffusers
 import numpy as np
 import pytest
-import torch
 from click.testing import CliRunner
 from huggingface_hub import constants, snapshot_download
 from transformers import AutoTokenizer
@@ -31,7 +30,7 @@ from tests.mock_hub.pipelines import checker_files, load_layouts, pipeline_files
 from tests.mock_hub.scorers import METRIC_REPOSITORIES, patch_small_metric_models
 from tests.mock_hub.table1 import REPOSITORIES, Files, patch_toy_sizes, table1_files
 from tests.support import tiny_modern
-from tests.support.hub import Hub, use_hub
+from tests.support.hub import Hub, accept_mock_files, use_hub
 from tests.support.synthetic_scenes import make_pan
 
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
@@ -102,9 +101,7 @@ def hub(mock_repositories: LazyRepositories, tmp_path: Path) -> Iterator[Hub]:
         patch = stack.enter_context(pytest.MonkeyPatch.context())
         patch_toy_sizes(patch)
         patch_small_metric_models(patch)
-        patch.setattr(
-            "generators.weights.download.verify_checksums", lambda path, entry: None
-        )  # the mock files have different hashes
+        accept_mock_files(patch)
         patch.setattr("baselines.adapters.diffusers_pipeline.method.move_to_device", tiny_modern.offload)
         (tmp_path / "cosmos_guardrail.py").touch()
         patch.syspath_prepend(tmp_path)
@@ -163,11 +160,10 @@ def test_metric_scores_a_video_with_fetched_weights(
     write_clip(tmp_path / "reference" / "video.mp4", (noise // 2).astype(np.uint8), 8)
     reference_option = ["--reference", str(tmp_path / "reference")] if name in FIDELITY else []
     (tmp_path / "texts.jsonl").write_text('{"prompt": "a red ball", "style": "Van Gogh style"}\n')
-    torch.save(torch.nn.Linear(768, 1).state_dict(), tmp_path / "head.pth")  # this file is not on the Hub
     bench(
         "score", str(tmp_path / "video.mp4"), "--prompts", str(tmp_path / "texts.jsonl"), "--metrics", name,
         "--profile", SMALL_PROFILE, "--out", str(tmp_path / "run"), "--chunk", "8", "--no-cache",
-        "--set", f"metrics.aesthetic_quality.head={tmp_path / 'head.pth'}", *reference_option,
+        *reference_option,
     )  # fmt: skip
     (record,) = (r for r in Store(str(tmp_path / "run")).records() if Path(r.source) == tmp_path / "video.mp4")
     assert record.scores

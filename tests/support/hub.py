@@ -86,8 +86,15 @@ def use_hub(hub: Hub, home: Path) -> Iterator[Hub]:
         )
         patch.setattr(constants, "HF_HUB_OFFLINE", False)
         patch.setattr(constants, "HF_HUB_DISABLE_XET", not hub.blocks)
+        github_url = hub.address + "/{repository}/resolve/{revision}/{name}"
+        patch.setattr("generators.weights.download.GITHUB_FILE_URL", github_url)
         patch.setattr(torch.hub, "get_dir", lambda: str(home / "torch" / "hub"))
         yield hub
+
+
+def accept_mock_files(patch: pytest.MonkeyPatch) -> None:
+    """Let `fetch` accept mock files, which do not have the hashes of the real ones."""
+    patch.setattr("generators.weights.download.verify_checksums", lambda path, entry: None)
 
 
 @contextmanager

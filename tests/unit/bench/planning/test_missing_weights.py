@@ -81,7 +81,11 @@ def test_a_wrong_path_is_an_error_and_not_an_omission(metric):
     [
         ("stillness", "torch/checkpoints/raft_large_C_T_SKHT_V2-ff5fadd5.pth"),
         ("stillness", "weights/torchvision/raft_large_C_T_SKHT_V2-ff5fadd5.pth"),
-        ("seams", "hub/models--timm--vit_base_patch32_clip_224.openai/snapshots/0a/open_clip_model.safetensors"),
+        (
+            "seams",
+            "hub/models--timm--vit_base_patch32_clip_224.openai/snapshots/a6f597a30f7b82c51704746581f9a4e41421e878/"
+            "open_clip_model.safetensors",
+        ),
     ],
 )
 def test_an_incomplete_score_is_recomputed_only_once_the_weights_are_there(tmp_path, metric, file):
@@ -143,13 +147,6 @@ def test_dis_without_torch_equals_dis_with_torch(size):
 def test_raft_checkpoints_are_those_of_torchvision(network):
     official = get_torchvision_weights(network)
     assert (RELEASES[network].url, RELEASES[network].megabytes) == (official.url, round(official.meta["_file_size"], 1))
-
-
-def test_clip_repositories_are_those_of_open_clip():
-    import open_clip
-
-    for model, repository in availability.OPENAI_CLIP_REPOSITORIES.items():
-        assert open_clip.get_pretrained_cfg(model, "openai")["hf_hub"] == f"{repository}/"
 
 
 @pytest.mark.parametrize("variables", [{}, {"XDG_CACHE_HOME": "/x"}, {"XDG_CACHE_HOME": "/x", "TORCH_HOME": "~/t"}])
