@@ -6,7 +6,7 @@ a handler. `logging.getLogger("bench").setLevel(logging.ERROR)` mutes them.
 Example:
     >>> from bench import load, report, run, score
     >>> scores = run(methods="still,pan", prompts=2, frames=32, out="results/first")        # doctest: +SKIP
-    >>> scores.groupby(["metric", "title"]).value.mean()                                    # doctest: +SKIP
+    >>> scores.summarize()                                                                  # doctest: +SKIP
 """
 
 # ruff: noqa: E402

@@ -269,6 +269,7 @@ def report(
     all_videos: bool = False,
     plugins: Sequence[str | Path] = (),
     frames: int | None = None,
+    seconds: float | None = None,
     title: str = "",
     highlight: str = "",
     filmstrip: str = "",
@@ -290,7 +291,9 @@ def report(
         xlsx: Whether to also write the main tables as a workbook.
         all_videos: Whether to show every video, instead of at most 24 per model.
         plugins: The plugin files that define the runs' metrics. Defaults to files that you have loaded before.
-        frames: Compare only this many frames from the start, using the stored series.
+        frames: Compare only this many frames from the start, using the stored series. If the frame rates differ,
+            every video keeps the duration that these frames have at the highest rate.
+        seconds: Compare only this many seconds from the start, instead of a number of frames.
         title: The heading of the page. Defaults to the name of the results folder.
         highlight: A model to emphasize in the PDF figures.
         filmstrip: The prompt to show in `filmstrip.pdf`: its id, some of its words, or a video's file name.
@@ -314,6 +317,7 @@ def report(
         xlsx=xlsx,
         all_videos=all_videos,
         frames=frames,
+        seconds=seconds,
         title=title,
         highlight=highlight,
         filmstrip=filmstrip,

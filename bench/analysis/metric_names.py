@@ -23,6 +23,16 @@ GUARD_METRICS = frozenset(metrics_with_trait("guard"))
 """Metrics that only expose a failure. A video that dissolves into noise scores perfectly, so no winner is named."""
 
 
+DURATION_METRICS = frozenset(
+    {*STABILITY_METRICS, *metrics_with_trait("compares_with_start"), "collapse", "repetition"}
+    | {"scuts", "tcuts", "unrequested_scuts", "unrequested_tcuts", "breaks"}
+) - {STABLE_TIME}
+"""Metrics that measure a change over time or count events, so that a longer video has more time to score badly.
+
+Stable time is not among them, because its paired test covers only the duration that two videos share.
+"""
+
+
 def is_stable_time(column: MetricInfo) -> bool:
     """Return whether a column is the built-in stable time."""
     return column.name == STABLE_TIME and not is_from_plugin_file(column)

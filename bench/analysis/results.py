@@ -20,7 +20,7 @@ import pandas as pd
 from bench.analysis.broken import fail_if_broken
 from bench.analysis.dataframes.breaks import build_breaks_table
 from bench.analysis.dataframes.scores import build_scores_table
-from bench.analysis.dataframes.summary import summarize_scores
+from bench.analysis.dataframes.summary import build_summary_table
 from bench.analysis.dataframes.videos import build_videos_table
 from bench.analysis.records.seeds import use_name_as_prompt, with_paired_seeds
 from bench.analysis.records.sources import Sources
@@ -73,7 +73,7 @@ class Results:
     @cached_property
     def summary(self) -> pd.DataFrame:
         """One row per method, metric, reading and window."""
-        return summarize_scores(self.scores, self.info.metrics)
+        return build_summary_table(self.scores, self.records, self.info.metrics)
 
     @cached_property
     def breaks(self) -> pd.DataFrame:

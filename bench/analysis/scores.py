@@ -3,14 +3,16 @@
 Example:
     >>> from bench import load
     >>> scores = load("results/table1")  # doctest: +SKIP
-    >>> scores.groupby(["metric", "title"]).value.mean()  # doctest: +SKIP
+    >>> scores.summarize()  # doctest: +SKIP
     >>> scores.select_models("streaming_t2v").over_time("mawe")  # doctest: +SKIP
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import astuple, replace
 from functools import lru_cache
+from itertools import compress
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
@@ -21,8 +23,12 @@ from bench._system.garbage_collection import gc_disabled
 from bench.analysis.broken import fail_if_broken
 from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.curves import plot_model_curves, tabulate_curves
+from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries, is_lower_bound
 from bench.analysis.dataframes.videos import EXTRA_PREFIX, build_videos_table, seed_type
 from bench.analysis.records.sources import Sources, gather
+from bench.analysis.results import Results
+from bench.analysis.stats.intervals import NO_SUMMARY
+from bench.analysis.temporal.windows import VIDEO
 from bench.config.environment import use_our_packages
 from bench.config.training_steps import parse_step_name
 from bench.errors import ConfigError
@@ -73,8 +79,8 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         step: The training step. Present only if the models are checkpoints of a training run.
     """
 
-    _metadata: ClassVar[list[str]] = ["_stores"]
-    """Attributes that pandas copies to slices. Holding the stores keeps their temporary local copies alive."""
+    _metadata: ClassVar[list[str]] = ["_stores", "_methods"]
+    """The arguments of `gather`, which pandas copies to slices. The stores keep their local copies alive."""
 
     @property
     def _constructor(self) -> type[Scores]:
@@ -122,6 +128,25 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         """Plot each model's mean of `over_time(metric)` on a Matplotlib axis, by default in a new figure."""
         return plot_model_curves(self._select_metric(metric), getattr(self, "_stores", ()), ax)
 
+    @use_our_packages()
+    def summarize(self) -> pd.DataFrame:
+        """Return each model's summary of the videos and metrics in this table, as `score` and `report` compute it.
+
+        Unlike a plain mean of `value`, it penalizes broken videos, averages PSNR as a mean squared error, and takes the
+        mean stable time from the survival curve. The scores are read from the results folders again.
+
+        Returns:
+            A DataFrame with the columns method, title, metric, mean, median, std, low and high (the 95 % confidence
+                interval), n, undefined, and lower_bound (true if some videos end before they degrade).
+
+        Raises:
+            BenchError: The table does not come from one call of `load`, or a results folder has become unreadable.
+        """
+        stores = getattr(self, "_stores", ())
+        if not stores:
+            raise ConfigError("this table does not know its results folders. Pass all folders to one call of `load`")
+        return _summarize_rows(self, gather(stores, getattr(self, "_methods", "")))
+
     def select_models(self, *names: str) -> Scores:
         """Return the rows of some models, each given as you named it ("Self-Forcing"), by title or by `method`.
 
@@ -143,6 +168,24 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         return selected
 
 
+def _summarize_rows(rows: pd.DataFrame, sources: Sources) -> pd.DataFrame:
+    """Return the table of `Scores.summarize` for some rows of the tidy table of `sources`."""
+    is_selected = build_videos_table(sources)["record"].isin(rows["record"])
+    metric_names = set(rows["metric"])
+    metrics = tuple(metric for metric in sources.info.metrics if metric.name in metric_names)
+    records = tuple(compress(sources.records, is_selected))
+    results = Results(replace(sources, info=replace(sources.info, metrics=metrics), records=records))
+    summaries = index_summaries(results.summary, [VIDEO])
+    lines = []
+    for method, title in {record.method: record.title for record in records}.items():
+        for metric in metrics:
+            summary = summaries.get((metric.name, method, 0), NO_SUMMARY)
+            lower_bound = is_lower_bound(metric, results.finished(method))
+            lines.append((method, title, metric.name, *astuple(summary), lower_bound))
+    table = pd.DataFrame(lines, columns=["method", "title", "metric", *STATISTIC_COLUMNS, "lower_bound"])
+    return table.astype(dict.fromkeys(("mean", "median", "std", "low", "high"), "float64"))
+
+
 def load_scores(folders: Sequence[str | Path], methods: str = "") -> Scores:
     """Load the scores of one or more runs, for the same videos that their report shows.
 
@@ -154,7 +197,11 @@ def load_scores(folders: Sequence[str | Path], methods: str = "") -> Scores:
         ConfigError: A model is not in any of the runs.
         StoreError: A folder contains no run, or a bundle is corrupt.
     """
-    return build_tidy_scores(gather([open_records(str(folder)) for folder in folders], methods))
+    stores = tuple(open_records(str(folder)) for folder in folders)
+    table = build_tidy_scores(gather(stores, methods))
+    table._stores = stores
+    table._methods = methods
+    return table
 
 
 @gc_disabled()

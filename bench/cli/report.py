@@ -56,6 +56,12 @@ from bench.cli.options import (
     metavar="N",
     help="Compare only the first N frames of each video. The scores come from the stored series.",
 )
+@click.option(
+    "--seconds",
+    type=click.FloatRange(min=0, min_open=True),
+    metavar="S",
+    help="Compare only the first S seconds of each video. Use this instead of --frames if the frame rates differ.",
+)
 @click.option("--all-videos", is_flag=True, help="Show every video, instead of at most 24 per model.")
 @click.option("--title", default="", help="The heading of the page. Default: the name of the results folder.")
 @click.option("--highlight", default="", metavar="MODEL", help="A model to emphasize in the PDF figures.")

@@ -13,9 +13,7 @@ import msgspec
 
 from bench._system.console import log_message
 from bench.analysis.broken import describe_broken_videos
-from bench.analysis.dataframes.scores import build_scores_table
-from bench.analysis.stats.intervals import mean_defined
-from bench.analysis.temporal.windows import VIDEO
+from bench.analysis.dataframes.summary import summarize_records
 from bench.config.environment import stay_offline
 from bench.config.training_steps import format_step_name
 from bench.errors import BenchError
@@ -97,9 +95,8 @@ def _score(request: Request, videos: Sequence[VideoEntry], *, explain: bool = Fa
         log_message("\n".join(summary.remarks()))
     records = [record for cell in work.grid.cells if (record := work.store.find_without_series(cell)) is not None]
     metrics = [metric for metric in work.store.info().metrics if metric.name in work.grid.metrics]
-    scores, _ = build_scores_table(records, metrics, {}, lambda record: 0)  # A broken video improves no mean.
-    values = scores[scores["reading"] == VIDEO]
-    means = {name: mean_defined(values["value"][values["metric"] == name].tolist()) for name in work.grid.metrics}
+    step_means = {name: summary.mean for (name, _), summary in summarize_records(records, metrics).items()}
+    means = {name: step_means.get(name) for name in work.grid.metrics}
     if num_broken := sum(bool(record.broken) for record in records):
         means["broken"] = num_broken / len(records)
         if explain:

@@ -10,6 +10,7 @@ import pytest
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report, select_frames
 from bench.config.catalog import find_plugins
 from bench.errors import ConfigError
+from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import StoredScore
 from metrics.api import MetricInfo
 from tests.report.stable_runs import stability_run, stability_scores
@@ -19,8 +20,8 @@ FPS, LENGTH, KEPT = 8.0, 96, 64
 EXACT = ("scuts", "stillness", "exposure", "flickering", "mawe", "stable_time")
 
 
-def report_on(info, records, frames):
-    options = ReportOptions(frames=frames)
+def report_on(info, records, frames=None, seconds=None):
+    options = ReportOptions(frames=frames, seconds=seconds)
     return build_full_report(select_frames(make_sources(info, records), options), options)
 
 
@@ -113,3 +114,54 @@ def test_a_limit_beyond_every_video_changes_nothing():
 def test_invalid_options_are_rejected(options):
     with pytest.raises(ConfigError, match="--frames"):
         select_frames(make_sources(*mixed_lengths()), options)
+
+
+def equal_videos_at(*shapes):
+    """Return a run with a model for each (frames, frame rate), all of whose videos degrade after 9 s."""
+    videos = {
+        f"model{index}": [stability_scores(9.0 if frames / fps > 9 else None, num_frames=frames, fps=fps)] * 8
+        for index, (frames, fps) in enumerate(shapes)
+    }
+    info, records = stability_run(videos)
+    by_method = dict(zip(videos, shapes, strict=True))
+    return info, [replace(r, num_frames=by_method[r.method][0], fps=by_method[r.method][1]) for r in records]
+
+
+@pytest.mark.parametrize("length", [{"frames": 192}, {"seconds": 8}])
+def test_videos_of_different_frame_rates_keep_the_same_duration(length):
+    report = report_on(*equal_videos_at((192, 16.0), (288, 24.0)), **length)
+    assert {record.num_frames for record in report.results.records} == {128, 192}
+    assert report.headline == ("Both models hold up for all 8 s.",)
+    assert not report.caveats
+    assert any("their first 8 s" in note for note in report.notes)
+
+
+def test_equal_frames_of_different_durations_are_not_compared_on_metrics_that_depend_on_time():
+    report = report_on(*equal_videos_at((192, 16.0), (192, 24.0)))
+    assert {*report.comparisons["metric"]} == {"stable_time"}
+    assert not report.comparisons["difference"].any()
+    assert report.caveats[0].endswith("pass --seconds 8 to `report` to compare equal durations.")
+
+
+def test_the_suggested_seconds_make_different_lengths_and_rates_comparable():
+    run = equal_videos_at((81, 16.0), (241, 24.0))
+    assert "pass --seconds 5.06 to `report`" in report_on(*run).caveats[0]
+    assert all(row.ranked and row.is_comparable("degradation") for row in report_on(*run, seconds=5.06).rows)
+
+
+def test_nearly_equal_frame_rates_keep_equally_many_frames():
+    report = report_on(*equal_videos_at((2000, 29.97), (2000, 30.0)), seconds=60)
+    assert {record.num_frames for record in report.results.records} == {1798}
+
+
+@pytest.mark.parametrize("length", [{"seconds": 0.1}, {"seconds": float("nan")}, {"seconds": 4, "frames": 8}])
+def test_invalid_durations_are_rejected(length):
+    with pytest.raises(ConfigError, match="--seconds"):
+        report_on(*mixed_lengths(), **length)
+
+
+def test_seconds_need_a_frame_rate():
+    info, records = mixed_lengths()
+    records[0] = replace(records[0], flags=(ASSUMED_RATE_FLAG,))
+    with pytest.raises(ConfigError, match="videos of Late state no frame rate"):
+        report_on(info, records, seconds=4)

@@ -14,11 +14,13 @@ import pandas as pd
 
 from bench._compat.drift_rules import is_legacy_record
 from bench.analysis.metric_names import STILLNESS
-from bench.analysis.temporal.breaks import CUT_DETECTORS, DRIFTS, Break, find_breaks
+from bench.analysis.temporal.breaks import CUT_DETECTORS, DRIFTS, Break, find_breaks, to_breaks
+from bench.analysis.temporal.onset_breaks import find_stagnation
 from bench.analysis.temporal.switches import Switches
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.content import KINDS as BROKEN_KINDS
+from metrics.stability import STAGNATION
 
 FIELDS = [field.name for field in fields(Break) if field.name != "label"]
 """The columns that describe a break in `breaks.csv`. The newer column `label` comes last in that file."""
@@ -49,6 +51,10 @@ def _breaks_after_first_chunk(record: Record, shared: int) -> list[Break]:
         label = f"broken ({BROKEN_KINDS[record.broken]})"
         return [Break(0, 0.0 if fps else None, "broken", 1.0, "content", 1.0, "video", label)]
     found = find_breaks(record.scores, fps, record.seams, Switches.of(record), legacy=is_legacy_record(record))
+    if not any(event.kind == "stagnation" for event in found):
+        # The report also counts videos as stagnating that are static from the start, or that end in a freeze.
+        found += to_breaks([*find_stagnation(record.scores.get(STAGNATION), from_start=True)], fps)
+        found.sort(key=lambda event: (-event.certainty, event.frame))
     breaks = [
         event if event.frame >= shared else replace(event, frame=shared, seconds=shared / fps if fps else None)
         for event in found

@@ -2,13 +2,15 @@
 
 A reading is a kind of window, such as the whole video or sliding windows. See `bench.analysis.temporal.windows`.
 
-Every table and curve of a report is a selection of its rows. The columns are `KEY_COLUMNS`, as in the `scores`
-DataFrame, followed by the fields of `bench.analysis.stats.intervals.Summary` (NaN where undefined).
+Every mean of a model that `score`, `Monitor`, `load` or a report prints is one of its rows. The columns are
+`KEY_COLUMNS`, as in the `scores` DataFrame, followed by the fields of `bench.analysis.stats.intervals.Summary`
+(NaN where undefined).
 """
 
 from __future__ import annotations
 
 import dataclasses
+import math
 from collections.abc import Collection, Mapping, Sequence
 from itertools import product
 from typing import Any, NamedTuple
@@ -17,9 +19,15 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
+from bench.analysis.broken import fail_if_broken
+from bench.analysis.dataframes.scores import build_scores_table
+from bench.analysis.metric_names import is_stable_time
 from bench.analysis.stats.intervals import DECIBELS, Array, Summary, summarize_decibels, summarize_rows
-from bench.analysis.temporal.windows import DIFFERENCES, READINGS, column_name
+from bench.analysis.temporal.stability import StabilityStatistics, read_model_stability
+from bench.analysis.temporal.windows import DIFFERENCES, READINGS, VIDEO, column_name
+from bench.store.records import Record
 from metrics.api import MetricInfo
+from metrics.stability import STABLE_TIME
 
 KEY_COLUMNS = ["metric", "method", "reading", "window", "start", "stop"]
 """The columns that identify a row."""
@@ -31,8 +39,58 @@ WITHOUT_INTERVALS = ("sliding", "second")
 """Kinds of window (readings) with so many windows that their confidence intervals would dominate the run time."""
 
 
+def build_summary_table(
+    scores: pd.DataFrame, records: Sequence[Record], metrics: Sequence[MetricInfo], *, intervals: bool = True
+) -> pd.DataFrame:
+    """Return the `summary` DataFrame: the result of `summarize_scores`, with stable times from the survival curves.
+
+    `records` are the videos of `scores`, after `fail_if_broken`.
+    """
+    summary = summarize_scores(scores, metrics, intervals=intervals)
+    if not any(map(is_stable_time, metrics)):
+        return summary
+    stable_times = summary[(summary["metric"] == STABLE_TIME) & (summary["reading"] == VIDEO)]
+    for row, method, count in stable_times[["method", "n"]].itertuples():
+        model = read_model_stability(record for record in records if record.method == method)
+        if model is None:
+            continue
+        plain_mean = summary.at[row, "mean"]
+        has_every_video = count == len(model.videos)
+        for name, value in _correct_stable_time(model, plain_mean if has_every_video else None).items():
+            summary.at[row, name] = math.nan if value is None else value
+    return summary
+
+
+def _correct_stable_time(model: StabilityStatistics, plain_mean: float | None) -> dict[str, float | None]:
+    """Return the statistics of a model's stable time that its survival curve changes. No `plain_mean` keeps the mean.
+
+    A plain mean would count the end of a short video as a failure, and would favor prompts with many seeds.
+    """
+    mean = model.restricted_mean
+    if plain_mean is not None and not math.isclose(plain_mean, mean.seconds):
+        low, high = mean.interval
+        return {"mean": mean.seconds, "median": model.median_seconds, "low": low, "high": high}
+    if model.is_censored or model.median_seconds is None:  # The plain median may be the length of a video.
+        return {"median": model.median_seconds}
+    return {}
+
+
+def summarize_records(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> dict[tuple[str, str], Summary]:
+    """Return each model's summary of whole videos by (metric, method), as in a report, but without most intervals."""
+    records = [fail_if_broken(record) for record in records]
+    scores, _ = build_scores_table(records, metrics, {}, lambda record: 0)
+    summaries = index_summaries(build_summary_table(scores, records, metrics, intervals=False), [VIDEO])
+    return {(metric, method): summary for (metric, method, _), summary in summaries.items()}
+
+
+def is_lower_bound(metric: MetricInfo, records: Sequence[Record]) -> bool:
+    """Return whether the mean of one model's videos is only a lower bound, because some end before they degrade."""
+    model = read_model_stability(records) if is_stable_time(metric) else None
+    return model is not None and model.is_censored
+
+
 def summarize_scores(scores: pd.DataFrame, metrics: Sequence[MetricInfo], *, intervals: bool = True) -> pd.DataFrame:
-    """Return one row per metric, model, reading and window.
+    """Return the plain statistics over videos, with one row per metric, model, reading and window.
 
     The column `undefined` also counts videos that end before the window.
 

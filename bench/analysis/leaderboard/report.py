@@ -12,6 +12,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path, PurePath
+from typing import Any
 
 import pandas as pd
 
@@ -26,8 +27,8 @@ from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.columns import table_columns
 from bench.analysis.ranking.marks import mark_best, sort_rows
 from bench.analysis.ranking.rows import BLOCKS, TableRow, ranked_methods, table_rows
-from bench.analysis.ranking.stability import ModelStability, summarize_stability, with_survival_mean
-from bench.analysis.records.first_frames import keep_first_frames
+from bench.analysis.ranking.stability import ModelStability, summarize_stability
+from bench.analysis.records.first_frames import keep_first_frames, keep_first_seconds
 from bench.analysis.records.selection import select_metrics
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
@@ -73,6 +74,7 @@ class ReportOptions:
     highlight: str = ""
     filmstrip: str = ""
     frames: int | None = None
+    seconds: float | None = None
 
 
 @dataclass(frozen=True, eq=False)
@@ -232,7 +234,7 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
         ConfigError: `sort` is not a column of the table, or the run has no values for `reading`.
     """
     columns = table_columns(results, reading)
-    rows = [with_survival_mean(row, columns, results) for row in table_rows(results, columns)]
+    rows = table_rows(results, columns)
     if sort:
         named = {column_metric(column.name): column for column in columns}
         if column_metric(sort) not in named:
@@ -301,16 +303,25 @@ def _as_notes(sentences: Sequence[str]) -> tuple[Note, ...]:
 
 
 def select_frames(sources: Sources, options: ReportOptions) -> Sources:
-    """Apply `--frames`. All files of a report are then written from the returned sources."""
-    if options.frames is None:
-        return sources
+    """Apply `--frames` or `--seconds`. All files of a report are then written from the returned sources."""
+    if options.frames is not None and options.seconds is not None:
+        raise ConfigError("--frames and --seconds both set the length of the videos. Use only one of them.")
+    if options.frames is not None:
+        return keep_first_frames(sources, options.frames, _prepare_shortening(sources, options, "--frames"))
+    if options.seconds is not None:
+        return keep_first_seconds(sources, options.seconds, _prepare_shortening(sources, options, "--seconds"))
+    return sources
+
+
+def _prepare_shortening(sources: Sources, options: ReportOptions, option: str) -> dict[str, type[Any]]:
+    """Check that `option` suits the other options, and return the metric classes that can read the stored series."""
     if options.bundle is not None:
         raise ConfigError(
-            "--frames cannot be combined with --bundle, which stores the scores of whole videos. "
-            "Write the bundle without --frames; `report BUNDLE --frames N` then gives this report."
+            f"{option} cannot be combined with --bundle, which stores the scores of whole videos. "
+            f"Write the bundle without {option}; `report BUNDLE {option} N` then gives this report."
         )
     catalog, _ = _load_catalog(sources.info, options.plugins)
-    return keep_first_frames(sources, options.frames, {name: plugin.cls for name, plugin in catalog.metrics.items()})
+    return {name: plugin.cls for name, plugin in catalog.metrics.items()}
 
 
 def build_full_report(sources: Sources, options: ReportOptions) -> Report:

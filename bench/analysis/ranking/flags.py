@@ -21,7 +21,8 @@ from typing import Any
 import numpy as np
 
 from bench._system.console import join_words
-from bench.analysis.metric_names import EXPOSURE, PROMPT_TRUNCATED_KEY, STILLNESS
+from bench.analysis.metric_names import DURATION_METRICS, EXPOSURE, PROMPT_TRUNCATED_KEY, STILLNESS
+from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_reading
 from bench.config.settings import COLOR_CONVERSION, UNRECORDED_VERSIONS, get_color_conversion
 from bench.planning.common_format import nearly_equal
 from bench.store.external_videos import ASSUMED_RATE_FLAG, stated_rate, truncation_flag
@@ -87,16 +88,31 @@ def _is_same_length(first: tuple[int, float], second: tuple[int, float]) -> bool
     """
     frames, rate = first
     other_frames, other_rate = second
-    if frames == other_frames or not rate or not other_rate or nearly_equal(rate, other_rate):
+    if frames == other_frames:
+        return True
+    return bool(rate and other_rate) and _is_same_duration(first, second)
+
+
+def _is_same_duration(first: tuple[int, float], second: tuple[int, float]) -> bool:
+    """Return whether two videos, each given as (number of frames, known frame rate), last equally long to one frame."""
+    frames, rate = first
+    other_frames, other_rate = second
+    if nearly_equal(rate, other_rate):
         return frames == other_frames
     seconds = frames / rate
     other_seconds = other_frames / other_rate
     return nearly_equal(seconds, other_seconds) or abs(seconds - other_seconds) <= 1 / min(rate, other_rate)
 
 
+def _get_duration(record: Record) -> tuple[int, float] | None:
+    rate = stated_rate(record)
+    return (record.num_frames, rate) if rate else None
+
+
 VIDEO_PROPERTIES: Mapping[str, tuple[Callable[[Record], Any], Callable[[Any, Any], bool]]] = {
     "start": (lambda record: record.start or None, eq),
     "length": (lambda record: (record.num_frames, stated_rate(record)), _is_same_length),
+    "duration": (_get_duration, _is_same_duration),
     "size": (lambda record: (record.height, record.width), eq),
     "rate": (lambda record: stated_rate(record) or None, nearly_equal),
     "coding": (lambda record: record.lossy if record.source else bool(record.lossy), eq),
@@ -149,6 +165,11 @@ def depends_on_rate(records: Sequence[Record], metric: str) -> bool:
     # A metric with the setting `flow` compares adjacent frames even if its optical flow is turned off.
     settings = (record.scores[metric].settings for record in records if metric in record.scores)
     return metric in ADJACENT_FRAME_METRICS or any(FLOW in entry for entry in settings)
+
+
+def depends_on_duration(column: str) -> bool:
+    """Return whether a column can be compared only between videos that last equally long."""
+    return column_metric(column) in DURATION_METRICS or column_reading(column) in DIFFERENCES
 
 
 def settings_label(score: StoredScore) -> str:
@@ -304,7 +325,10 @@ MISMATCH_FLAGS: Mapping[str, FlagKind] = {
     "rate": FlagKind.OTHER_FRAME_RATE,
     "coding": FlagKind.OTHER_COMPRESSION,
 }
-"""The flag of a model whose videos differ from most others, by key of `VIDEO_PROPERTIES`."""
+"""The flag of a model whose videos differ from most others, by key of `VIDEO_PROPERTIES`.
+
+Another duration has no flag of its own, because it comes with another length or another frame rate.
+"""
 
 DETAILS: Mapping[FlagKind, Callable[[Record], object]] = {
     FlagKind.CONVERTED: lambda record: record.wanted or "",
@@ -336,7 +360,7 @@ def collect_flags(
     methods: Sequence[str], records: Sequence[Record], infos: Mapping[str, MethodInfo]
 ) -> dict[str, tuple[Flag, ...]]:
     """Return the flags of every model, by method name. `infos` describes the methods that are known."""
-    mismatched = {name: find_mismatched_models(records, name) for name in VIDEO_PROPERTIES}
+    mismatched = {name: find_mismatched_models(records, name) for name in MISMATCH_FLAGS}
     records_by_method: dict[str, list[Record]] = {method: [] for method in methods}
     for record in records:
         records_by_method.setdefault(record.method, []).append(record)

@@ -7,9 +7,16 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from bench.analysis.dataframes.costs import summarize_costs
-from bench.analysis.dataframes.summary import index_summaries
+from bench.analysis.dataframes.summary import index_summaries, is_lower_bound
 from bench.analysis.protocols.table_1 import find_published_row
-from bench.analysis.ranking.flags import Flag, collect_flags, find_incomparable_metrics
+from bench.analysis.ranking.flags import (
+    Flag,
+    FlagKind,
+    collect_flags,
+    depends_on_duration,
+    find_incomparable_metrics,
+    find_mismatched_models,
+)
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.temporal.windows import column_metric, column_reading
@@ -58,6 +65,7 @@ class TableRow:
         tied: Columns on which it does not differ significantly from the best model.
         beaten: Columns on which the best model is significantly better. Guard metrics have no winner.
         lower_bounds: Columns whose mean is only a lower bound, because some videos end before they degrade.
+        has_other_duration: True if its videos last longer or shorter than most models' videos of the same prompt.
     """
 
     method: str
@@ -83,6 +91,7 @@ class TableRow:
     tied: frozenset[str] = frozenset()
     beaten: frozenset[str] = frozenset()
     lower_bounds: frozenset[str] = frozenset()
+    has_other_duration: bool = False
 
     @property
     def ranked(self) -> bool:
@@ -102,7 +111,13 @@ class TableRow:
 
     def is_comparable(self, column: str) -> bool:
         """Return whether a column was scored under the same conditions as for the other models."""
+        if self.has_other_duration and depends_on_duration(column):
+            return False
         return column_metric(column) not in self.incomparable
+
+    def has_flag(self, kind: FlagKind) -> bool:
+        """Return whether the model has a flag of this kind."""
+        return any(flag.kind is kind for flag in self.flags)
 
     def is_compared_on(self, column: str) -> bool:
         """Return whether the model's mean in a column can be compared with the others, even if it is unranked."""
@@ -121,6 +136,7 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
     incomparable = find_incomparable_metrics(records, [metric.name for metric in info.metrics])
     flags = collect_flags(info.methods, records, results.method_infos)
     means = index_summaries(results.summary, {column_reading(column.name) for column in columns})
+    other_duration = find_mismatched_models(records, "duration")
     has_shared_start = any(record.start for record in records)
     rows = []
     for name in info.methods:
@@ -152,6 +168,8 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
                 with_loading=len(finished) > 0 and bool(finished["with_loading"].all()),
                 is_toy=block == "systems" and _uses_toy_weights(info, name),
                 broken=tuple(record.broken for record in results.finished(name) if record.broken),
+                has_other_duration=name in other_duration,
+                lower_bounds=frozenset(c.name for c in columns if is_lower_bound(c, results.finished(name))),
             )
         )
     return sorted(rows, key=lambda row: (BLOCKS.index(row.block), find_published_row(row.method).position))

@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
-from bench.analysis.metric_names import is_stable_time
 from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import BLOCKS, TableRow
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY
-from bench.analysis.temporal.stability import StabilityStatistics, read_record_stability
+from bench.analysis.temporal.stability import StabilityStatistics, read_model_stability
 from bench.analysis.temporal.switch_scores import CUTS_MADE, RESPONSE
-from metrics.api import MetricInfo
-from metrics.stability import ONSET_METRICS, STABLE_TIME
+from metrics.stability import ONSET_METRICS
 
 
 @dataclass(frozen=True)
@@ -31,7 +28,7 @@ class ModelStability(StabilityStatistics):
     @property
     def has_other_detector(self) -> bool:
         """True if the model was scored with another version or other settings than the models beside it."""
-        return not all(map(self.row.is_comparable, ONSET_METRICS))
+        return not self.row.incomparable.isdisjoint(ONSET_METRICS)
 
 
 def summarize_stability(results: Results, rows: Sequence[TableRow]) -> tuple[ModelStability, ...]:
@@ -44,33 +41,14 @@ def summarize_stability(results: Results, rows: Sequence[TableRow]) -> tuple[Mod
     return tuple(sorted(filter(None, (_read_model(row, results) for row in rows)), key=_rank_key))
 
 
-def with_survival_mean(row: TableRow, columns: Sequence[MetricInfo], results: Results) -> TableRow:
-    """Return a row whose stable time is the area under its survival curve, and is marked if it is a lower bound.
-
-    A plain mean would count the end of a short video as a failure, and would favor prompts with many seeds.
-    """
-    if not any(map(is_stable_time, columns)) or (model := _read_model(row, results)) is None:
-        return row
-    summary = row.scores[STABLE_TIME]
-    mean = model.restricted_mean
-    if summary.mean is not None and summary.n == len(model.videos) and not math.isclose(summary.mean, mean.seconds):
-        low, high = mean.interval
-        summary = replace(summary, mean=mean.seconds, median=model.median_seconds, low=low, high=high)
-    elif model.is_censored or model.median_seconds is None:  # The plain median may be the length of a video.
-        summary = replace(summary, median=model.median_seconds)
-    lower_bounds = frozenset({STABLE_TIME} if model.is_censored else ())
-    return replace(row, scores={**row.scores, STABLE_TIME: summary}, lower_bounds=lower_bounds)
-
-
 def _read_model(row: TableRow, results: Results) -> ModelStability | None:
-    records = results.finished(row.method)
-    videos = {record.key: video for record in records if (video := read_record_stability(record))}
-    return ModelStability(videos, row) if videos else None
+    statistics = read_model_stability(results.finished(row.method))
+    return None if statistics is None else ModelStability(statistics.videos, row)
 
 
 def is_comparable(row: TableRow) -> bool:
     """Return whether a model's stable time may be compared with that of the other models."""
-    return all(map(row.is_compared_on, ONSET_METRICS))
+    return not row.is_incomparable and row.incomparable.isdisjoint(ONSET_METRICS)
 
 
 def _rank_key(model: ModelStability) -> tuple[float, ...]:

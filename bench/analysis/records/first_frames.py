@@ -1,18 +1,19 @@
-"""Apply `report --frames N`: compute the scores of the first N frames from the stored series, without any video.
+"""Apply `report --frames` and `--seconds`: score the beginning of each video from its stored series.
 
-A metric's `window` gives the value. The series are cut too, so that curves and breaks end at frame N. Details in
+A metric's `window` gives the value. The series are cut too, so that curves and breaks end there. Details in
 `parts` describe the whole video, so they are dropped, except for those that a report needs and that the series give.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import math
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
 import numpy as np
 
-from bench._system.console import join_words
+from bench._system.console import join_words, log_message
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import PROMPT_TRUNCATED_KEY, STILLNESS
 from bench.analysis.records.sources import Sources
@@ -20,6 +21,7 @@ from bench.analysis.temporal import switch_scores
 from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE, DYNAMIC_DEGREE_LONG
 from bench.analysis.temporal.windows import can_read_series, restore_metric
 from bench.errors import ConfigError, PluginError, wrap_errors
+from bench.planning.common_format import nearly_equal
 from bench.store.external_videos import stated_rate, truncation_flag
 from bench.store.records import Number, Record, StoredScore
 from metrics.aggregation.drift import window_value
@@ -40,11 +42,17 @@ MIN_FRACTION_FOR_KINDS = 0.9
 DERIVED_METRICS = frozenset({DYNAMIC_DEGREE_LONG.name, *(column.info.name for column in switch_scores.COLUMNS)})
 """Columns that are derived again from the shortened scores."""
 
+MIN_FRAMES = 2
+"""Every score needs a pair of frames."""
+
 NOT_DERIVABLE = "the stored series do not give its value for the first {0} frames; score the videos with --frames {0}"
 
 
 def keep_first_frames(sources: Sources, frames: int, classes: Mapping[str, type[Any]]) -> Sources:
     """Return the sources as if each longer video ended after `frames` frames.
+
+    At different frame rates, equally many frames would cover different durations. All videos then end after the time
+    that `frames` frames take at the highest rate.
 
     Args:
         sources: The runs, with the stability scores already in one variant.
@@ -52,26 +60,98 @@ def keep_first_frames(sources: Sources, frames: int, classes: Mapping[str, type[
         classes: The metric classes by name. A metric without one has no score on a shortened video.
 
     Raises:
-        ConfigError: `frames` is less than 2.
+        ConfigError: Fewer than `MIN_FRAMES` frames would be left.
         PluginError: A metric fails on its own series.
     """
-    if frames < 2:
-        raise ConfigError(f"--frames {frames}: a score needs 2 frames or more")
-    if all(record.num_frames <= frames for record in sources.records):
+    if frames < MIN_FRAMES:
+        raise ConfigError(f"--frames {frames}: a score needs {MIN_FRAMES} frames or more")
+    rates = _list_rates(sources.records)
+    if not rates or nearly_equal(rates[0], rates[-1]):
+        limits = {record.key: frames for record in sources.records}
+        return _shorten_sources(sources, limits, classes, extent=f"{frames} frames", option=f"--frames {frames}")
+
+    seconds = frames / rates[-1]
+    note = (
+        f"The frame rates differ, so `--frames {frames}` keeps the first {seconds:.4g} s of every video, which are "
+        f"{frames} frames at {rates[-1]:.4g} fps. `--seconds` sets the duration directly."
+    )
+    log_message(f"note: {note}")
+    limits = {record.key: frames for record in sources.records}  # for the videos without a frame rate
+    limits |= _count_frames(sources.records, seconds, f"--frames {frames}")
+    sources = replace(sources, notes=(*sources.notes, note))
+    return _shorten_sources(sources, limits, classes, extent=f"{seconds:.4g} s", option=_format_score_options(limits))
+
+
+def keep_first_seconds(sources: Sources, seconds: float, classes: Mapping[str, type[Any]]) -> Sources:
+    """Return the sources as if each longer video ended after `seconds`. See `keep_first_frames` for the arguments.
+
+    Raises:
+        ConfigError: A video has no frame rate, or fewer than `MIN_FRAMES` frames would be left.
+        PluginError: A metric fails on its own series.
+    """
+    option = f"--seconds {seconds:g}"
+    if not 0 < seconds < math.inf:
+        raise ConfigError(f"{option}: expected a duration above 0")
+    without_rate = [record.title for record in sources.records if record.status == "ok" and not stated_rate(record)]
+    if without_rate:
+        models = join_words([*dict.fromkeys(without_rate)], most=3)
+        raise ConfigError(f"{option}: videos of {models} state no frame rate. Score them with --fps, or use --frames")
+    limits = _count_frames(sources.records, seconds, option)
+    return _shorten_sources(sources, limits, classes, extent=f"{seconds:g} s", option=_format_score_options(limits))
+
+
+def _list_rates(records: Sequence[Record]) -> list[float]:
+    """Return the known frame rates of the finished videos, in ascending order."""
+    return sorted({stated_rate(record) for record in records if record.status == "ok"} - {0.0})
+
+
+def _count_frames(records: Sequence[Record], seconds: float, option: str) -> dict[str, int]:
+    """Return the number of frames in `seconds`, by record key, for the finished videos that have a frame rate.
+
+    Rates that count as equal, such as 29.97 and 30 fps, get the same number of frames.
+    """
+    rates = _list_rates(records)
+    frames_by_rate = {}
+    for rate in rates:
+        lowest_equal_rate = next(other for other in rates if nearly_equal(other, rate))
+        frames_by_rate[rate] = round(seconds * lowest_equal_rate)
+        if frames_by_rate[rate] < MIN_FRAMES:
+            raise ConfigError(f"{option}: a score needs {MIN_FRAMES} frames, which take longer at {rate:.4g} fps")
+    finished = [record for record in records if record.status == "ok"]
+    return {record.key: frames_by_rate[stated_rate(record)] for record in finished if stated_rate(record)}
+
+
+def _format_score_options(limits: Mapping[str, int]) -> str:
+    """Return the option with which `score` reads the same frames. It has several values if the frame rates differ."""
+    return "--frames " + join_words([str(frames) for frames in sorted(set(limits.values()))], "or")
+
+
+def _shorten_sources(
+    sources: Sources, limits: Mapping[str, int], classes: Mapping[str, type[Any]], *, extent: str, option: str
+) -> Sources:
+    """Shorten each video to its number of frames in `limits`, and add notes that name the `extent` and the `option`."""
+    frame_limits = [limits.get(record.key, record.num_frames) for record in sources.records]
+    if all(record.num_frames <= frames for record, frames in zip(sources.records, frame_limits, strict=True)):
         return sources
     derived = DERIVED_METRICS - classes.keys()
-    records = tuple(_shorten_record(record, frames, classes, derived) for record in sources.records)
+    records = []
+    lost_metrics: set[str] = set()
+    for record, frames in zip(sources.records, frame_limits, strict=True):
+        shortened = _shorten_record(record, frames, classes, derived)
+        records.append(shortened)
+        reason = NOT_DERIVABLE.format(frames)
+        lost_metrics.update(name for name, score in shortened.scores.items() if score.reason == reason)
+
     metrics = tuple(metric for metric in sources.info.metrics if metric.name not in derived)
-    reason = NOT_DERIVABLE.format(frames)
-    lost = {name for record in records for name, score in record.scores.items() if score.reason == reason}
     notes = [
-        f"The scores of longer videos cover their first {frames} frames, and come from the stored series. A metric "
-        f"that looks ahead can differ slightly from `score --frames {frames}`. Costs cover the whole videos."
+        f"The scores of longer videos cover their first {extent}, and come from the stored series. A metric "
+        f"that looks ahead can differ slightly from `score {option}`. Costs cover the whole videos."
     ]
-    if titles := [without_backticks(metric.title) for metric in metrics if metric.name in lost]:
-        notes.append(f"For {join_words(titles)}, score the videos again with `--frames {frames}`.")
+    lost_titles = [without_backticks(metric.title) for metric in metrics if metric.name in lost_metrics]
+    if lost_titles:
+        notes.append(f"For {join_words(lost_titles)}, score the videos again with `{option}`.")
     info = replace(sources.info, metrics=metrics)
-    return replace(sources, info=info, records=records, notes=(*sources.notes, *notes)).with_derived_scores()
+    return replace(sources, info=info, records=tuple(records), notes=(*sources.notes, *notes)).with_derived_scores()
 
 
 def _shorten_record(record: Record, frames: int, classes: Mapping[str, type[Any]], derived: frozenset[str]) -> Record:

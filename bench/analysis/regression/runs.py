@@ -289,6 +289,11 @@ def why_incomparable(records: Sequence[Record], metric: str) -> str:
     if flags.find_other_settings(records, metric):
         labels = " / ".join(flags.settings_labels(records, metric))
         return f"computed with different settings ({labels}); rerun the command that produced the older scores"
+    if "duration" in differences and flags.depends_on_duration(metric):
+        return (
+            "it depends on time, and the videos have equally many frames but different frame rates; correct a wrong "
+            "frame rate with --fps, or else score both versions with the same --rate and --frames"
+        )
     uses_flow = flags.uses_optical_flow(records, metric)
     if "rate" in differences and flags.depends_on_rate(records, metric):
         rates = join_words([f"{rate:.4g}" for rate in sorted({stated_rate(record) for record in records} - {0.0})])

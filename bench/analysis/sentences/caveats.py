@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Sequence
 
 from bench._system.console import join_words
@@ -9,8 +10,10 @@ from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_video
 from bench.analysis.ranking.flags import (
     FLOW,
     FlagKind,
+    depends_on_duration,
     depends_on_rate,
     detect_static,
+    find_mismatched_models,
     find_other_settings,
     uses_optical_flow,
 )
@@ -66,6 +69,7 @@ def write_caveats(
         given: set[str] = set()
         for finding, suggestions in (
             *_describe_incomparable_models(models, finished),
+            *_describe_other_durations(models, columns, finished),
             *_describe_incomparable_metrics(models, columns, finished),
             *_describe_other_settings(models, columns, records),
         ):
@@ -122,11 +126,34 @@ def _describe_incomparable_models(
         reasons.append("they continue different first chunks")
     if differences := _describe_format_differences(models, finished):
         reasons.append(f"the videos have {differences}")
-    advice += _suggest_commands(finished)
+    commands = _suggest_commands(finished)
+    if commands and (shortcut := _suggest_seconds(finished)):
+        commands[0] = f"{shortcut}, or {commands[0]}"
+    advice += commands
     affects_all = len(models) - len(excluded) < 2
     subject = format_model_list([row.title for row in (models if affects_all else excluded)])
     others = "" if affects_all else " with the other models"
     yield f"{subject} cannot be compared{others}: {', and '.join(reasons)}", advice
+
+
+def _describe_other_durations(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record]
+) -> Iterator[tuple[str, list[str]]]:
+    """Yield which models are not compared on metrics that depend on time, with advice."""
+    excluded = [row for row in rows if row.has_other_duration and not row.is_incomparable]
+    affected = [column for column in _select_ranked_columns(columns, excluded) if depends_on_duration(column.name)]
+    if not affected:
+        return
+    models = format_model_list([row.title for row in excluded])
+    reason = "at different frame rates, the same number of frames covers different durations"
+    shortcut = _suggest_seconds(finished)
+    yield f"{models} cannot be compared on {format_metric_list(affected)}: {reason}", [shortcut] if shortcut else []
+
+
+def _select_ranked_columns(columns: Sequence[MetricInfo], rows: Sequence[TableRow]) -> list[MetricInfo]:
+    """Return the columns that rank models, and in which one of these rows has a mean."""
+    ranked = [column for column in columns if column.better != "neither"]
+    return [column for column in ranked if any(row.scores[column.name].mean is not None for row in rows)]
 
 
 def _describe_incomparable_metrics(
@@ -207,3 +234,13 @@ def _suggest_commands(finished: Sequence[Record]) -> list[str]:
         return [f"pass --frames {frames} to `report` to compare their first frames"]
     commands = [f"score them with {options}"] if options else []
     return commands + ([f"run with --frames {frames}"] if any(spec.frames != frames for spec in generated) else [])
+
+
+def _suggest_seconds(finished: Sequence[Record]) -> str:
+    """Return the advice to compare equal durations if frame rates and durations both differ, and otherwise ""."""
+    if not all(map(stated_rate, finished)):
+        return ""
+    if not find_mismatched_models(finished, "rate") or not find_mismatched_models(finished, "duration"):
+        return ""
+    shortest = min(record.num_frames / stated_rate(record) for record in finished)
+    return f"pass --seconds {math.floor(100 * shortest) / 100:g} to `report` to compare equal durations"

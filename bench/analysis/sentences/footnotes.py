@@ -132,7 +132,7 @@ def _explain_settings(
         labels = settings_labels(records, column_metric(column.name))
         if len(labels) < 2:
             continue
-        others = [row.title for row in rows if not row.is_comparable(column.name)]
+        others = [row.title for row in rows if column_metric(column.name) in row.incomparable]
         verb = "is" if len(others) == 1 else "are"
         excluded = f"; on it, {join_words(others)} {verb} not compared" if others else ""
         title = without_backticks(display_title(column))

@@ -175,7 +175,7 @@ def find_breaks(
     is_frozen_at_end = last_frozen > len(series.get("stillness", {}).get("frozen", ()))
     if not is_frozen_at_end:  # a final freeze is the same event as the stagnation
         findings += find_stagnation(scores.get(STAGNATION))
-    return _to_breaks(findings, fps)
+    return to_breaks(findings, fps)
 
 
 def breaks_of(
@@ -194,7 +194,7 @@ def breaks_of(
     jumps = list(_find_jumps(series, seams))
     early_jumps = sorted(jump.frame for jump in jumps if not switches.frames or jump.frame < switches.frames[0])
     drifts = find_drifts(_slice_first_prompt(series, switches), fps, early_jumps)
-    return _to_breaks([*_drop_requested(jumps, switches, fps), *_find_freezes(series, fps), *drifts], fps)
+    return to_breaks([*_drop_requested(jumps, switches, fps), *_find_freezes(series, fps), *drifts], fps)
 
 
 def find_jump_frames(scores: Mapping[str, ScoreLike], seams: Sequence[int] = ()) -> list[int]:
@@ -202,7 +202,8 @@ def find_jump_frames(scores: Mapping[str, ScoreLike], seams: Sequence[int] = ())
     return [jump.frame for jump in _find_jumps({name: score.series for name, score in scores.items()}, seams)]
 
 
-def _to_breaks(findings: Sequence[Finding], fps: float) -> list[Break]:
+def to_breaks(findings: Sequence[Finding], fps: float) -> list[Break]:
+    """Convert the findings of the detectors to breaks, the most certain first."""
     breaks = [
         Break(
             frame, frame / fps if fps else None, kind, 1 - 0.5 / max(1.0, evidence), metric, size, unit, label or kind

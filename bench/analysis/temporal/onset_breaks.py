@@ -80,10 +80,15 @@ def describe_detector_notes(scores: Mapping[str, ScoreLike]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(chain.from_iterable(notes)))
 
 
-def find_stagnation(score: ScoreLike | None) -> Iterator[Finding]:
-    """Yield where a video stops making progress until its end. A video that is static from the start has no break."""
+def find_stagnation(score: ScoreLike | None, *, from_start: bool = False) -> Iterator[Finding]:
+    """Yield where a video stops making progress until its end.
+
+    A video that is static from its first frame never gets worse, so it has a finding only with `from_start`.
+    """
     if score is None or score.value is None or "stagnant" not in score.series:
         return
-    if onset := score.parts.get("onset_frame"):
-        evidence = score.value / MIN_STAGNANT_PERCENT
-        yield Finding(int(onset), "stagnation", evidence, STAGNATION, score.value, "% of the video")
+    onset = score.parts.get("onset_frame")
+    if onset is None or (onset == 0 and not from_start):
+        return
+    evidence = score.value / MIN_STAGNANT_PERCENT
+    yield Finding(int(onset), "stagnation", evidence, STAGNATION, score.value, "% of the video")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from functools import cached_property
@@ -233,3 +233,13 @@ class StabilityStatistics:
             [video.onset is not None and video.onset <= horizon for video in videos],
             [video.prompt for video in videos],
         )
+
+
+def read_model_stability(records: Iterable[Record]) -> StabilityStatistics | None:
+    """Return the stability of one model's finished videos, or None if none of them has such a score."""
+    videos = {}
+    for record in records:
+        video = read_record_stability(record) if record.status == "ok" else None
+        if video is not None:
+            videos[record.key] = video
+    return StabilityStatistics(videos) if videos else None

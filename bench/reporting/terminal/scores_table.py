@@ -17,12 +17,10 @@ from typing import Any
 
 from bench._system.console import join_words
 from bench.analysis.broken import describe_broken_videos, fail_if_broken
-from bench.analysis.dataframes.scores import build_scores_table
-from bench.analysis.dataframes.summary import index_summaries, summarize_scores
+from bench.analysis.dataframes.summary import summarize_records
 from bench.analysis.metric_names import is_stable_time
 from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
-from bench.analysis.temporal.windows import VIDEO
 from bench.analysis.titles import display_title
 from bench.config.provenance import current_release
 from bench.reporting.export.csv_text import strip_control_characters
@@ -114,15 +112,14 @@ def list_failed_videos(records: Sequence[Record], metrics: Sequence[MetricInfo])
 
 def summarize_models(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[dict[str, Any]]:
     """Return the `rows` of `score --json`: each model's video counts, means and numbers of undefined scores."""
-    summary = summarize_scores(build_scores_table(records, metrics, {}, lambda record: 0)[0], metrics, intervals=False)
-    summary_index = index_summaries(summary, [VIDEO])
+    summaries = summarize_records(records, metrics)
     names = [metric.name for metric in metrics]
     entries = []
     for method in dict.fromkeys(record.method for record in records):
         model_records = [record for record in records if record.method == method]
         num_scored = sum(_get_status(record, names) == "ok" for record in model_records)
         counts = {"videos": len(model_records), "scored": num_scored, "excluded": len(model_records) - num_scored}
-        model_summaries = {name: summary_index.get((name, method, 0), NO_SUMMARY) for name in names}
+        model_summaries = {name: summaries.get((name, method), NO_SUMMARY) for name in names}
         means = {name: summary.mean for name, summary in model_summaries.items()}
         undefined = {name: summary.undefined for name, summary in model_summaries.items()}
         entries.append(

@@ -58,3 +58,11 @@ def test_the_gate_compares_stable_time_within_the_shared_duration():
     versions = combine_versions((sources, "long", "Long"), (sources, "short", "Short"))
     (row,) = compare_versions(versions, CompareOptions(metrics=["stable_time"])).rows
     assert (row.verdict, row.old, row.new) == ("equal", 5.0, 5.0)
+
+
+def test_the_gate_does_not_compare_degradation_over_different_durations():
+    sources = make_sources(*make_run(long=(LONG, [10.0] * PROMPTS), short=(FASTER, [None] * PROMPTS)))
+    versions = combine_versions((sources, "long", "Long"), (sources, "short", "Short"))
+    comparison = compare_versions(versions, CompareOptions(metrics=["degradation"]))
+    assert comparison.rows[0].verdict == "not compared"
+    assert "it depends on time" in comparison.failures["degradation"][0]
