@@ -13,11 +13,11 @@ from importlib.metadata import requires
 
 FULL_ONLY = frozenset(
     {
-        *("accelerate", "beautifulsoup4", "diffusers", "ftfy", "open_clip_torch", "protobuf", "safetensors"),
+        *("accelerate", "beautifulsoup4", "diffusers", "ftfy", "open_clip_torch", "protobuf"),
         *("sentencepiece", "timm", "tokenizers", "torch", "torchvision", "transformers"),
     }
 )
-"""The dependencies that only pretrained models need."""
+"""The dependencies that only the models that run on PyTorch need."""
 
 
 def select_requirements(requirements: Iterable[str], *, light: bool) -> list[str]:

@@ -17,10 +17,8 @@ __all__ = [
     "missing_package_hint",
 ]
 
-NETWORK_PACKAGES = frozenset(
-    {"accelerate", "diffusers", "open_clip", "safetensors", "timm", "torch", "torchvision", "transformers"}
-)
-"""Packages that only pretrained models need. The light installation omits them."""
+NETWORK_PACKAGES = frozenset({"accelerate", "diffusers", "open_clip", "timm", "torch", "torchvision", "transformers"})
+"""Packages that only the models on PyTorch need. The light installation omits them."""
 
 FULL_INSTALL_COMMAND = "pip install $(python -m bench.requirements full)"
 

@@ -6,10 +6,8 @@ import textwrap
 from collections.abc import Iterator, Sequence
 
 from bench.config.catalog import Catalog
-from bench.config.pretrained_weights import list_named_weights
 from bench.config.profile import Profile, Settings
 from bench.config.provenance import PACKAGES, collect_provenance, installed_version
-from bench.config.settings import list_weight_locations
 from bench.errors import BenchError
 from bench.planning.grid import FIRST_CHUNK, Grid, metric_settings, plan
 from bench.planning.metric_weights import predict_missing_models
@@ -19,6 +17,7 @@ from bench.planning.readiness import (
     disk_gb,
     find_optional_part,
     list_obstacles,
+    list_torch_networks,
     methods_without_torch,
     missing_weights,
     simulated_gpu_memory,
@@ -84,8 +83,7 @@ def _can_score(info: MetricInfo, settings: Settings, weights_dir: str) -> bool:
             return False
     missing = {setting for setting, _ in missing_weights(name, settings, weights_dir)}
     if name in BUILT_IN and not is_torch_installed():
-        missing |= {*list_weight_locations({name: settings})}
-        missing |= {f"{name}.{setting}" for setting, _ in list_named_weights(name, settings)}
+        missing |= {f"{name}.{setting}" for setting in list_torch_networks(name, settings)}
     part = find_optional_part(name)
     return missing <= ({f"{name}.{part.setting}"} if part else set())
 

@@ -6,10 +6,15 @@ from collections.abc import Collection, Mapping, Sequence
 
 from bench._system.console import join_words
 from bench.config.catalog import Plugin
-from bench.config.pretrained_weights import list_named_weights
 from bench.config.profile import Settings
-from bench.config.settings import construct, list_weight_locations, with_local_weights
-from bench.planning.readiness import NO_TORCH, find_optional_part, metrics_without_weights, missing_weights
+from bench.config.settings import construct, with_local_weights
+from bench.planning.readiness import (
+    NO_TORCH,
+    find_optional_part,
+    list_torch_networks,
+    metrics_without_weights,
+    missing_weights,
+)
 from generators.weights import MissingWeightsError, Weights, fetch_command, required_weights
 from metrics.api import MetricInfo
 from metrics.errors import FULL_INSTALL_COMMAND
@@ -49,20 +54,21 @@ def explain_missing_models(
         A note for the user, which is empty if there is nothing to download, and the skipped metrics that it covers.
         Metrics that were skipped for another reason, such as a wrong path, need their own message.
     """
-    has_torch = is_torch_installed()
     incomplete = [name for name in metrics if name in skipped or name in omitted]
+    needs_torch = skipped_videos > 0 or any(list_torch_networks(name, metrics[name]) for name in incomplete)
+    lacks_torch = needs_torch and not is_torch_installed()
     downloads = {name: _find_downloads(name, metrics[name], weights_dir) for name in incomplete}
-    covered = [name for name in incomplete if downloads[name] or (required_weights(name) and not has_torch)]
+    covered = [name for name in incomplete if downloads[name] or (required_weights(name) and lacks_torch)]
     if not covered and not skipped_videos:
         return "", []
 
     skipped_covered = [name for name in covered if name in skipped]
     parts = [f"the {omitted[name]} of {name}" for name in covered if name not in skipped]
     videos = [f"{skipped_videos} video{'s' * (skipped_videos != 1)}"] if skipped_videos else []
-    commands = [] if has_torch else [FULL_INSTALL_COMMAND]
+    commands = [FULL_INSTALL_COMMAND] if lacks_torch else []
     if to_fetch := _choose_fetch_arguments(downloads):
         commands.append(fetch_command(to_fetch, weights_dir))
-    cause = "pretrained weights are missing" if has_torch else NO_TORCH
+    cause = NO_TORCH if lacks_torch else "pretrained weights are missing"
     return (
         f"skipped {join_words(videos + skipped_covered + parts)}: {cause}. Run `{' && '.join(commands)}`.",
         skipped_covered,
@@ -79,12 +85,11 @@ def predict_missing_models(metrics: Mapping[str, Settings], weights_dir: str, sk
     skipped = []
     omitted = {}
     for name, settings in metrics.items():
-        networks = {setting.removeprefix(f"{name}.") for setting in list_weight_locations({name: settings})}
-        networks |= {setting for setting, _ in list_named_weights(name, settings)}
+        networks = list_torch_networks(name, settings)
         part = find_optional_part(name)
         if part is not None and networks == {part.setting}:
             omitted[name] = part.name
-        elif networks and name in BUILT_IN:
+        elif name in BUILT_IN and (networks or _find_downloads(name, settings, weights_dir)):
             skipped.append(name)
     note, _ = explain_missing_models(metrics, weights_dir, skipped, omitted, skipped_videos)
     plugins = {name: settings for name, settings in metrics.items() if name not in BUILT_IN}

@@ -29,6 +29,7 @@ from generators.weights import (
 from generators.weights.gpu_memory import GpuMemory, find_gpu_memory
 from metrics.registry import BUILT_IN, metric_entry_points
 from metrics.runtime.availability import OptionalPart, is_torch_installed
+from metrics.stability.variants import DINOV2
 
 GIGABYTE = 1e9
 
@@ -149,6 +150,16 @@ def missing_weights(
         if find_weights(entry, weights_dir) is None:
             message = f"{entry.repository} is not on this machine: {download_instructions(entry, weights_dir)}"
             yield f"{name}.{setting}", MissingWeightsError(message, entry)
+
+
+def list_torch_networks(metric: str, settings: Settings) -> set[str]:
+    """Return the settings of a built-in metric that select a network which runs on PyTorch."""
+    locations = list_weight_locations({metric: settings})
+    networks = {setting.removeprefix(f"{metric}.") for setting in locations}
+    networks |= {setting for setting, _ in list_named_weights(metric, settings)}
+    if settings.get("model") == DINOV2 and settings.get("device") == "cpu":
+        networks.discard("model")  # It runs on NumPy.
+    return networks
 
 
 def methods_without_torch(grid: Grid, catalog: Catalog) -> set[str]:

@@ -16,7 +16,7 @@ from importlib.util import find_spec
 
 import msgspec
 
-from bench._system.console import log_message
+from bench._system.console import join_words, log_message
 from bench.config.catalog import Catalog
 from bench.config.degradation_default import read_fetched
 from bench.config.profile import Overrides, Profile, merge_overrides
@@ -29,6 +29,8 @@ from metrics.stability.variants import BUNDLED, DINOV2, LABELS, SIGLIP, TEXTURE
 
 VARIANT_METRICS = (DEGRADATION, STABLE_TIME)
 """The metrics that have variants. They always use the same one."""
+
+REQUIRED_PACKAGES = {DINOV2: ("safetensors",), SIGLIP: ("torch", "transformers")}
 
 
 def select_variant(
@@ -104,8 +106,8 @@ def _choose_default(profile: Profile) -> str:
         return TEXTURE
     variant, fetched_dir = fetched
     note = f"note: degradation uses the {TEXTURE} variant, because"
-    if any(find_spec(package) is None for package in ("torch", "transformers")):
-        log_message(f"{note} {LABELS[variant]} needs PyTorch and transformers.")
+    if missing := [package for package in REQUIRED_PACKAGES[variant] if find_spec(package) is None]:
+        log_message(f"{note} {LABELS[variant]} needs {join_words(missing)}. Run `pip install {' '.join(missing)}`.")
         return TEXTURE
     if not any(_find_weights(variant, directory) for directory in (profile.run.weights_dir, fetched_dir)):
         log_message(

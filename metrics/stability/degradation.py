@@ -39,7 +39,7 @@ class SeverityReader(FeatureReader):
     Attributes:
         model: "texture" (a bundled network), "pixels" (image statistics alone), "hub:facebook/dinov2-small",
             "hub:google/siglip-base-patch16-224", or a folder that contains one of these two checkpoints.
-        device: The PyTorch device for DINOv2 and SigLIP.
+        device: The device for DINOv2 and SigLIP. On "cpu", DINOv2 needs no PyTorch.
     """
 
     model: str = TEXTURE

@@ -1,4 +1,4 @@
-"""Describe the texture and structure of an image by statistics of a middle layer of DINOv2.
+"""Describe an image with DINOv2: its texture and structure by a middle layer, and its subject by the last layer.
 
 Source: Oquab et al., DINOv2: Learning Robust Visual Features without Supervision (arXiv:2304.07193).
 """
@@ -6,42 +6,73 @@ Source: Oquab et al., DINOv2: Learning Robust Visual Features without Supervisio
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
 
 import numpy as np
-from numpy.typing import NDArray
 
-from metrics.runtime.threads import at_most_one_thread_per_core
+from metrics.features.base import Arrays
 from metrics.runtime.weights import load_pretrained
-from metrics.stability.sampling import Image, normalize_exposure
+from metrics.stability.sampling import SAMPLE_SIZE, Image, normalize_exposure
+from metrics.stability.vision_transformer import Array, VisionTransformer, standardize
 
 LAYERS = (2, 4, 6, 9)
-"""The layers that the texture network imitates. The DINOv2 variant reads the last of them; later ones are not run."""
+"""The layers that the texture network imitates. The DINOv2 variant of `degradation` reads the last of them."""
 
-Tokens = NDArray[np.float32]
-"""The normalized patch tokens of one image: [len(LAYERS), 256, 384]."""
-
-TokenEncoder = Callable[[Image], Tokens]
+TOKEN_EPSILON = 1e-5
 
 
-def load_token_encoder(folder: Path, device: str) -> TokenEncoder:
-    """Load DINOv2-small onto a device, and return a function from a 224 x 224 image to its tokens."""
+@dataclass(frozen=True)
+class Activations:
+    """The outputs of DINOv2-small for one image.
+
+    Attributes:
+        states: The class token and the patch tokens [257, 384], before the first layer and after each layer.
+        class_token: The class token of the last layer, after the final normalization.
+    """
+
+    states: list[Array]
+    class_token: Array
+
+    def select_patches(self, layer: int) -> Array:
+        """Return the standardized patch tokens of a layer."""
+        return standardize(self.states[layer][1:], TOKEN_EPSILON)
+
+    def summarize(self) -> Arrays:
+        """Return `embedding`, the mean and standard deviation of each channel of a middle layer, and `subject`."""
+        patches = self.select_patches(LAYERS[-1])
+        return {"embedding": np.concatenate([patches.mean(axis=0), patches.std(axis=0)]), "subject": self.class_token}
+
+
+Dinov2 = Callable[[Image], Activations]
+"""The loaded network, as a function of a 224 x 224 image."""
+
+
+def load_dinov2(folder: Path, device: str) -> Dinov2:
+    """Load DINOv2-small. It runs on NumPy on a CPU, and on PyTorch on any other device."""
+    if device != "cpu":
+        return load_dinov2_with_torch(folder, device)
+    network = VisionTransformer.load(folder / "model.safetensors", SAMPLE_SIZE)
+
+    def run(image: Image) -> Activations:
+        states = network.compute_states(normalize_exposure(image))
+        return Activations(states, network.normalize_output(states[-1][0]))
+
+    return run
+
+
+def load_dinov2_with_torch(folder: Path, device: str) -> Dinov2:
+    """Load the implementation of `transformers` onto a PyTorch device."""
     import torch
     from transformers import Dinov2Model
 
-    network = load_pretrained(Dinov2Model, folder, use_safetensors=True, num_hidden_layers=max(LAYERS))
-    network = network.float().to(device)
+    network = load_pretrained(Dinov2Model, folder, use_safetensors=True).float().to(device)
 
-    def encode(image: Image) -> Tokens:
+    def run(image: Image) -> Activations:
         pixels = torch.from_numpy(normalize_exposure(image)).to(device).permute(2, 0, 1)[None]
-        with torch.inference_mode(), at_most_one_thread_per_core():
-            states = network(pixel_values=pixels, output_hidden_states=True).hidden_states
-            patches = torch.cat([states[layer][:, 1:] for layer in LAYERS])
-            return np.asarray(torch.nn.functional.layer_norm(patches, patches.shape[-1:]).cpu().numpy(), np.float32)
+        with torch.inference_mode():
+            output = network(pixel_values=pixels, output_hidden_states=True)
+            states = torch.cat(output.hidden_states).cpu().numpy()
+            return Activations(list(states), output.pooler_output[0].cpu().numpy())
 
-    return encode
-
-
-def pool_tokens(tokens: Tokens) -> NDArray[np.float32]:
-    """Return the mean and the standard deviation of every channel of the last layer, as one vector."""
-    return np.concatenate([tokens[-1].mean(axis=0), tokens[-1].std(axis=0)])
+    return run

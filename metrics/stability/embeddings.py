@@ -1,4 +1,4 @@
-"""Embeddings of a frame every two seconds by a downloaded model. PyTorch is imported only when a model is loaded.
+"""Embeddings of a frame every two seconds by a downloaded model. On a CPU, only SigLIP needs PyTorch.
 
 Source: Zhai et al., Sigmoid Loss for Language Image Pre-Training (arXiv:2303.15343).
 """
@@ -20,13 +20,13 @@ from metrics.features.buffers import FrameRows
 from metrics.features.hub_models import find_model_folder
 from metrics.runtime.threads import at_most_one_thread_per_core
 from metrics.runtime.weights import fingerprint_files, load_pretrained
-from metrics.stability.dinov2 import load_token_encoder, pool_tokens
+from metrics.stability.dinov2 import load_dinov2
 from metrics.stability.picture import PictureSampler
 from metrics.stability.sampling import SAMPLES_PER_SECOND, Curve, Image
 from metrics.stability.variants import CHECKPOINT_FILES, CHECKPOINT_SHA256, DINOV2, LABELS, TEXTURE, variant_of
 
-Encoder = Callable[[Image], NDArray[np.float32]]
-"""Maps one sample to a vector. A network's rounding may depend on the batch size, so there are no batches."""
+Encoder = Callable[[Image], Arrays]
+"""Maps one sample to named vectors. A network's rounding may depend on the batch size, so there are no batches."""
 
 
 def is_embedded(sample: int) -> bool:
@@ -65,31 +65,34 @@ def load_encoder(model: str, device: str) -> Encoder:
     """Load DINOv2 or the image encoder of SigLIP onto a device."""
     folder = find_checkpoint(model)
     if variant_of(model) == DINOV2:
-        encode_tokens = load_token_encoder(folder, device)
-        return lambda image: pool_tokens(encode_tokens(image))
+        dinov2 = load_dinov2(folder, device)
+        return lambda image: dinov2(image).summarize()
     import torch
     from transformers import SiglipVisionModel
 
     network = load_pretrained(SiglipVisionModel, folder, use_safetensors=True).float().to(device)
 
-    def encode(image: Image) -> NDArray[np.float32]:
+    def encode(image: Image) -> Arrays:
         pixels = torch.from_numpy(image[None]).to(device).permute(0, 3, 1, 2).float() / 127.5 - 1
         with torch.inference_mode(), at_most_one_thread_per_core():
-            return np.asarray(network(pixel_values=pixels).pooler_output[0].cpu().numpy(), np.float32)
+            return {"embedding": network(pixel_values=pixels).pooler_output[0].cpu().numpy()}
 
     return encode
 
 
 @dataclass(frozen=True)
 class Embeddings:
-    """Feature with the arrays `frame` (int64 [N]) and `embedding` (float32 [N, features], not normalized)."""
+    """Feature with the arrays `frame` (int64 [N]) and `embedding` (float32 [N, features], not normalized).
+
+    DINOv2 also gives `subject` (float32 [N, 384], not normalized).
+    """
 
     model: str
     device: str = "cpu"
     fps: float = DEFAULT_FPS
 
     def identity(self, prompt: str) -> str:
-        return f"stability embeddings 1 {CHECKPOINT_SHA256[variant_of(self.model)]} {float(self.fps)!r}"
+        return f"stability embeddings 2 {CHECKPOINT_SHA256[variant_of(self.model)]} {float(self.fps)!r}"
 
     def load(self) -> LoadedEncoder:
         return LoadedEncoder(load_encoder(self.model, self.device), self.fps)
@@ -114,18 +117,20 @@ class EmbeddingPass:
         self._sampler = PictureSampler(fps)
         self._num_samples = 0
         self._frames: list[int] = []
-        self._embeddings = FrameRows(np.float32)
+        self._vectors: dict[str, FrameRows] = {}
 
     def update(self, frames: Frames) -> None:
         self._embed(self._sampler.push(frames))
 
     def arrays(self) -> Arrays:
         self._embed(self._sampler.finish())
-        return {"frame": np.array(self._frames, np.int64), "embedding": self._embeddings.array((0, 0))}
+        vectors = {name: rows.array((0, 0)) for name, rows in self._vectors.items()}
+        return {"frame": np.array(self._frames, np.int64), **vectors}
 
     def _embed(self, images: list[Image]) -> None:
         for image in images:
             if is_embedded(self._num_samples):
-                self._embeddings.append(self._encoder(image)[None])
+                for name, vector in self._encoder(image).items():
+                    self._vectors.setdefault(name, FrameRows(np.float32)).append(vector[None])
                 self._frames.append(self._sampler.indices[self._num_samples])
             self._num_samples += 1

@@ -37,7 +37,8 @@ def variants_in(folder):
 @pytest.fixture(autouse=True)
 def _hub_with_fake_models(tmp_path, monkeypatch):
     def encode(image):
-        return np.tile(image.mean(axis=(0, 1)) / 255 + 0.01, 256).astype(np.float32)
+        vector = np.tile(image.mean(axis=(0, 1)) / 255 + 0.01, 256).astype(np.float32)
+        return {"embedding": vector, "subject": vector}
 
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.setattr("metrics.stability.embeddings.load_encoder", lambda model, device: encode)

@@ -12,15 +12,15 @@ from numpy.typing import NDArray
 from bench.studies.stability.labels import Label
 from bench.studies.stability.samples import SampledVideo, load_samples
 from metrics.api import Frames
-from metrics.features.base import VideoFacts
+from metrics.features.base import Arrays, VideoFacts
 from metrics.stability.assessment import VideoChanges
-from metrics.stability.dinov2 import TokenEncoder, load_token_encoder, pool_tokens
+from metrics.stability.dinov2 import LAYERS, Dinov2, load_dinov2
 from metrics.stability.embeddings import Encoder, find_checkpoint, is_embedded, load_encoder
 from metrics.stability.image_statistics import ImageStatisticsPass
 from metrics.stability.picture import find_picture
 from metrics.stability.sampling import OPENING_SAMPLES, SAMPLES_PER_SECOND
 from metrics.stability.texture import load_network
-from metrics.stability.variants import BUNDLED, DINOV2, variant_of
+from metrics.stability.variants import BUNDLED, LABELS, variant_of
 
 
 @dataclass(frozen=True)
@@ -62,28 +62,31 @@ class Measurer:
         embeddings = None
         if variant_of(self.model) not in BUNDLED:
             frames = [frame for sample, frame in enumerate(video.frames) if is_embedded(sample)]
-            embeddings = {"frame": np.array(frames), "embedding": self._embed(video)}
+            embeddings = {"frame": np.array(frames), **self._embed(video)}
         return MeasuredVideo(label, video.facts, VideoChanges.measure(video.facts, statistics, embeddings))
 
     def load_tokens(self, video: SampledVideo) -> NDArray[np.float16]:
-        """Return DINOv2's tokens for `select_embedded_images`, mapped from a file."""
+        """Return DINOv2's patch tokens [images, layers, 256, 384] for `select_embedded_images`, mapped from a file."""
         file = self.work / f"{video.key}.tokens.npy"
         if not file.exists():
-            np.save(file, np.array([self._encode_tokens(image) for image in select_embedded_images(video)], np.float16))
+            tokens = []
+            for activations in map(self._dinov2, select_embedded_images(video)):
+                tokens.append([activations.select_patches(layer) for layer in LAYERS])
+            np.save(file, np.array(tokens, np.float16))
         return np.load(file, mmap_mode="r")  # type: ignore[no-any-return]
 
-    def _embed(self, video: SampledVideo) -> NDArray[np.float32]:
-        is_dinov2 = variant_of(self.model) == DINOV2
-        file = self.work / f"{video.key}.{'dinov2' if is_dinov2 else 'siglip'}.npy"
-        if not file.exists() and is_dinov2:
-            np.save(file, [pool_tokens(tokens.astype(np.float32)) for tokens in self.load_tokens(video)])
-        elif not file.exists():
-            np.save(file, [self._encode(image) for image in select_embedded_images(video)])
-        return np.asarray(np.load(file), np.float32)
+    def _embed(self, video: SampledVideo) -> Arrays:
+        file = self.work / f"{video.key}.{LABELS[variant_of(self.model)].lower()}.npz"
+        if not file.exists():
+            encoded = [self._encode(image) for image in select_embedded_images(video)]
+            arrays = {name: np.array([vectors[name] for vectors in encoded]) for name in encoded[0]}
+            np.savez(file, allow_pickle=False, **arrays)
+        with np.load(file) as stored:
+            return dict(stored)
 
     @cached_property
-    def _encode_tokens(self) -> TokenEncoder:
-        return load_token_encoder(find_checkpoint(self.model), self.device)
+    def _dinov2(self) -> Dinov2:
+        return load_dinov2(find_checkpoint(self.model), self.device)
 
     @cached_property
     def _encode(self) -> Encoder:

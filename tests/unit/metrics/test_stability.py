@@ -180,7 +180,8 @@ def encoder_calls(monkeypatch):
 
     def encode(image):
         calls["images"] += 1
-        return (neutral + (image[0, 0, 0] == 255) * degraded).astype(np.float32)
+        vector = (neutral + (image[0, 0, 0] == 255) * degraded).astype(np.float32)
+        return {"embedding": vector, "subject": vector}
 
     def load(model, device):
         calls["loads"] += 1
