@@ -419,7 +419,9 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_plan, summarize_reference_pairs
 
     paths = add_reference_paths(expand_folder_globs(options.paths), options.reference)
-    videos = collect(paths, options.prompts, options.manifest, options.score_prompt, options.names)
+    videos = collect(
+        paths, options.prompts, options.manifest, options.score_prompt, options.names, options.switch_every
+    )
     work = prepare_scoring(videos, options, use_fetched=True)
     timings = match_timings(Path(options.timing), work.grid.cells) if options.timing else {}
     compact = progress is not None and stderr_is_terminal() and len(videos) > SCREEN_VIDEOS

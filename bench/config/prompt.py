@@ -35,7 +35,8 @@ class Prompt:
         exact_switches: The frame at which each of `changes` takes effect, or () if that is its `at`. Read it through
             `switch_frames`. Neither this field nor `cuts` is part of a key or affects pairing.
         nominal_starts: The frames at which the list schedules `changes`, or () if that is their `at`. Generators round
-            these times in different ways, so their videos are paired by the nominal ones.
+            these times in different ways, so their videos are paired by the nominal ones. A last change that the
+            generator adds on its own has no entry, and does not affect pairing.
     """
 
     id: str

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, join_words, log_message
@@ -46,14 +46,16 @@ from bench.inputs.prompt_lists import (
     ListedPrompt,
     attach_score_prompts,
     find_caption_file,
-    read_caption_schedule,
+    read_caption_files,
     read_prompts,
 )
-from bench.inputs.prompt_schedules import Generator, normalize_integer
+from bench.inputs.prompt_schedules import Generator, TimedText, normalize_integer
+from bench.inputs.schedule_checks import check_schedules, split_at_bars
 from bench.inputs.switch_frames import SVI_MAX_CLIPS, find_svi_frames
 from bench.inputs.tables.columns import CATEGORY_COLUMNS, normalize_column_name
 from bench.inputs.tables.reader import TABLE_EXTENSIONS
-from bench.inputs.unknown_columns import describe_merged_models
+from bench.inputs.unknown_columns import describe_merged_models, describe_split_models
+from bench.inputs.unread_fields import format_warning
 from bench.inputs.wrapped_prompts import check_wrapped_prompts, describe_wrapped_prompt
 from metrics.decoding.headers import read_header
 from metrics.decoding.sources import absolute_path, stored_file
@@ -63,12 +65,26 @@ GROUPING_COLUMNS = CATEGORY_COLUMNS | {"group", "kind", "method", "model", "type
 """Columns that may select a folder's prompts. Other columns, such as `winner`, may contain its name by chance."""
 
 
+@dataclass(frozen=True)
+class ListOptions:
+    """How to read a prompt list and match it to file names. See `collect` and `read_prompts`."""
+
+    score_prompt: str | Sequence[str]
+    names: str
+    bars_join_prompts: bool
+
+    def read(self, source: str | Sequence[str], one_video: bool = False) -> tuple[ListedPrompt, ...]:
+        """Return the entries of a prompt list."""
+        return read_prompts(source, self.score_prompt, one_video, self.bars_join_prompts)
+
+
 def collect(
     paths: Sequence[str],
     prompts: str | Sequence[str],
     manifest: str,
     score_prompt: str | Sequence[str] = "",
     names: str = "",
+    switch_every: str = "",
 ) -> list[VideoEntry]:
     """Return the videos to score, in scoring order. Skipped files are reported on stderr.
 
@@ -79,17 +95,30 @@ def collect(
         manifest: a table for `read_manifest`, or an empty string.
         score_prompt: a second list, whose prompts are used for scoring instead of the generation prompts.
         names: the pattern of the file names (see `bench.inputs.pairing`). If empty, it is inferred.
+        switch_every: the value of `--switch-every`. With it, `rain | sun` is a prompt that changes.
 
     Raises:
         ConfigError: there are no videos, a glob matches nothing, or the prompts cannot be paired with the videos.
     """
+    videos = _collect_videos(paths, prompts, manifest, ListOptions(score_prompt, names, bool(switch_every)))
+    schedules = split_at_bars([video.texts or (TimedText("", video.prompt),) for video in videos], switch_every)
+    check_schedules(schedules, switch_every)
+    return [
+        replace(video, prompt=schedule[0].text, texts=schedule) if len(schedule) > 1 and not video.texts else video
+        for video, schedule in zip(videos, schedules, strict=True)
+    ]
+
+
+def _collect_videos(
+    paths: Sequence[str], prompts: str | Sequence[str], manifest: str, options: ListOptions
+) -> list[VideoEntry]:
     tables = [path for path in paths if Path(path).suffix.lower() in TABLE_EXTENSIONS and Path(path).is_file()]
     if not manifest and paths and len(tables) == len(paths):
         manifest, *paths = paths
     if manifest and paths:
         raise ConfigError(f"{escape_text(manifest)} already lists the videos. Remove the other paths from the command")
     if manifest:
-        return _check_manifest(_collect_manifest(manifest, prompts, score_prompt, names), manifest)
+        return _check_manifest(_collect_manifest(manifest, prompts, options), manifest)
 
     sources = [discover_videos(path) for path in paths if path not in tables]  # A shell glob may also match tables.
     if not sources:
@@ -97,12 +126,12 @@ def collect(
     if tables:
         log_message(f"note: skipped files that are not videos: {_format_file_names(tables)}")
     if prompts:
-        entries = read_prompts(prompts, score_prompt, _is_svi_schedule(prompts, sources))
+        entries = options.read(prompts, _is_svi_schedule(prompts, sources))
         videos = [video for source in sources for video in _build_entries(source, entries)]
-        return _pair_with_list(videos, entries, _get_list_label(prompts), names)
-    if score_prompt and not any(source.metadata or source.prompts for source in sources):
+        return _pair_with_list(videos, entries, _get_list_label(prompts), options.names)
+    if options.score_prompt and not any(source.metadata or source.prompts for source in sources):
         raise ConfigError("--score-prompt requires the generation prompts. Add --prompts or --manifest")
-    return [video for source in sources for video in _collect_with_local_prompts(source, score_prompt, names)]
+    return [video for source in sources for video in _collect_with_local_prompts(source, options)]
 
 
 def _build_entries(source: DiscoveredVideos, prompts: Sequence[ListedPrompt] = ()) -> list[VideoEntry]:
@@ -160,9 +189,7 @@ def _format_file_names(paths: Iterable[str | Path]) -> str:
 # -- Videos from a manifest --------------------------------------------------------------------------------------------
 
 
-def _collect_manifest(
-    manifest: str, prompts: str | Sequence[str], score_prompt: str | Sequence[str], name_pattern: str
-) -> list[VideoEntry]:
+def _collect_manifest(manifest: str, prompts: str | Sequence[str], options: ListOptions) -> list[VideoEntry]:
     """Return the videos of a manifest, with prompts from a list if one is given.
 
     The manifest and the list are joined on `id` if both have one. Otherwise each model's videos are paired by name.
@@ -170,10 +197,10 @@ def _collect_manifest(
     folder = absolute_path(Path(manifest).parent)
     videos = [replace(video, folder=folder) for video in read_manifest(Path(manifest))]
     if not prompts:
-        return attach_score_prompts(score_prompt, videos, "videos")
+        return attach_score_prompts(options.score_prompt, videos, "videos")
     if any(video.prompt for video in videos):
         raise ConfigError(f"{escape_text(manifest)} already contains prompts. Remove --prompts")
-    entries = read_prompts(prompts, score_prompt)
+    entries = options.read(prompts)
     label = _get_list_label(prompts)
     if matched := _match_by_id(videos, entries, escape_text(label)):
         _check_ids_against_names(videos, matched, [entry.text for entry in entries])
@@ -185,13 +212,13 @@ def _collect_manifest(
     by_method: dict[str, list[VideoEntry]] = {}
     for video in videos:
         by_method.setdefault(video.method, []).append(video)
-    return [video for group in by_method.values() for video in _pair_with_list(group, entries, label, name_pattern)]
+    return [video for group in by_method.values() for video in _pair_with_list(group, entries, label, options.names)]
 
 
 def _check_manifest(videos: Sequence[VideoEntry], manifest: str) -> list[VideoEntry]:
     """Check a manifest against the videos' metadata, and fill in missing prompts from the metadata.
 
-    A warning is printed if the manifest seems to list several models as one.
+    A warning is printed if the manifest seems to list several models as one, or one model as several.
 
     Raises:
         ConfigError: the files contradict the manifest's prompts.
@@ -199,8 +226,9 @@ def _check_manifest(videos: Sequence[VideoEntry], manifest: str) -> list[VideoEn
     # A manifest is explicit, so seeds in file names are ignored.
     videos = [_use_embedded_prompt(replace(video, seed_hint=None)) for video in attach_metadata(videos)]
     check_embedded_prompts(videos, inferred=False)
-    if warning := describe_merged_models(videos, manifest):
-        log_message(f"warning: {warning}")
+    for warning in (describe_merged_models(videos, manifest), describe_split_models(videos, manifest)):
+        if warning:
+            log_message(f"warning: {warning}")
     return videos
 
 
@@ -249,18 +277,16 @@ def _check_ids_against_names(videos: Sequence[VideoEntry], matched: Sequence[Lis
 # -- Prompts that are stored with the videos ---------------------------------------------------------------------------
 
 
-def _collect_with_local_prompts(
-    source: DiscoveredVideos, score_prompt: str | Sequence[str], name_pattern: str
-) -> list[VideoEntry]:
+def _collect_with_local_prompts(source: DiscoveredVideos, options: ListOptions) -> list[VideoEntry]:
     """Return the videos of one path argument, with prompts from its metadata table, prompt list or caption files."""
     if source.metadata is not None:
         folder = absolute_path(source.argument)
-        videos = _apply_metadata_table(_build_entries(source), folder, source.metadata, score_prompt)
+        videos = _apply_metadata_table(_build_entries(source), folder, source.metadata, options.score_prompt)
         return _check_manifest(videos, str(source.metadata))
     if source.prompts is not None:
-        entries = read_prompts(str(source.prompts), score_prompt, _is_svi_schedule(str(source.prompts), [source]))
-        return _pair_with_list(_build_entries(source, entries), entries, str(source.prompts), name_pattern)
-    return [apply_pattern_seed(video, name_pattern) for video in _attach_captions(_build_entries(source))]
+        entries = options.read(str(source.prompts), _is_svi_schedule(str(source.prompts), [source]))
+        return _pair_with_list(_build_entries(source, entries), entries, str(source.prompts), options.names)
+    return [apply_pattern_seed(video, options.names) for video in _attach_captions(_build_entries(source))]
 
 
 def _apply_metadata_table(
@@ -282,13 +308,17 @@ def _apply_metadata_table(
 def _attach_captions(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
     """Give each video the prompt in its caption file, or else the prompt in its metadata."""
     captioned = []
-    for video in videos:
-        file = find_caption_file(Path(video.path))
-        schedule = read_caption_schedule(file) if file else ()
+    files = [find_caption_file(Path(video.path)) for video in videos]
+    schedules = iter(read_caption_files([file for file in files if file]))
+    for video, file in zip(videos, files, strict=True):
+        schedule = next(schedules) if file else ()
         captioned.append(_apply_listed_prompt(video, ListedPrompt(schedule), "caption files", 0) if schedule else video)
     check_embedded_prompts(captioned, inferred=False)
     captioned = [_use_embedded_prompt(video) for video in captioned]
     missing = [video.path for video in captioned if not video.prompt]
+    if several := [video.path for video in captioned if video.has_unread_prompts and not video.prompt]:
+        problem = "the stored workflow has several prompts or computes its prompt, so none is used. Pass --prompts"
+        log_message(format_warning(_format_file_names(several), [problem]))
     if 0 < len(missing) < len(captioned):
         stored_in_files = all(video.paired_by == BY_METADATA for video in captioned if video.prompt)
         lacking = "prompt in the metadata of" if stored_in_files else "caption file for"

@@ -17,7 +17,7 @@ import json
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -52,10 +52,20 @@ _CONSTANT_NODES = frozenset({"PrimitiveInt", "PrimitiveString", "PrimitiveString
 
 @dataclass(frozen=True)
 class Generation:
-    """The prompt and seed of a video. Each is empty or None unless the graph has exactly one."""
+    """The prompt and seed of a video. Each is empty or None unless the graph has exactly one.
+
+    Attributes:
+        has_unread_prompts: True if the samplers receive several prompts, or one that a node computes.
+    """
 
     prompt: str = ""
     seed: int | None = None
+    has_unread_prompts: bool = field(default=False, compare=False, repr=False)
+
+    @property
+    def is_empty(self) -> bool:
+        """True if the graph says nothing about prompts or seeds."""
+        return not self.prompt and self.seed is None and not self.has_unread_prompts
 
 
 def read_generation(path: Path) -> Generation:
@@ -66,7 +76,7 @@ def read_generation(path: Path) -> Generation:
         graph = _load_json(tag)
         if isinstance(graph, dict) and "prompt" in graph:  # VideoHelperSuite wraps the graph in a comment.
             graph = _load_json(graph["prompt"])
-        if isinstance(graph, dict) and (generation := parse_graph(graph)) != Generation():
+        if isinstance(graph, dict) and not (generation := parse_graph(graph)).is_empty:
             return generation
     return Generation()
 
@@ -85,7 +95,8 @@ def parse_graph(graph: Mapping[str, Any]) -> Generation:
         if inputs.get("add_noise") != "disable":  # The second stage of a two-stage sampler ignores its seed.
             values = (_resolve_constant(inputs[name], nodes) for name in ("seed", "noise_seed") if name in inputs)
             seeds.update(parse_seed(str(value)) for value in values)
-    return Generation(prompts.pop() if len(prompts) == 1 else "", seeds.pop() if len(seeds) == 1 else None)
+    prompt = next(iter(prompts)) if len(prompts) == 1 else ""
+    return Generation(prompt, seeds.pop() if len(seeds) == 1 else None, has_unread_prompts=bool(prompts) and not prompt)
 
 
 def _trace_prompt(link: list[Any], nodes: Mapping[str, Any]) -> str:

@@ -42,14 +42,21 @@ def attach_metadata(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
         generation = generations.get(video.path, Generation())
         named_seed = find_labeled_seed(_get_relative_name(video))
         seed = parse_seed(named_seed) if named_seed else generation.seed
-        annotated.append(replace(video, embedded_prompt=generation.prompt, seed_hint=seed))
+        annotated.append(
+            replace(
+                video,
+                embedded_prompt=generation.prompt,
+                seed_hint=seed,
+                has_unread_prompts=generation.has_unread_prompts,
+            )
+        )
     return annotated
 
 
 def _read_model_metadata(paths: Sequence[str]) -> dict[str, Generation]:
     """Return the metadata of a model's videos by path, or an empty dict if a sample of them has none."""
     sample = paths[:: math.ceil(len(paths) / METADATA_SAMPLE_SIZE)]
-    if all(read_generation(Path(path)) == Generation() for path in sample):
+    if all(read_generation(Path(path)).is_empty for path in sample):
         return {}
     return {path: read_generation(Path(path)) for path in paths}
 

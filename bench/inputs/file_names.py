@@ -209,17 +209,26 @@ class _PromptIndex:
             return []
         best: list[str] = []
         for start in range(len(tokens)):
-            prefixes: list[str] = []
-            for token in tokens[start:]:
-                prefix = "".join(prefixes[:1]) + token.replace(".", "")
-                if not self._find_keys(prefix):
-                    break
-                is_trailing_number = not token.isalpha() and prefixes and not prefixes[-1].isdecimal()
-                prefixes = [prefix, *prefixes] if is_trailing_number else [prefix]
-            if prefixes and (not best or len(prefixes[0]) > len(best[0])):
-                best = prefixes
+            candidates = self._find_leading_prefixes(tokens[start:])
+            if candidates and (not best or len(candidates[0]) > len(best[0])):
+                best = candidates
         is_long_enough = bool(best) and len(best[-1].encode()) >= MIN_TRUNCATED_BYTES
         return best if is_long_enough or any(prefix in self._prompts_by_key for prefix in best) else []
+
+    def _find_leading_prefixes(self, tokens: Sequence[str]) -> list[str]:
+        """Like `_find_longest_prefixes`, for the runs that begin with the first token. The longest comes first."""
+        prefix = ""
+        candidates: list[str] = []
+        for token in tokens:
+            prefix += token.replace(".", "")
+            if not self._find_keys(prefix):
+                break
+            follows_a_word = bool(candidates) and not candidates[-1].isdecimal()
+            if follows_a_word and not token.isalpha():
+                candidates.insert(0, prefix)  # The number may be a seed, so the shorter prefixes stay.
+            else:
+                candidates = [prefix]
+        return candidates
 
     def _resolve_prefixes(self, prefixes: Sequence[str], longest: _PrefixSize) -> set[str]:
         """Return the prompts that end, or may be truncated, exactly where one of a name's prefixes ends."""

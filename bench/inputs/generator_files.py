@@ -30,6 +30,11 @@ SVI_FILE = "prompt.txt"
 
 SVI_VIDEO_NAME = re.compile(r"i2v_.*_cfgt[\d.]+_step\d+_.*")
 
+DITCTRL_FILE = "params.yaml"
+"""DiTCtrl writes a video's settings to this file in the video's folder."""
+
+DITCTRL_VIDEO_NAME = re.compile(r"MultiPrompt_frames\d+")
+
 YAML_EXTENSIONS = (".yaml", ".yml")
 
 DITCTRL_WINDOW = 13

@@ -33,8 +33,9 @@ from bench.inputs.prompt_schedules import (
 )
 from bench.inputs.tables.columns import COLUMN_ALIASES, INPUT_COLUMN_WORDS, TableSchema, normalize_column_name
 from bench.inputs.tables.file_formats import PADDING_CHARS
-from bench.inputs.tables.reader import Row, UnknownColumnsError, read_table
+from bench.inputs.tables.reader import Row, Table, UnknownColumnsError, read_table
 from bench.inputs.tables.text_prompts import is_file_name
+from bench.inputs.unread_fields import read_video_rows
 from metrics.decoding.sources import absolute_path
 
 CORE_COLUMNS = ("path", "prompt", "method", "seed")
@@ -77,6 +78,7 @@ class VideoEntry:
         listed: the number of distinct prompts in the list that supplied the prompt, or 0 if no list did.
         seed_hint: a seed in the file's name or metadata. It is used if `seed` is empty and the hints are consistent.
         embedded_prompt: the prompt in the file's metadata.
+        has_unread_prompts: True if that metadata has several prompts, or computes its prompt.
         in_list_order: True if the prompt was inferred only from the order of the files.
         switches: `texts` with its times in frames, once `bench.planning.external` has read the video's header.
     """
@@ -98,6 +100,7 @@ class VideoEntry:
     embedded_prompt: str = field(default="", compare=False)
     in_list_order: bool = field(default=False, compare=False)
     switches: Switches = field(default=Switches(), compare=False)
+    has_unread_prompts: bool = field(default=False, compare=False)
 
     @property
     def model_folder(self) -> Path:
@@ -112,7 +115,7 @@ def read_manifest(path: Path) -> list[VideoEntry]:
         ConfigError: the table cannot be read, is empty, or has an invalid row.
     """
     name = f"manifest {escape_text(str(path))}"
-    rows = _read_rows(path)
+    rows = read_video_rows(_read_table(path), name)
     if not rows:
         raise ConfigError(f"{name} lists no videos. Add one row per video")
     videos = [_parse_row(row) for row in rows]
@@ -120,14 +123,15 @@ def read_manifest(path: Path) -> list[VideoEntry]:
     return [replace(video, path=file, paired_by=path.name) for video, file in zip(videos, files, strict=True)]
 
 
-def _read_rows(path: Path) -> Sequence[Row]:
-    """Return one row per video. A table without a `path` column is tried as a manifest in wide format."""
+def _read_table(path: Path) -> Table:
+    """Return a table with a `path` in each row. A table without that column is tried as a manifest in wide format."""
     try:
-        return read_table(path, MANIFEST_SCHEMA).rows
+        return read_table(path, MANIFEST_SCHEMA)
     except UnknownColumnsError:
         with suppress(UnknownColumnsError):
-            if rows := _unpivot(read_table(path, WIDE_MANIFEST_SCHEMA).rows, path.parent):
-                return rows
+            table = read_table(path, WIDE_MANIFEST_SCHEMA)
+            if rows := _unpivot(table.rows, path.parent):
+                return replace(table, rows=rows)
         raise
 
 
@@ -265,7 +269,8 @@ def _unpivot(rows: Sequence[Row], folder: Path) -> list[Row]:
             path = in_subfolder if _exists(str(folder / in_subfolder)) else video
             known = {**row.known, **implied[title], **_find_companion_model(row, title), "path": path}
             others = {name: cell for name, cell in row.columns.items() if name not in video_titles}
-            unpivoted.append(Row(row.where, known, others))
+            unread = {name: cell for name, cell in row.unread.items() if name in others}
+            unpivoted.append(Row(row.where, known, others, unread))
     return unpivoted
 
 

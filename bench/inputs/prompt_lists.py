@@ -14,16 +14,23 @@ import os
 import re
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from importlib import resources
 from pathlib import Path
 from typing import TypeVar
 
-from bench._system.console import escape_text, log_message
+from bench._system.console import abbreviate, escape_text, log_message
 from bench.config.prompt import DIMENSION_PREFIX, Prompt, PromptSet, normalize_prompt
 from bench.errors import ConfigError
-from bench.inputs.generator_files import LONGLIVE_SUFFIX, SVI_FILE, SVI_VIDEO_NAME, YAML_EXTENSIONS, read_generator_file
+from bench.inputs.generator_files import (
+    DITCTRL_FILE,
+    DITCTRL_VIDEO_NAME,
+    LONGLIVE_SUFFIX,
+    SVI_FILE,
+    SVI_VIDEO_NAME,
+    YAML_EXTENSIONS,
+    read_generator_file,
+)
 from bench.inputs.known_lists import identify_known_list
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.prompt_schedules import (
@@ -33,14 +40,18 @@ from bench.inputs.prompt_schedules import (
     Switches,
     compute_text_changes,
     describe_default_interval,
+    describe_short_prompts,
     has_durations,
-    normalize_integer,
     parse_durations,
     parse_schedule,
 )
+from bench.inputs.schedule_checks import check_schedules, split_at_bars
+from bench.inputs.schedule_rows import assemble_schedules
 from bench.inputs.tables.columns import TableSchema
 from bench.inputs.tables.file_formats import decode_text, read_file_bytes
 from bench.inputs.tables.reader import MAX_TEXT_LENGTH, TABLE_EXTENSIONS, Row, build_row, read_table
+from bench.inputs.times import find_time_labels
+from bench.inputs.unread_fields import describe_unread_fields, format_warning, read_video_rows
 from bench.store.files import is_visible
 from metrics.decoding.natural_order import natural_order
 
@@ -63,6 +74,8 @@ SETTINGS_EXTENSIONS = (".json", *YAML_EXTENSIONS)
 """Extensions of the files in which generators store a video's settings, including its prompt."""
 
 MAX_FILE_NAME_LENGTH = 255
+
+MAX_CAPTION_PROBLEMS = 3
 
 _FILE_EXTENSION = re.compile(r"\.[A-Za-z]\w{1,4}$")
 """An extension such as `.mp4` or `.jsonl`, which tells a file name from a sentence."""
@@ -131,8 +144,11 @@ def load_prompts(
     Raises:
         ConfigError: the list cannot be read, or two prompts have the same id.
     """
-    all_entries = read_prompts(source, score_prompt)
-    label = _choose_label(source, all_entries)
+    listed = read_prompts(source, score_prompt, bars_join_prompts=bool(switch_every))
+    label = _choose_label(source, listed)
+    schedules = split_at_bars([entry.texts for entry in listed], switch_every)
+    check_schedules(schedules, switch_every)
+    all_entries = [replace(entry, texts=schedule) for entry, schedule in zip(listed, schedules, strict=True)]
     first_occurrences = {entry.comparison_key: entry for entry in reversed(all_entries)}
     entries = [entry for entry in all_entries if first_occurrences[entry.comparison_key] is entry]
     if num_repeats := len(all_entries) - len(entries):
@@ -140,6 +156,9 @@ def load_prompts(
             f"note: {label} repeats {num_repeats} of its prompts. Each is generated once; use --seeds for more samples"
         )
     if not switch_every and (note := describe_default_interval(entry.texts for entry in entries)):
+        log_message(f"note: {label}: {note}")
+    unit_notes = (describe_short_prompts(entry.texts, switch_every, fps, num_frames) for entry in entries)
+    if note := next(filter(None, unit_notes), ""):
         log_message(f"note: {label}: {note}")
     prompts: dict[str, Prompt] = {}
     for number, entry in enumerate(entries, start=1):
@@ -158,7 +177,10 @@ def load_prompts(
 
 
 def read_prompts(
-    source: str | Sequence[str], score_prompt: str | Sequence[str] = "", one_video: bool = False
+    source: str | Sequence[str],
+    score_prompt: str | Sequence[str] = "",
+    one_video: bool = False,
+    bars_join_prompts: bool = False,
 ) -> tuple[ListedPrompt, ...]:
     """Return all entries of a prompt list, including duplicates.
 
@@ -167,11 +189,13 @@ def read_prompts(
             several words, or a sequence of prompts.
         score_prompt: an optional second list. The videos of the n-th prompt are scored against its n-th entry.
         one_video: whether `prompts = [...]` lists the consecutive prompts of one video, as in SVI.
+        bars_join_prompts: whether to keep a line such as `rain | sun` whole, for `split_at_bars`.
 
     Raises:
         ConfigError: the source is unknown, unreadable or empty, or the two lists differ in length.
     """
-    entries = _parse_rows(_read_rows(source, one_video), source if isinstance(source, str) else INLINE_PROMPTS_LABEL)
+    rows = _read_rows(source, one_video, bars_join_prompts)
+    entries = _parse_rows(rows, source if isinstance(source, str) else INLINE_PROMPTS_LABEL)
     return tuple(attach_score_prompts(score_prompt, entries, "prompts"))
 
 
@@ -216,7 +240,7 @@ def _choose_label(source: str | Sequence[str], entries: Sequence[ListedPrompt]) 
     return identify_known_list([segment.text for segment in entry.texts] for entry in entries) or Path(source).name
 
 
-def _read_rows(source: str | Sequence[str], one_video: bool = False) -> Sequence[Row]:
+def _read_rows(source: str | Sequence[str], one_video: bool = False, bars_join_prompts: bool = False) -> Sequence[Row]:
     if not isinstance(source, str):
         return [build_row(f"prompt {n}", {"prompt": text}, {"prompt": "prompt"}) for n, text in enumerate(source, 1)]
     if source in list_packaged_sets():
@@ -228,7 +252,9 @@ def _read_rows(source: str | Sequence[str], one_video: bool = False) -> Sequence
     if path.suffix.lower() in TABLE_EXTENSIONS:
         if schedule := read_generator_file(path, one_video):
             return [Row(source, {"schedule": schedule}, {})]
-        return _attach_video_names(read_table(path, PROMPT_LIST_SCHEMA).rows, path.with_name(VIDEO_LIST_FILE))
+        table = read_table(path, replace(PROMPT_LIST_SCHEMA, bars_join_prompts=bars_join_prompts))
+        table = replace(table, rows=_attach_video_names(table.rows, path.with_name(VIDEO_LIST_FILE)))
+        return read_video_rows(table, f"{PROMPT_LIST_SCHEMA.kind} {escape_text(source)}")
     if _is_inline_prompt(source):
         log_message(f"note: one prompt for all: {escape_text(source)}")
         return _read_rows([source])
@@ -249,8 +275,8 @@ def _read_caption_folder(folder: Path) -> list[Row]:
         if files:
             break
     rows = []
-    for file in map(Path, natural_order(files).names):
-        schedule = read_caption_schedule(file)
+    paths = list(map(Path, natural_order(files).names))
+    for file, schedule in zip(paths, read_caption_files(paths), strict=True):
         name = file.stem if file.parent == folder else file.parent.name
         if schedule and schedule[0].generator is Generator.LONGLIVE_2:
             name = file.name.removesuffix(LONGLIVE_SUFFIX)
@@ -274,12 +300,10 @@ def _is_inline_prompt(source: str) -> bool:
 
 
 def _parse_rows(rows: Sequence[Row], source: str) -> list[ListedPrompt]:
-    """Convert the rows of a table to entries. Several rows may form the schedule of one video.
+    """Convert the rows of a table to entries.
 
     Benchmarks repeat a prompt under several categories, so duplicates share their tags and their style.
     """
-    if any({"group", "prompt_index"} & row.known.keys() or {"at", "id"} <= row.known.keys() for row in rows):
-        rows = _merge_schedule_rows(rows)
     entries = [_parse_row(row) for row in rows]
     if any(entry.texts[0].generator is Generator.INFINITY_ROPE for entry in entries):
         entries = [_remove_duration(entry) for entry in entries]
@@ -304,34 +328,6 @@ def _remove_duration(entry: ListedPrompt) -> ListedPrompt:
     if len(entry.texts) > 1 or not has_durations(entry.text, in_such_list=True):
         return entry
     return replace(entry, texts=parse_durations(entry.text, entry.where))
-
-
-def _merge_schedule_rows(rows: Sequence[Row]) -> list[Row]:
-    """Merge the rows of each video into one row, with its prompts in the order of `prompt_index`."""
-    rows_by_video: dict[str, list[tuple[int, Row]]] = {}
-    for row in rows:
-        video = row.known.get("group", row.known.get("id"))
-        if video is None:
-            raise ConfigError(f"{row.where}: no `id`. Add the id of the video that this prompt belongs to")
-        if "prompt" not in row.known:
-            raise ConfigError(f"{row.where}: no `prompt`. Enter one, or delete the entry")
-        index = normalize_integer(str(row.known.get("prompt_index", "0")))
-        if not (index.isascii() and index.isdigit()):
-            raise ConfigError(f"{row.where}: `prompt_index` must be an integer, the prompt's position in its video")
-        segments = rows_by_video.setdefault(normalize_prompt(str(video)), [])
-        if "prompt_index" in row.known and any(int(index) == other for other, _ in segments):
-            raise ConfigError(f"{row.where}: the video {video!r} already has this `prompt_index`. Use each index once")
-        segments.append((int(index), row))
-    merged = []
-    for segments in rows_by_video.values():
-        segments.sort(key=lambda segment: segment[0])
-        schedule = [
-            {"text": row.known.get("prompt"), "at": row.known.get("at", ""), "cut": row.known.get("cut")}
-            for _, row in segments
-        ]
-        first_row = segments[0][1]
-        merged.append(replace(first_row, known={**first_row.known, "prompts": schedule, "cut": False}))
-    return merged
 
 
 def _parse_row(row: Row) -> ListedPrompt:
@@ -390,12 +386,14 @@ def find_caption_file(video: Path) -> Path | None:
     """Return the caption file of `a.mp4`, if there is one.
 
     This is `a.txt`, `a.mp4.txt`, `a.caption`, LongLive 2's `a_prompts.txt`, `a.json` or `a.yaml`. For a video that SVI
-    named, it may also be the `prompt.txt` in the same folder.
+    or DiTCtrl named, it may also be the `prompt.txt` or the `params.yaml` in the same folder.
     """
     endings = (".txt", f"{video.suffix}.txt", ".caption", LONGLIVE_SUFFIX, *SETTINGS_EXTENSIONS)
     names = [f"{video.stem}{ending}" for ending in endings]
     if SVI_VIDEO_NAME.fullmatch(video.stem):
         names.append(SVI_FILE)
+    if DITCTRL_VIDEO_NAME.fullmatch(video.stem):
+        names.append(DITCTRL_FILE)
     return next(filter(os.path.isfile, map(video.with_name, names)), None)  # Path.is_file raises for long names.
 
 
@@ -405,19 +403,57 @@ def read_caption_schedule(file: Path) -> Schedule:
     Raises:
         ConfigError: a text file is unreadable or too long for a prompt, or a generator's file is invalid.
     """
+    return read_caption_files([file])[0]
+
+
+def read_caption_files(files: Sequence[Path]) -> list[Schedule]:
+    """Apply `read_caption_schedule` to each file. Log one warning about anything that the files state in vain."""
+    schedules = []
+    problems_by_file = {}
+    for file in files:
+        schedule, problems = _read_caption_file(file)
+        schedules.append(schedule)
+        if problems:
+            problems_by_file[escape_text(str(file))] = problems
+    if problems_by_file:
+        problems = list(dict.fromkeys(problem for found in problems_by_file.values() for problem in found))
+        log_message(format_warning(abbreviate(list(problems_by_file), 1), problems[:MAX_CAPTION_PROBLEMS]))
+    return schedules
+
+
+def _read_caption_file(file: Path) -> tuple[Schedule, list[str]]:
+    """Return the prompts in a caption file, and a sentence on each part of it that is not used."""
     if schedule := read_generator_file(file, one_video=True):
-        return schedule
-    if file.suffix.lower() not in SETTINGS_EXTENSIONS:
-        name = f"caption file {escape_text(str(file))}"
-        text, _ = decode_text(read_file_bytes(file, name), name)
-        if len(text) > MAX_TEXT_LENGTH:
-            raise ConfigError(f"{name} has {len(text):,} characters, but the limit is {MAX_TEXT_LENGTH:,}. Shorten it")
-        return parse_schedule({"prompt": " ".join(text.split())}, name)
-    with suppress(ConfigError):  # Such files may contain arbitrary data.
-        rows = read_table(file, PROMPT_LIST_SCHEMA, quiet=True).rows
-        if len(rows) == 1 and isinstance(rows[0].known.get("prompts", rows[0].known.get("prompt")), str | list):
-            schedule = parse_schedule(rows[0].known, rows[0].where)
-    return tuple(replace(segment, text=" ".join(segment.text.split())) for segment in schedule)
+        return schedule, []
+    if file.suffix.lower() in SETTINGS_EXTENSIONS:
+        return _read_settings_file(file)
+    name = f"caption file {escape_text(str(file))}"
+    text, _ = decode_text(read_file_bytes(file, name), name)
+    if len(text) > MAX_TEXT_LENGTH:
+        raise ConfigError(f"{name} has {len(text):,} characters, but the limit is {MAX_TEXT_LENGTH:,}. Shorten it")
+    return parse_schedule({"prompt": " ".join(text.split())}, name), []
+
+
+def _read_settings_file(file: Path) -> tuple[Schedule, list[str]]:
+    """Like `_read_caption_file`, for a file that may contain arbitrary data."""
+    try:
+        table = read_table(file, PROMPT_LIST_SCHEMA, quiet=True)
+    except ConfigError:  # The file has no prompt.
+        return (), []
+    if not any({"prompt", "prompts"} & row.known.keys() for row in table.rows):
+        return (), []
+    try:
+        rows = assemble_schedules(table.rows)
+        schedule = parse_schedule(rows[0].known, rows[0].where)
+    except ConfigError as error:
+        return (), [f"the prompt is not used ({error})"]
+    if len(rows) > 1:
+        has_prompts = find_time_labels(table.labels) or not any("id" in row.known for row in rows)
+        return (), [f"its {len(rows)} prompts are not used, because they have no clear times"] if has_prompts else []
+    if not isinstance(rows[0].known.get("prompts", rows[0].known.get("prompt")), str | list):
+        return (), []
+    schedule = tuple(replace(segment, text=" ".join(segment.text.split())) for segment in schedule)
+    return schedule, describe_unread_fields(table, rows, has_one_video=True)
 
 
 def read_caption(file: Path) -> str:

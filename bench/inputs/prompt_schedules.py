@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from itertools import pairwise
 from typing import Any
@@ -19,10 +19,17 @@ from typing import Any
 from bench.config.prompt import Prompt, normalize_prompt
 from bench.errors import ConfigError
 from bench.inputs.tables.file_formats import parse_json
+from bench.inputs.times import format_seconds, normalize_time, split_at_times
 from generators.api import TextChange
 
 DEFAULT_SWITCH_INTERVAL = "10s"
 """The duration of each prompt if neither the list nor `--switch-every` states it, as in LongLive and MemFlow."""
+
+SCHEDULE_ADVICE = (
+    "For a prompt that changes, give each video one line in a .jsonl file, with "
+    '"prompts": [{"at": 0, "text": "rain"}, {"at": "5s", "text": "sun"}]'
+)
+"""The form of a schedule that always works, for messages about other forms."""
 
 CHUNK_COLUMNS = ("switch_chunks", "n_chunks")
 """Columns that give switch times in chunks: the chunks at which the prompt changes, and the total number of chunks."""
@@ -39,6 +46,14 @@ BLOCK_FRAMES = 12
 
 DEFAULT_DURATION = 10.5
 """The seconds that a prompt without a duration lasts in Infinity-RoPE."""
+
+_MISSING_DURATION_WARNING = (
+    f"warning: a prompt without a duration is assumed to last {DEFAULT_DURATION} s, as in Infinity-RoPE, but "
+    "Echo-Forcing gives it 15.75 s. End each prompt with its duration, as in `rain[10s] | sun[10s]`"
+)
+_SUBTITLES_NOTE = (
+    "note: the text after `;` is not part of the prompts: Infinity-RoPE and Echo-Forcing show it as subtitles"
+)
 
 _BOOLEANS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False, "": False, "none": False}
 
@@ -79,6 +94,7 @@ class TimedText:
         cut: whether the switch to this prompt is a requested cut.
         generator: the generator whose format the schedule has, if any.
         frame: the frame at which that generator switches to this prompt, if its file alone determines that.
+        messages: notes and warnings about what had to be assumed. `check_schedules` logs each once.
     """
 
     at: str
@@ -86,6 +102,7 @@ class TimedText:
     cut: bool = False
     generator: Generator | None = None
     frame: int = 0
+    messages: tuple[str, ...] = field(default=(), compare=False)
 
 
 Schedule = tuple[TimedText, ...]
@@ -121,8 +138,8 @@ def parse_schedule(values: Mapping[str, Any], where: str) -> Schedule:
     """Return the schedule in a row's `prompts` or `prompt` column. It is empty if the row has no prompt.
 
     A changing prompt is a list such as `["rain", "sun"]` or `[{"at": 0, "text": "rain"}, {"at": "10s", "text":
-    "sun", "cut": true}]`, or a string such as `rain[10s#] | sun[5s]`. A table cell contains the list as JSON or as a
-    Python literal.
+    "sun", "cut": true}]`, or a string such as `rain[10s#] | sun[5s]` or `0s: rain; 5s: sun`. A table cell contains
+    the list as JSON or as a Python literal.
 
     Args:
         values: the row's values by canonical column name.
@@ -133,13 +150,15 @@ def parse_schedule(values: Mapping[str, Any], where: str) -> Schedule:
     """
     value = values.get("prompts", values.get("prompt", ""))
     if "prompts" in values:
-        value = _parse_list_cell(value, "prompts", where)
+        value = parse_list_cell(value, "prompts", where)
     if isinstance(value, list):
         schedule = tuple(_parse_segment(item, where) for item in value)
     elif isinstance(value, bool) or not isinstance(value, str | int | float):
         raise ConfigError(f"{where}: `prompt` must be a string, not {value!r}")
     elif has_durations(str(value)):
         return parse_durations(str(value), where)
+    elif timed_texts := split_at_times(str(value)):
+        schedule = tuple(TimedText(at, text) for at, text in timed_texts)
     else:
         schedule = (TimedText("", str(value)),) if str(value).strip() else ()
     if any(segment.at for segment in schedule) and not all(segment.at for segment in schedule[1:]):
@@ -151,7 +170,7 @@ def parse_schedule(values: Mapping[str, Any], where: str) -> Schedule:
     return _apply_chunk_times(schedule, values, where) if "switch_chunks" in values else schedule
 
 
-def _parse_list_cell(value: Any, column: str, where: str) -> Any:
+def parse_list_cell(value: Any, column: str, where: str) -> Any:
     """Parse a table cell that contains a list. Return any other value unchanged."""
     if not (isinstance(value, str) and value.startswith("[")):
         return value
@@ -168,7 +187,7 @@ def _parse_segment(item: Any, where: str) -> TimedText:
         at = fields.get("at", "")
         if isinstance(text, str) and text.strip() and isinstance(at, str | int | float) and at is not True:
             is_cut = _parse_cut(fields.get("cut"), where) or normalize_prompt(text).startswith(CUT_PREFIX)
-            return TimedText(str(at).strip(), text.strip(), is_cut)
+            return TimedText(normalize_time(str(at).strip()), text.strip(), is_cut)
     raise ConfigError(
         f'{where}: a changing prompt must be a list of strings, or of objects such as {{"at": "10s", "text": "rain"}}, '
         f"not {str(item)[:60]}"
@@ -184,7 +203,7 @@ def _parse_cut(value: Any, where: str) -> bool:
 
 def _apply_cuts(schedule: Schedule, value: Any, where: str) -> Schedule:
     """Mark cuts from a list with one value per prompt, as in StoryMem, or from one value for all switches."""
-    value = _parse_list_cell(value, "cut", where)
+    value = parse_list_cell(value, "cut", where)
     marks = value if isinstance(value, list) else [value] * len(schedule)
     if len(marks) != len(schedule):
         raise ConfigError(
@@ -246,12 +265,16 @@ def parse_durations(line: str, where: str) -> Schedule:
         )
     schedule: list[TimedText] = []
     start, num_blocks, is_cut = 0.0, 0, False
-    for part in prompts.strip().removesuffix("|").split("|"):
+    messages = [_SUBTITLES_NOTE] if subtitles.strip() else []
+    parts = prompts.strip().removesuffix("|").split("|")
+    if not all(re.search(_DURATION, part) for part in parts[:-1]):
+        messages.append(_MISSING_DURATION_WARNING)
+    for part in parts:
         text = _LONE_HASH.sub("", re.sub(_DURATION, "", part)).strip()
         if not text:
             raise ConfigError(f"{where}: prompt {len(schedule) + 1} is empty. Write `rain[10s] | sun[10s]`")
         frame = max(0, BLOCK_FRAMES * num_blocks - 3)
-        schedule.append(TimedText(f"{round(start, 6):.12g}s", text, is_cut, Generator.INFINITY_ROPE, frame))
+        schedule.append(TimedText(format_seconds(start), text, is_cut, Generator.INFINITY_ROPE, frame, tuple(messages)))
         duration = re.search(_DURATION, part)
         seconds = float(duration["seconds"]) if duration else DEFAULT_DURATION
         start += seconds
@@ -265,6 +288,18 @@ def describe_default_interval(schedules: Iterable[Sequence[TimedText]]) -> str:
     if any(len(schedule) > 1 and not schedule[1].at for schedule in schedules):
         return f"prompts change every {DEFAULT_SWITCH_INTERVAL}; set another interval with --switch-every"
     return ""
+
+
+def describe_short_prompts(schedule: Sequence[TimedText], every: str, fps: float, num_frames: int) -> str:
+    """Return a note if times without a unit, which are frames, may be meant as seconds; otherwise an empty string."""
+    times = [normalize_integer(segment.at or every) for segment in schedule[1:]]
+    if not times or not fps or not all(time.isascii() and time.isdigit() for time in times):
+        return ""
+    last_switch = int(times[-1]) if schedule[-1].at else int(times[-1]) * len(times)
+    if int(times[0]) >= fps and last_switch * fps >= num_frames:
+        return ""
+    source = "the switch time" if schedule[-1].at else "--switch-every"
+    return f'{source} {times[0]} has no unit, so it is read as frames. For seconds, write "{times[0]}s"'
 
 
 def compute_text_changes(
@@ -299,7 +334,7 @@ def convert_to_frame(time: str, fps: float, where: str, num_frames: int = 0) -> 
     Raises:
         ConfigError: the time has none of these forms.
     """
-    match = _SWITCH_TIME.fullmatch(normalize_integer(time))
+    match = _SWITCH_TIME.fullmatch(normalize_integer(normalize_time(time)))
     if match is None or not int(match["denominator"] or 1):
         raise ConfigError(f'{where}: {time!r} is not a valid time. Give frames (160) or seconds ("10s")')
     if match["numerator"]:

@@ -17,6 +17,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
+from bench._system.console import abbreviate, pluralize
 from bench.errors import ConfigError
 from bench.inputs.prompt_schedules import (
     BLOCK_FRAMES,
@@ -28,17 +29,21 @@ from bench.inputs.prompt_schedules import (
     compute_text_changes,
     convert_to_frame,
     describe_default_interval,
+    describe_short_prompts,
 )
+from bench.inputs.times import normalize_time
 from generators.api import TextChange
 from metrics.decoding.rates import FrameSelector, same_rate
 
 LONGLIVE_INTERVALS = {957: 160, 717: 120, 477: 80}
 """The frames per prompt by the video's length, in the published settings of LongLive, MemFlow and SWIFT."""
 
+HELIOS = "Helios"
 HELIOS_FPS = 24
 HELIOS_FRAMES = 1449
-HELIOS_INTERVAL = 7 * 33
-"""The frames per prompt in Helios' interactive script: 7 chunks of 33 frames."""
+HELIOS_CHUNK_FRAMES = 33
+HELIOS_INTERVAL = 7 * HELIOS_CHUNK_FRAMES
+"""The frames per prompt in Helios' interactive script. After the last interval, it returns to the first prompt."""
 
 SVI_CLIP_FRAMES = 81
 SVI_MAX_CLIPS = 10
@@ -46,6 +51,8 @@ SVI_MOTION_FRAMES = (5, 1)
 """The frames that consecutive clips share, in SVI's Film script and in its Shot and Tom scripts."""
 
 MAX_MOTION_FRAMES = 20
+
+MAX_LISTED_FRAMES = 10
 
 
 @dataclass(frozen=True)
@@ -85,23 +92,27 @@ def resolve_switches(schedule: Sequence[TimedText], video: SourceVideo, every: s
     frames, warning = _find_generator_frames(schedule, video)
     if frames:
         switches = _place_at_frames(schedule, frames, video)
-        messages = [f"note: the prompts switch at {_format_frames(frames)}, as in {schedule[0].generator}"]
+        shown = [frame for frame in frames if frame < video.num_frames] or frames
+        messages = [f"note: the prompts switch at {_format_frames(shown)}, as in {schedule[0].generator}"]
     else:
-        switches, messages = _place_at_stated_times(schedule, video, every)
+        switches, messages = _place_at_stated_times(schedule, video, normalize_time(every))
     if warning:
         messages.append(f"warning: {warning}")
     num_scored = video.scored_frame(video.num_frames)
     if late := [frame for frame in switches.frames if frame >= num_scored]:
-        messages.append(
-            f"warning: {len(late)} of {len(schedule)} prompts are not scored, because they start at "
-            f"{_format_frames(late)}, beyond the end of a video with {num_scored} frames. Check the times in the list, "
-            "or set --switch-every"
-        )
+        if schedule[0].generator is Generator.SVI and not warning:
+            reason = f"SVI stopped after {video.num_frames} frames: it generates at most `--num_clips` clips"
+        else:
+            reason = (
+                f"they start at {_format_frames(late)}, beyond the end of a video with {num_scored} frames. Check the "
+                "times in the list, or set --switch-every"
+            )
+        messages.append(f"warning: {len(late)} of {len(schedule)} prompts are not scored, because {reason}")
     return switches, messages
 
 
 def _format_frames(frames: Sequence[int]) -> str:
-    return f"{'frame' if len(frames) == 1 else 'frames'} {', '.join(map(str, frames))}"
+    return f"{pluralize(len(frames), 'frame')} {abbreviate(list(map(str, frames)), MAX_LISTED_FRAMES)}"
 
 
 def _place_at_frames(schedule: Sequence[TimedText], frames: Sequence[int], video: SourceVideo) -> Switches:
@@ -129,12 +140,25 @@ def _place_at_stated_times(schedule: Sequence[TimedText], video: SourceVideo, ev
         generator, frames = _match_published_setting([change.at for change in source_changes], video)
     if not frames:
         note = "" if every else describe_default_interval([schedule])
+        note = note or describe_short_prompts(schedule, every, rate, num_frames)
         return Switches.of(schedule, changes), [f"note: {note}"] if note else []
+    switches = Switches(changes, exact=tuple(map(video.scored_frame, frames)))
+    assumption = f"to switch prompts at {_format_frames(frames)}"
+    return_frame = HELIOS_INTERVAL * len(schedule)
+    if generator == HELIOS and return_frame < video.num_frames:
+        switches = _return_to_first_prompt(switches, TextChange(video.scored_frame(return_frame), schedule[0].text))
+        assumption += f", and to return to the first prompt at frame {return_frame}"
     note = (
-        f"note: videos of {video.num_frames} frames are assumed to switch prompts at {_format_frames(frames)}, as in "
-        f"{generator}. For another generator, give frames instead of seconds, in the list or with --switch-every"
+        f"note: videos of {video.num_frames} frames are assumed {assumption}, as in {generator}. For another "
+        "generator, give frames instead of seconds, in the list or with --switch-every"
     )
-    return Switches(changes, exact=tuple(map(video.scored_frame, frames))), [note]
+    return switches, [note]
+
+
+def _return_to_first_prompt(switches: Switches, change: TextChange) -> Switches:
+    """Add a last switch that the list does not state. Videos are still paired by the listed times alone."""
+    listed_times = tuple(listed.at for listed in switches.changes)
+    return Switches((*switches.changes, change), exact=(*switches.exact, change.at), nominal=listed_times)
 
 
 def _match_published_setting(starts: Sequence[int], video: SourceVideo) -> tuple[str, list[int]]:
@@ -151,7 +175,8 @@ def _match_published_setting(starts: Sequence[int], video: SourceVideo) -> tuple
         # A switch takes effect at the first block that starts at or after it.
         return "LongLive and MemFlow", [BLOCK_FRAMES * math.ceil(start / BLOCK_FRAMES) - 3 for start in starts]
     if video.num_frames == HELIOS_FRAMES and same_rate(video.fps, HELIOS_FPS) and has_interval(10 * HELIOS_FPS):
-        return "Helios", [HELIOS_INTERVAL * index for index in range(1, len(starts) + 1)]
+        # The first chunk of each interval still has only the old prompt.
+        return HELIOS, [HELIOS_INTERVAL * index + HELIOS_CHUNK_FRAMES for index in range(1, len(starts) + 1)]
     return "", []
 
 

@@ -1,7 +1,8 @@
-"""Detect manifest columns that may tell models apart, but that are not read as `method`."""
+"""Detect manifests that list several models as one, through a column that is not `method`, or one model as several."""
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Sequence
 
@@ -46,4 +47,18 @@ def describe_merged_models(videos: Sequence[VideoEntry], manifest: str) -> str:
     return (
         f"{escape_text(manifest)}: videos with the same prompt differ in the column {join_words(described)}, but are "
         "averaged as samples of one model. If a column names the model, rename it to `method`"
+    )
+
+
+def describe_split_models(videos: Sequence[VideoEntry], manifest: str) -> str:
+    """Return a warning if model names differ only in case or in the separators of their words; empty otherwise."""
+    spellings: dict[str, list[str]] = defaultdict(list)
+    for method in dict.fromkeys(video.method for video in videos):
+        spellings[re.sub(r"[\s_-]+", "", method.casefold())].append(repr(escape_text(method)))
+    similar = [join_words(names) for names in spellings.values() if len(names) > 1]
+    if not similar:
+        return ""
+    return (
+        f"{escape_text(manifest)}: {'; '.join(similar)} are scored as different models. If they are one model, spell "
+        "its name the same way in every row"
     )

@@ -60,11 +60,13 @@ class TableSchema:
         kind: the name of this kind of file in messages, such as "manifest".
         columns: the canonical names of the columns to read.
         required: the table must have at least one of these columns.
+        bars_join_prompts: whether the texts between bars in a plain line are the prompts of one video.
     """
 
     kind: str
     columns: tuple[str, ...]
     required: tuple[str, ...]
+    bars_join_prompts: bool = False
 
     @property
     def is_prompt_list(self) -> bool:
@@ -119,7 +121,7 @@ class TableSchema:
 
     def _rank(self, name: str, column: str) -> tuple[bool, ...]:
         """Return a sort key that is highest for the name that best matches a column."""
-        is_low_priority = bool(_split_words(name).intersection(_get_aliases(column, "low_priority")))
+        is_low_priority = bool(split_words(name).intersection(_get_aliases(column, "low_priority")))
         is_same_name = normalize_column_name(name) == normalize_column_name(column)
         return name == column, is_same_name, bool(self.match_exact(name)), not is_low_priority
 
@@ -152,14 +154,16 @@ def _get_aliases(column: str, key: str = "synonyms") -> Sequence[str]:
     return COLUMN_ALIASES.get(column, {}).get(key, ())
 
 
-def _split_words(name: str) -> set[str]:
-    return {word.casefold() for word in _WORD.findall(name)}
+@functools.lru_cache(maxsize=10_000)
+def split_words(name: str) -> frozenset[str]:
+    """Return the words and numbers in a column name, in lower case."""
+    return frozenset(word.casefold() for word in _WORD.findall(name))
 
 
 @functools.lru_cache(maxsize=10_000)
 def _match_by_words(name: str) -> str:
     """Return the column whose words and modifiers make up a name, or an empty string."""
-    words = _split_words(name)
+    words = split_words(name)
     for column, aliases in COLUMN_ALIASES.items():
         if words.intersection(aliases["words"]) and words <= {*aliases["words"], *aliases["modifiers"]}:
             return column

@@ -10,12 +10,14 @@ Example:
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 from bench.inputs.tables.columns import CATEGORY_COLUMNS, TableSchema
 from bench.inputs.tables.file_formats import NumberedRows
 from bench.inputs.tables.headers import add_inferred_header, trim_to_header
 from bench.inputs.tables.text_prompts import is_file_name
+from bench.inputs.times import parse_seconds
 
 Entry = dict[str, Any]
 """The cells of a row, or a JSON object, by the names in the file."""
@@ -47,11 +49,21 @@ def find_entries(document: Any, schema: TableSchema, is_json_lines: bool) -> tup
     return None
 
 
+def find_row_keys(document: Any) -> list[str]:
+    """Return the keys of a document's entries, as in `{"0": "a cat"}` or `{"prompt": {"0": "a cat"}}`."""
+    keys: list[str] = []
+    while isinstance(document, dict) and document and not re.search(r"\d", "".join(keys[:1])):
+        keys = list(map(str, document))
+        document = next(iter(document.values()))
+    return keys
+
+
 def _read_pandas_layout(document: Entry, schema: TableSchema, is_json_lines: bool) -> list[Entry]:
     """Return the rows of a DataFrame that was saved with `orient` "columns", "split" or "list"; otherwise no rows."""
     values = list(document.values())
     if all(isinstance(value, dict) for value in values) and any(map(schema.match_exact, document)):
-        return [{column: cells.get(label) for column, cells in document.items()} for label in values[0]]
+        rows = {label: {column: cells.get(label) for column, cells in document.items()} for label in values[0]}
+        return [row if parse_seconds(str(label)) is None else {"at": label, **row} for label, row in rows.items()]
     is_one_schedule = {"prompts", "cut"} <= document.keys()
     if is_json_lines or is_one_schedule or not all(isinstance(value, list) for value in values):
         return []
@@ -71,7 +83,11 @@ def _read_keyed_layout(document: Entry, schema: TableSchema, is_json_lines: bool
     items = [item for _, item in pairs]
     has_several_lists = len(document) > 1 and not is_json_lines and all(map(_is_entry_list, values))
 
-    if any(" " in key and not is_file_name(key) for key in document) and all(map(is_file_name, items)):
+    if not lists_videos and all(parse_seconds(str(key)) is not None for key in document):
+        # Prompts by start time, as in {"0s": "rain", "5s": "sun"}.
+        key_column = "at"
+        value_column = "prompt"
+    elif any(" " in key and not is_file_name(key) for key in document) and all(map(is_file_name, items)):
         # Files by prompt, as in {"a cat": "a.mp4"}.
         key_column = "prompt"
         value_column = id_column

@@ -27,8 +27,8 @@ from bench.errors import ConfigError
 from bench.inputs.tables import file_formats, headers
 from bench.inputs.tables.columns import TableSchema
 from bench.inputs.tables.file_formats import PADDING_CHARS, NumberedRows
-from bench.inputs.tables.json_layouts import Entry, convert_to_cells, find_entries, flatten_entry
-from bench.inputs.tables.text_prompts import parse_prompt_lines
+from bench.inputs.tables.json_layouts import Entry, convert_to_cells, find_entries, find_row_keys, flatten_entry
+from bench.inputs.tables.text_prompts import LINE_FIELDS, parse_prompt_lines
 
 SEPARATORS = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "bars"}
 
@@ -88,11 +88,13 @@ class Row:
         where: the file and the row number, for error messages.
         known: the values of the schema's columns, by canonical name. Missing values are omitted.
         columns: all values, by their names in the file.
+        unread: the values that are not in `known`, by their names in the file. Missing values are omitted.
     """
 
     where: str
     known: Mapping[str, Any]
     columns: Mapping[str, Any]
+    unread: Mapping[str, Any] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -102,10 +104,12 @@ class Table:
     Attributes:
         rows: the nonempty rows.
         beside: the other top-level fields of a JSON document, such as a format version.
+        labels: the key or the first field of each row, if no header says what it means.
     """
 
     rows: Sequence[Row]
     beside: Mapping[str, Any] = field(default_factory=dict)
+    labels: Sequence[str] = ()
 
 
 def read_table(path: Path, schema: TableSchema, quiet: bool = False) -> Table:
@@ -128,7 +132,7 @@ def read_table(path: Path, schema: TableSchema, quiet: bool = False) -> Table:
     table = reader.read(file_formats.read_file_bytes(path, name), extension)
     if reader.guesses and not quiet:
         log_message(f"note: {name}: read {', '.join(dict.fromkeys(reader.guesses))}")
-    return table
+    return replace(table, labels=reader.labels)
 
 
 @dataclass
@@ -139,11 +143,13 @@ class _TableReader:
         name: the file's name in messages.
         schema: the columns to read.
         guesses: the guesses so far, as phrases that can follow the word "read".
+        labels: see `Table`.
     """
 
     name: str
     schema: TableSchema
     guesses: list[str] = field(default_factory=list)
+    labels: Sequence[str] = ()
 
     def read(self, content: bytes, extension: str) -> Table:
         """Detect the format from the extension and the content, and parse the file."""
@@ -168,13 +174,16 @@ class _TableReader:
 
     def _read_prompt_lines(self, text: str) -> list[Row]:
         """Read a text with one prompt per line."""
-        entries, removed = parse_prompt_lines(text, self.name)
+        entries, removed = parse_prompt_lines(text, self.name, self.schema.bars_join_prompts)
         if removed:
             self.guesses.append(f"without {join_words(removed)}")
-        return [
-            build_row(f"{self.name}, line {number}", entry, {column: column for column in entry if column != "video"})
-            for number, entry in entries.items()
-        ]
+        self.labels = [entry.get("id") or entry.get("prompt", "") for entry in entries.values() if "at" not in entry]
+        rows = []
+        for number, entry in entries.items():
+            row = build_row(f"{self.name}, line {number}", entry, {name: name for name in entry if name in LINE_FIELDS})
+            columns = {name: cell for name, cell in entry.items() if name in (*LINE_FIELDS, "video")}
+            rows.append(replace(row, columns=columns))  # Removed markup must not be matched with file names.
+        return rows
 
     def _starts_with_header(self, text: str) -> bool:
         """Return True if the first line is a header and not a prompt.
@@ -233,6 +242,7 @@ class _TableReader:
         if not any(tables.values()):
             self.guesses.append("without a header")
             tables = {sheet: headers.add_inferred_header(rows, self.schema) for sheet, rows in sheets.items()}
+            self.labels = [cells[0] for rows in tables.values() for _, cells in rows[1:]]
         tables = {sheet: rows for sheet, rows in tables.items() if rows}
         if not tables:
             first_sheet = next((rows for rows in sheets.values() if rows), [])
@@ -290,6 +300,7 @@ class _TableReader:
         other_fields: Entry = {}
         if len(values) == 1 and (layout := find_entries(values[0][1], self.schema, is_json_lines)):
             items, other_fields = layout
+            self.labels = find_row_keys(values[0][1])
             if cells := convert_to_cells(items, self.schema):
                 return Table(self._read_sheets({"": cells}))
             entries = [(f"entry {number}", item) for number, item in enumerate(items, start=1)]
@@ -357,7 +368,9 @@ def build_row(where: str, entry: Mapping[str, Any], mapping: Mapping[str, str]) 
         text = json.dumps(value, ensure_ascii=False, default=str) if isinstance(value, list | dict) else str(value)
         if value != known.get("path") and _LONE_SURROGATE.search(text):  # A file name may contain any bytes.
             raise ConfigError(f"{where}: `{name}` contains invalid Unicode (a lone surrogate). Save the file as UTF-8")
-    return Row(where, known, entry)
+    read = set(mapping.values())
+    unread = {name: value for name, value in entry.items() if name not in read and not _is_missing(value)}
+    return Row(where, known, entry, unread)
 
 
 def _is_missing(value: object) -> bool:

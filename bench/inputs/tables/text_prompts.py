@@ -6,7 +6,7 @@ Example:
     >>> parse_prompt_lines("1. a cat\n2. a dog\n", "p.txt")[0]
     {1: {'prompt': 'a cat'}, 2: {'prompt': 'a dog'}}
     >>> parse_prompt_lines("b.mp4 | a cat --seed 4\n", "p.txt")
-    ({1: {'prompt': 'a cat', 'video': 'b.mp4'}}, ['the options'])
+    ({1: {'prompt': 'a cat', 'video': 'b.mp4', '--seed': '4'}}, ['the options'])
     >>> parse_prompt_lines("3 cats\n2 dogs\n", "p.txt")[0]
     {1: {'prompt': '3 cats'}, 2: {'prompt': '2 dogs'}}
 """
@@ -24,9 +24,13 @@ from typing import Any
 from bench.errors import ConfigError
 from bench.inputs.prompt_schedules import has_durations
 from bench.inputs.tables.file_formats import PADDING_CHARS
+from bench.inputs.times import NUMBER, TIME_WITH_UNIT, parse_seconds, split_at_times
 
 VIDEO_SEPARATOR = "###"
 """The line that separates the prompts of one video from those of the next."""
+
+LINE_FIELDS = ("prompt", "id", "at", "group")
+"""The fields of a line that are columns of a prompt list."""
 
 FIELD_SEPARATORS = ("\t", "@@", "||", "|")
 """Strings that separate a prompt from other fields, if every line has equally many."""
@@ -87,6 +91,9 @@ _TIME_PREFIX = _compile(
 )
 """A start time or a time range before the prompt: `00:05 sun`, `[0-5s] rain`."""
 
+_TIME_HEADING = _compile(rf"\W*(?:{NUMBER} ?[-–—] ?)?(?P<time>{TIME_WITH_UNIT})")
+"""The start of a comment or a title that states a time: `[0-5s]`, `// 0:05`."""
+
 _BULLET_PREFIX = _compile(r"[^\w\s\"'“„«「`({\[<@#/\\]{1,2}\s+(?P<text>\S.*)")
 """A bullet before the prompt: `- a cat`, `→ a cat`."""
 
@@ -102,17 +109,26 @@ _LABEL_PREFIX = _compile(r"(?:/\w+\s+)?(?:prompt|caption|text)\s*[:=]\s*(?P<text
 _OPTIONS = re.compile(r"(?i:\A(?:.*?\s)?--prompt[\s=]+)|(?:\s--[a-z][\w-]*(?:[\s=].*)?|\s*\{\s*\".*\})\Z", re.DOTALL)
 """A command before the prompt (`python run.py --prompt `), or settings after it (`--seed 4`, `{"seed": 4}`)."""
 
+_SETTING = re.compile(
+    r"""(?:(?P<option>--[a-z][\w-]*)[\s=]+|"(?P<key>\w+)":\s*)(?P<value>.*?)(?=\s--[a-z]|,\s*"\w+":|\}?\Z)"""
+)
+"""One of these settings, with its value."""
 
-def parse_prompt_lines(text: str, name: str) -> tuple[dict[int, dict[str, str]], list[str]]:
+
+def parse_prompt_lines(
+    text: str, name: str, bars_join_prompts: bool = False
+) -> tuple[dict[int, dict[str, str]], list[str]]:
     """Parse a text with one prompt per line.
 
     Args:
         text: the content of the file.
         name: the file's name in error messages.
+        bars_join_prompts: whether to keep a line whole if bars separate several texts in it.
 
     Returns:
         The fields of each line by line number, and a phrase for each kind of markup that was removed. Besides `prompt`,
         a line may have a `video` name, an `id`, a start time `at`, and a `group` that the lines of one video share.
+        Any other field was removed from the text, such as an option.
 
     Raises:
         ConfigError: it is unclear where a prompt begins or ends.
@@ -132,7 +148,7 @@ def parse_prompt_lines(text: str, name: str) -> tuple[dict[int, dict[str, str]],
     if any(groups.values()):
         columns["group"] = [str(groups[number]) for number in numbers]
     columns |= _split_video_names(columns["prompt"])
-    columns |= _split_fields(columns["prompt"], f"{name}, line {numbers[0]}")
+    columns |= _split_fields(columns["prompt"], f"{name}, line {numbers[0]}", bars_join_prompts)
     for description, parse in _MARKUP_PARSERS:
         if "at" in columns:  # Everything after a start time belongs to the prompt.
             break
@@ -148,6 +164,9 @@ def parse_prompt_lines(text: str, name: str) -> tuple[dict[int, dict[str, str]],
         number: {column: cells[index] for column, cells in columns.items() if cells[index]}
         for index, number in enumerate(numbers)
     }
+    for number in sorted(nonempty.keys() - lines.keys()):
+        if heading := _TIME_HEADING.match(nonempty[number]):
+            entries[numbers[0]][nonempty[number]] = heading["time"]
     return entries, removed
 
 
@@ -192,7 +211,7 @@ def _drop_non_prompt_lines(lines: Lines, name: str) -> tuple[Lines, list[str]]:
         number: kind
         for kind, pattern in _NON_PROMPT_LINES.items()
         for number, line in lines.items()
-        if pattern.fullmatch(line)
+        if pattern.fullmatch(line) and not _is_bracketed_prompt(line)
     }
     kept = [(number, line) for number, line in lines.items() if number not in dropped]
     dividers = [index for index, (_, line) in enumerate(kept) if not re.search(r"\w", line) and line != VIDEO_SEPARATOR]
@@ -210,6 +229,11 @@ def _drop_non_prompt_lines(lines: Lines, name: str) -> tuple[Lines, list[str]]:
     if _is_marked_list([line for _, line in others]) and not is_list_item:
         dropped[first_number] = "the title"
     return {number: line for number, line in kept if number not in dropped}, list(dict.fromkeys(dropped.values()))
+
+
+def _is_bracketed_prompt(line: str) -> bool:
+    """Return True for a line such as `[5s: sun]`, which is not a title."""
+    return re.fullmatch(rf"\[{TIME_WITH_UNIT}: *\w.*\]", line) is not None
 
 
 def _is_marked_list(texts: Sequence[str]) -> bool:
@@ -250,7 +274,7 @@ def infer_header(rows: Sequence[Sequence[str]], lists_videos: bool = False) -> l
     columns = list(zip(*rows, strict=True))
     id_columns = [index for index, cells in enumerate(columns) if all(map(_IDENTIFIER.fullmatch, cells))]
     text_columns = [index for index, cells in enumerate(columns) if index not in id_columns and any(cells)]
-    video_columns = [index for index in id_columns if not all(map(str.isdecimal, columns[index]))]
+    video_columns = [index for index in id_columns if not all(map(_is_number_or_time, columns[index]))]
     if lists_videos:
         # The first video column must be all files or all ids, and there must be at most one column of files.
         kinds = [set(map(is_file_name, columns[index])) for index in video_columns]
@@ -263,6 +287,10 @@ def infer_header(rows: Sequence[Sequence[str]], lists_videos: bool = False) -> l
     titles |= dict.fromkeys(video_columns[:1], "path" if lists_videos else "video")
     titles |= dict.fromkeys(text_columns, "prompt")
     return [titles.get(index, f"column {index + 1}") for index in range(len(columns))]
+
+
+def _is_number_or_time(cell: str) -> bool:
+    return cell.isdecimal() or parse_seconds(cell) is not None
 
 
 def _match_all(pattern: re.Pattern[str], texts: Sequence[str]) -> list[re.Match[str]]:
@@ -281,21 +309,26 @@ def _split_video_names(texts: Sequence[str]) -> ParsedColumns:
     return {}
 
 
-def _split_fields(texts: Sequence[str], where: str) -> ParsedColumns:
+def _split_fields(texts: Sequence[str], where: str, bars_join_prompts: bool) -> ParsedColumns:
     """Split the lines into fields, if all lines contain one of the `FIELD_SEPARATORS` equally often."""
     separator = next((candidate for candidate in FIELD_SEPARATORS if all(candidate in text for text in texts)), "")
-    if len(texts) < 2 or not separator or (separator == "|" and any(map(has_durations, texts))):
+    is_schedule = separator == "|" and any(has_durations(text) or split_at_times(text) for text in texts)
+    if len(texts) < 2 or not separator or is_schedule:
         return {}
     rows = [[cell.strip(PADDING_CHARS) for cell in text.split(separator)] for text in texts]
     if len(set(map(len, rows))) != 1:
         return {}
     header = infer_header(rows)
+    has_only_texts = not any(all(map(_IDENTIFIER.fullmatch, cells)) for cells in zip(*rows, strict=True))
+    if bars_join_prompts and "|" in separator and has_only_texts:
+        return {}
     if not header:
         raise ConfigError(
             f"{where}: cannot tell which of the fields separated by {separator.strip() or 'tabs'} is the prompt. Add a "
-            "header line such as prompt|note, or the header `prompt` if each whole line is one prompt"
+            "header line such as prompt|note, or the header `prompt` if each whole line is one prompt. If bars join "
+            "the prompts of one video, pass --switch-every, or write `rain[5s] | sun[5s]`"
         )
-    return {title: cells for title, *cells in zip(header, *rows, strict=True) if title in ("id", "prompt", "video")}
+    return {title: cells for title, *cells in zip(header, *rows, strict=True)}
 
 
 # -- Markup around prompts ---------------------------------------------------------------------------------------------
@@ -310,7 +343,7 @@ def _split_start_times(texts: Sequence[str]) -> ParsedColumns:
     if times[:1] != [0] or not any(times) or not are_ascending or not have_units:
         return {}
     return {
-        "prompt": [match["text"] for match in matches],
+        "prompt": [match["text"][:-1] if _is_bracketed_prompt(match[0]) else match["text"] for match in matches],
         "at": [f"{time:g}s" for time in times],
         "id": [str(number) for number in accumulate(int(time == 0) for time in times)],
     }
@@ -340,8 +373,17 @@ def _extract_text(pattern: re.Pattern[str], texts: Sequence[str]) -> ParsedColum
 
 
 def _strip_options(texts: Sequence[str]) -> ParsedColumns:
+    """Remove commands and settings. Each setting becomes a field."""
     prompts = [_OPTIONS.sub("", text) for text in texts]
-    return {"prompt": prompts} if prompts != texts and all(prompts) else {}
+    if prompts == texts or not all(prompts):
+        return {}
+    columns = {"prompt": prompts}
+    for index, text in enumerate(texts):
+        for removed in _OPTIONS.findall(text):
+            for setting in _SETTING.finditer(removed.strip()):
+                name = setting["option"] or f'"{setting["key"]}"'
+                columns.setdefault(name, [""] * len(texts))[index] = setting["value"].strip(" \"'")
+    return columns
 
 
 def _strip_quotes(texts: Sequence[str]) -> ParsedColumns:

@@ -51,7 +51,8 @@ def film(name: str, num_frames: int, fps: float = 16) -> str:
 def plan(*paths: str, prompts: str = "", **options: Any) -> list[Prompt]:
     """Return the prompt that `score` would store for each video."""
     settings = ScoreOptions(metrics=["exposure"], out="out", **options)
-    return [cell.prompt for cell in prepare_scoring(collect(paths, prompts, ""), settings).grid.cells]
+    videos = collect(paths, prompts, "", switch_every=settings.switch_every)
+    return [cell.prompt for cell in prepare_scoring(videos, settings).grid.cells]
 
 
 def starts(prompt: Prompt) -> list[int]:
@@ -63,7 +64,6 @@ def starts(prompt: Prompt) -> list[int]:
     [
         (957, 16, "", [160, 320, 480, 640, 800], (165, 321, 477, 645, 801)),  # LongLive, MemFlow
         (477, 16, "5s", [80, 160, 240, 320, 400], (81, 165, 237, 321, 405)),  # SWIFT
-        (1449, 24, "", [240, 480, 720, 960, 1200], (231, 462, 693, 924, 1155)),  # Helios
         (957, 16, "160", [160, 320, 480, 640, 800], (160, 320, 480, 640, 800)),  # frames are exact
         (960, 16, "", [160, 320, 480, 640, 800], (160, 320, 480, 640, 800)),  # no published setting
     ],
@@ -72,6 +72,22 @@ def test_published_settings_keep_their_segments_and_get_exact_switches(num_frame
     listed = save("p.jsonl", json.dumps({"prompts": STORY}))
     (prompt,) = plan(film("a.mkv", num_frames, fps), prompts=listed, switch_every=every)
     assert (starts(prompt), prompt.switch_frames, prompt.cuts) == (segments, switches, ())
+
+
+@pytest.mark.parametrize(
+    ("num_prompts", "segments", "switches"),
+    [
+        (6, [240, 480, 720, 960, 1200, 1386], (264, 495, 726, 957, 1188, 1386)),
+        (5, [240, 480, 720, 960, 1155], (264, 495, 726, 957, 1155)),
+    ],
+)
+def test_helios_switches_one_chunk_late_and_returns_to_its_first_prompt(capsys, num_prompts, segments, switches):
+    listed = save("p.jsonl", json.dumps({"prompts": STORY[:num_prompts]}))
+    (prompt,) = plan(film("a.mkv", 1449, 24), prompts=listed)
+    assert (starts(prompt), prompt.switch_frames) == (segments, switches)
+    assert prompt.texts == (*STORY[:num_prompts], STORY[0])
+    assert f"return to the first prompt at frame {switches[-1]}" in capsys.readouterr().err
+    assert prompt.text_hash == load_prompts(listed, fps=24).prompts[0].text_hash  # It is paired with other models.
 
 
 def test_switches_do_not_depend_on_truncation_and_follow_resampling(capsys):
@@ -96,6 +112,12 @@ def test_infinity_rope_lines():
     assert second.texts == ("A dancer spins.",)
     assert third.switch_frames == (9, 177)
     assert plain.texts == (lines[3],)
+
+
+@pytest.mark.parametrize(("line", "is_guessed"), [("a | b[10s] | c[10s]", True), ("a[10s] | b[10s] | c", False)])
+def test_a_missing_duration_gets_a_warning_if_a_switch_depends_on_it(capsys, line, is_guessed):
+    plan(film("a.mkv", 441), prompts=save("p.txt", line))
+    assert ("Echo-Forcing gives it 15.75 s" in capsys.readouterr().err) == is_guessed
 
 
 def test_generators_with_the_same_nominal_times_are_paired():
@@ -190,6 +212,22 @@ def test_ditctrl_output_folders_select_their_files():
     assert [(video.prompt, video.seed) for video in videos] == [("A fox sleeps.", ""), ("A red_kite sleeps.", "")]
 
 
+def test_ditctrl_settings_are_found_next_to_the_video():
+    save("fox/params.yaml", DITCTRL.format(settings=""))
+    film("fox/MultiPrompt_frames145.mkv", 145)
+    (prompt,) = plan("fox")
+    assert (prompt.texts, prompt.switch_frames) == (tuple(STORY[:3]), (47, 95))
+
+
+def test_unused_svi_prompts_get_a_short_warning(capsys):
+    listed = save("prompt.txt", f"prompts = {[f'Scene number {number}.' for number in range(177)]}")
+    plan(film(f"{SVI_NAME}.mkv", 801, 24), prompts=listed)
+    messages = capsys.readouterr().err
+    assert "167 of 177 prompts are not scored, because SVI stopped after 801 frames" in messages
+    assert "frames 80, 160, 240, 320, 400, 480, 560, 640, 720, as in" in messages
+    assert len(messages) < 600
+
+
 def test_svi_files_are_never_executed():
     listed = save("prompt.txt", "prompts = [open('ran', 'w').name, 'a fox']")
     with pytest.raises(ConfigError, match=r"prompt\.txt, line 1"):
@@ -222,7 +260,7 @@ def test_ditctrl_switches_in_the_middle_of_each_blend(capsys, settings, num_fram
             200,
             "1 of 3 prompts are not scored, because they start at frame 320",
         ),
-        ("prompt.txt", f"prompts = {STORY[:3]}", 157, "1 of 3 prompts are not scored, because they start at frame 157"),
+        ("prompt.txt", f"prompts = {STORY[:3]}", 157, "1 of 3 prompts are not scored, because SVI stopped after 157"),
         ("prompt.txt", f"prompts = {STORY[:3]}", 200, "does not consist of SVI's clips"),
         ("p.yaml", DITCTRL.format(settings=""), 105, "DiTCtrl settings, which give 145 frames"),
         ("a_prompts.txt", "[0,1] a\n[2] b", 50, "does not consist of 3 whole blocks"),

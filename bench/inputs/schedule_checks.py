@@ -1,0 +1,88 @@
+"""Apply `--switch-every` to the prompts of a command, and report schedules that may not be read as intended.
+
+Example:
+    >>> rain, sun = split_at_bars([(TimedText("", "rain | sun"),)], every="5s")[0]
+    >>> rain.text, sun.text
+    ('rain', 'sun')
+    >>> find_schedule_markup("rain (5s), then sun (5s)"), find_schedule_markup("a 1950s diner at 12:30")
+    ('(5s)', '')
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from bench._system.console import count_noun, escape_text, log_message
+from bench.inputs.prompt_schedules import SCHEDULE_ADVICE, Generator, Schedule, TimedText
+from bench.inputs.times import NUMBER, TIME_WITH_UNIT, UNIT
+
+_RANGE_START = rf"(?:{TIME_WITH_UNIT}|{NUMBER}) ?[-–—] ?"
+_TIME = rf"(?<![\w:.])(?:{_RANGE_START})?{TIME_WITH_UNIT}"
+_AGE = r"\((?:[a-z]+ )?[2-9]0s\)"  # as in `a woman (late 30s)`
+
+_SCHEDULE_MARKUP = re.compile(
+    "|".join(
+        (
+            rf"(?!{_AGE})[\[({{<] ?(?:\w+ ?[=:]? ?)?{_TIME} ?[#@]?[\])}}>:]",  # `[5s]`, `(0-5s)`, `<t=5s>`
+            rf"(?:@|::|=) ?{_TIME}|{_TIME} ?[:|]",  # `sun @5s`, `5s: sun`
+            rf"(?<![\w:.])0+(?::00)*(?:{UNIT}|:00| ?[-–—] ?{NUMBER}{UNIT})(?=.*{_TIME})",  # `0:00 rain 0:05 sun`
+            r"""(?<![\w:.])0["'\])]?: ?\D.*?(?<![\w:.])\d+["'\])]?: ?\D""",  # `"0": "rain", "40": "sun"`
+            r"\[0(?: ?[-–] ?\d+)?[\]:].*?\[\d+(?: ?[-–] ?\d+)?[\]:]",  # `[0] rain [40] sun`
+            r"\b(?:frames?|scene|shot|segment|prompt) ?(?:[2-9]|\d\d+)(?: ?[-–] ?\d+)?[:\]]",  # `Shot 2: sun`
+            r"(?<=.)(?:\|{1,2}|-{1,2}>|=>|→|;;|(?-i:\bBREAK\b))(?=\s*\w)",  # `rain | sun`, `rain -> sun`
+            r"""\A\[\s*[{"'].*[}"']\s*\]\Z""",  # a list in a table cell
+        )
+    ),
+    re.IGNORECASE | re.DOTALL,
+)
+"""Signs that one text contains several prompts or their times."""
+
+_MARKUP_CHARACTERS = re.compile(r"[\d|>→\[]|;;|BREAK")
+"""Any such sign contains one of these, which are much faster to find."""
+
+MAX_SEARCHED_LENGTH = 10_000
+
+
+def split_at_bars(schedules: Sequence[Schedule], every: str) -> list[Schedule]:
+    """Read `rain | sun` as two prompts if `--switch-every` is given and would otherwise have no effect."""
+    if not every or any(len(schedule) > 1 for schedule in schedules):
+        return list(schedules)
+    split = []
+    for schedule in schedules:
+        texts = [text.strip() for segment in schedule for text in segment.text.split("|") if text.strip()]
+        split.append(tuple(TimedText("", text) for text in texts) if len(texts) > 1 else schedule)
+    return split
+
+
+def check_schedules(schedules: Sequence[Schedule], every: str) -> None:
+    """Log the guesses in the schedules of a command, prompts that look like schedules, and an unused `every`."""
+    segments = [segment for schedule in schedules for segment in schedule]
+    for message in dict.fromkeys(message for segment in segments for message in segment.messages):
+        log_message(message)
+
+    markup_by_text = {text: find_schedule_markup(text) for text in dict.fromkeys(segment.text for segment in segments)}
+    suspects = [(text, markup) for text, markup in markup_by_text.items() if markup]
+    if suspects:
+        text, markup = suspects[0]
+        advice = "If bars join the prompts of a video, pass --switch-every" if "|" in markup else SCHEDULE_ADVICE
+        log_message(
+            f"warning: {count_noun(len(suspects), 'prompt')} may contain switch times or further prompts, such as "
+            f"{escape_text(markup)[:40]!r} in {escape_text(text)[:60]!r}. Each is read as one prompt. {advice}"
+        )
+
+    changing = [schedule for schedule in schedules if len(schedule) > 1]
+    if every and not changing:
+        log_message(f"warning: --switch-every has no effect, because no video has several prompts. {SCHEDULE_ADVICE}")
+    elif every and all(map(_states_times, changing)):
+        log_message("warning: --switch-every has no effect, because the prompts have their own times")
+
+
+def find_schedule_markup(text: str) -> str:
+    """Return the first part of a prompt that looks like a switch time or a separator of prompts, or an empty string."""
+    match = _MARKUP_CHARACTERS.search(text) and _SCHEDULE_MARKUP.search(text[:MAX_SEARCHED_LENGTH])
+    return match[0] if match else ""
+
+
+def _states_times(schedule: Schedule) -> bool:
+    return bool(schedule[1].at) and schedule[0].generator is not Generator.DITCTRL  # DiTCtrl's times are derived.
