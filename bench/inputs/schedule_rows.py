@@ -13,6 +13,7 @@ Example:
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from itertools import accumulate, pairwise
@@ -39,6 +40,9 @@ NEUTRAL_WORDS = FRAME_WORDS | SECOND_WORDS | {"in", "prompt", "scene", "segment"
 
 VIDEO_NAME_WORDS = frozenset({"file", "filename", "id", "name", "path", "story", "video"})
 """The words in the name of a column that identifies a prompt's video, such as `video_id`."""
+
+_DECIMAL_COMMA = re.compile(r",(?=[0-9]{1,2}(?![0-9]))")
+"""The comma in `5,5`, but not in `1,040`."""
 
 
 class Times(NamedTuple):
@@ -264,12 +268,12 @@ def _parse_times(name: str, values: Sequence[Any]) -> Times | None:
     units = set()
     amounts = []
     for value in values:
-        text = str(value).strip()
+        text = _DECIMAL_COMMA.sub(".", unicodedata.normalize("NFKC", str(value)).strip())
         if (seconds := parse_seconds(text)) is not None:
             amounts.append(seconds)
             units.add("seconds")
             continue
-        if not re.fullmatch(NUMBER, text):
+        if not re.fullmatch(rf"{NUMBER}(?:[eE][-+]?0?[0-9])?", text):
             return None
         amounts.append(float(text))
         if (name == "at" or words & FRAME_WORDS) and amounts[-1].is_integer():

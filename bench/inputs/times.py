@@ -21,7 +21,7 @@ TIME_WITH_UNIT = rf"(?:{CLOCK}|[0-9]{{1,3}}(?:\.[0-9]{{1,9}})?{UNIT})"
 """A time that is recognizable without context: `0:05` or `5s`, but not `40` or `1950s`."""
 
 MAX_FIRST_SECONDS = 20
-"""A list whose first line begins with a later time is about decades or times of day, as in `80s disco`."""
+"""A list whose lines all begin with later times is about decades or times of day, as in `80s disco`."""
 
 _SECONDS = re.compile(rf"(?P<clock>{CLOCK})|(?P<number>{NUMBER}){UNIT}", re.IGNORECASE)
 
@@ -85,15 +85,16 @@ def find_time_labels(labels: Sequence[str]) -> list[str]:
         >>> find_time_labels(["0", "1", "2"]), find_time_labels(["80s disco", "70s disco"])
         ([], [])
     """
-    matches = []
-    for label in labels:
-        if not (match := _ROW_LABEL.match(label)):
-            return []
-        matches.append(match)
+    matches = [match for label in labels if (match := _ROW_LABEL.match(label))]
+    if len(matches) < 2 or 2 * len(matches) <= len(labels):
+        return []
     starts = [match["start"] for match in matches]
     seconds = list(map(_to_seconds, starts))
-    are_times = len(matches) > 1 and all(map(_has_unit, matches)) and seconds[0] < min(seconds[1], MAX_FIRST_SECONDS)
-    return [match[0].lstrip("[(\"'") for match in matches] if are_times or look_like_start_times(starts) else []
+    have_units = all(map(_has_unit, matches)) and any(seconds) and min(seconds) < MAX_FIRST_SECONDS
+    by_value = sorted(starts, key=_to_seconds)  # Programs may sort keys as text: 0, 120, 40.
+    if have_units or look_like_start_times(starts) or look_like_start_times(by_value):
+        return [match[0].lstrip("[(\"'") for match in matches]
+    return []
 
 
 def split_at_times(text: str) -> list[tuple[str, str]]:
@@ -102,9 +103,9 @@ def split_at_times(text: str) -> list[tuple[str, str]]:
     The result is empty unless the meaning is clear: the text begins with the time 0, the times have units and increase,
     and every range ends where the next one starts.
     """
-    text = text.strip()
-    if not _TIME_LABEL.match(text):
+    if not _TIME_LABEL.match(text.lstrip()):
         return []
+    text = " ".join(text.split())
     labels = [label for label in _TIME_LABEL.finditer(text) if _has_unit(label)]
     starts = [_to_seconds(label["start"]) for label in labels]
     if not labels or labels[0].start() != 0 or starts[0] != 0:
@@ -116,7 +117,7 @@ def split_at_times(text: str) -> list[tuple[str, str]]:
     prompts = []
     stops = [*(label.start() for label in labels[1:]), len(text)]
     for label, stop in zip(labels, stops, strict=True):
-        prompt = text[label.end() : stop].strip(" \t\r\n,;|")
+        prompt = text[label.end() : stop].strip(" ,;|")
         if label["opening"] and not label["closing"]:  # The brackets enclose the prompt too.
             if not prompt.endswith(("]", ")")):
                 return []

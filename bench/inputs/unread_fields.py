@@ -84,8 +84,8 @@ Cell = tuple[Row, Any]
 """A row, and its value of one field."""
 
 _TIME = rf"(?:{CLOCK}|{NUMBER}(?:{UNIT}| ?(?:ms|f|frames?|%))?)"
-_DATE = r"\d{4}-\d\d-\d\d"
-_TIME_OR_RANGE = re.compile(rf"(?!{_DATE}){_TIME}(?:(?: ?[-–—,] ?| to | ){_TIME})*", re.IGNORECASE)
+_DATE = re.compile(r"\d{4}-\d\d-\d\d")
+_TIME_OR_RANGE = re.compile(rf"{_TIME}(?:(?: ?[-–—,] ?| to | ){_TIME})*", re.IGNORECASE)
 _HAS_UNIT = re.compile(rf"(?<![0-9]){TIME_WITH_UNIT}", re.IGNORECASE)
 
 
@@ -164,7 +164,8 @@ def _may_hold_times(field: str, cells: Sequence[Cell], rows_are_videos: bool) ->
     is_row_number = bool(words & INDEX_WORDS) and not words & TIME_WORDS
     if is_row_number or (words & OTHER_QUANTITY_WORDS and not words & SWITCH_WORDS):
         return False
-    times_by_cell = _list_times(cells)
+    has_time_name = bool(words & TIME_WORDS) and words <= NEUTRAL_WORDS | TIME_WORDS | INDEX_WORDS
+    times_by_cell = _list_times(cells, has_time_name)
     all_times = [time for times in times_by_cell for time in times]
     if not any(time.strip("0.:s") for time in all_times):
         return False
@@ -174,7 +175,7 @@ def _may_hold_times(field: str, cells: Sequence[Cell], rows_are_videos: bool) ->
         if has_schedules:
             return any(_is_list(value) and not _is_numbering(split_values(value)) for _, value in cells)
         return not rows_are_videos and look_like_start_times(all_times)
-    is_position = bool(words & POSITION_WORDS) and words <= NEUTRAL_WORDS | TIME_WORDS | INDEX_WORDS
+    is_position = has_time_name and bool(words & POSITION_WORDS)
     if is_position or words & SWITCH_WORDS or any(len(times) > 1 for times in times_by_cell):
         return True
     # One length per row is harmless if it is the length of a whole video.
@@ -182,14 +183,21 @@ def _may_hold_times(field: str, cells: Sequence[Cell], rows_are_videos: bool) ->
     return not is_total and (has_schedules or not rows_are_videos)
 
 
-def _list_times(cells: Sequence[Cell]) -> list[list[str]]:
-    """Return the numbers, times and ranges in each cell. The result is empty if any cell contains something else."""
+def _list_times(cells: Sequence[Cell], has_time_name: bool) -> list[list[str]]:
+    """Return the numbers, times and ranges in each cell.
+
+    If the field's name says that it holds times, anything with a digit counts, except for a date. Otherwise the result
+    is empty if any cell contains something else.
+    """
     times_by_cell = []
     for _, value in cells:
-        times = [str(item).strip("[]() ") for item in split_values(value) if item not in (None, "")]
-        if not all(_TIME_OR_RANGE.fullmatch(time) for time in times):
+        items = [str(item).strip("[]() ") for item in split_values(value) if item not in (None, "")]
+        if has_time_name:
+            times_by_cell.append([item for item in items if re.search(r"\d", item) and not _DATE.match(item)])
+        elif all(_TIME_OR_RANGE.fullmatch(item) and not _DATE.match(item) for item in items):
+            times_by_cell.append(items)
+        else:
             return []
-        times_by_cell.append(times)
     return times_by_cell
 
 

@@ -87,6 +87,7 @@ def _read_keyed_layout(document: Entry, schema: TableSchema, is_json_lines: bool
         # Prompts by start time, as in {"0s": "rain", "5s": "sun"}.
         key_column = "at"
         value_column = "prompt"
+        pairs.sort(key=lambda pair: parse_seconds(str(pair[0])) or 0.0)
     elif any(" " in key and not is_file_name(key) for key in document) and all(map(is_file_name, items)):
         # Files by prompt, as in {"a cat": "a.mp4"}.
         key_column = "prompt"

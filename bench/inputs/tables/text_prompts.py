@@ -233,7 +233,7 @@ def _drop_non_prompt_lines(lines: Lines, name: str) -> tuple[Lines, list[str]]:
 
 def _is_bracketed_prompt(line: str) -> bool:
     """Return True for a line such as `[5s: sun]`, which is not a title."""
-    return re.fullmatch(rf"\[{TIME_WITH_UNIT}: *\w.*\]", line) is not None
+    return re.fullmatch(rf"\[{TIME_WITH_UNIT}:\s*\w.*\]", line) is not None
 
 
 def _is_marked_list(texts: Sequence[str]) -> bool:

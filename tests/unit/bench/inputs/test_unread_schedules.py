@@ -58,7 +58,9 @@ def list_warnings(capsys: pytest.CaptureFixture[str]) -> list[str]:
         ("p.jsonl", '{"prompts": [{"at": "0:00", "text": "rain"}, {"at": "0:05", "text": "sun"}]}'),
         ("p.json", '{"prompts": ["rain", "sun"], "start_frames": [0, 40]}'),
         ("p.json", '{"segments": [{"start": "0:00", "prompt": "rain"}, {"start": "0:05", "prompt": "sun"}]}'),
-        ("p.json", '{"0s": "rain", "5s": "sun"}'),
+        ("p.json", '{"5s": "sun", "0s": "rain"}'),
+        ("p.csv", "start_seconds;prompt\n0;rain\n5,0;sun\n"),
+        ("p.txt", "[0s:\xa0rain]\xa0[5s:\xa0sun]"),
         ("p.yaml", "prompts:\n  0:00: rain\n  0:05: sun\n"),
         ("p.txt", "[0s: rain] [5s: sun]"),
         ("p.txt", "[0s: rain]\n[5s: sun]"),
@@ -79,8 +81,9 @@ def test_times_with_a_clear_meaning_are_read(capsys, name, text):
         ("p.txt", "[0s: rain] [5s: sun]\n[0s: snow]\n"),
     ],
 )
-def test_each_video_keeps_its_own_prompts(name, text):
+def test_each_video_keeps_its_own_prompts(capsys, name, text):
     assert load(name, text) == [RAIN_THEN_SUN, [(0, "snow")]]
+    assert not list_warnings(capsys)
 
 
 @pytest.mark.parametrize(
@@ -108,7 +111,8 @@ def test_each_video_keeps_its_own_prompts(name, text):
         ("p.jsonl", '{"prompt": "rain", "shots": ["the sun comes out", "night falls again"]}', "'shots'"),
         ("p.jsonl", '{"prompt": "rain", "prompt_map": {"0": "rain", "40": "sun"}}', "'prompt_map'"),
         ("p.json", '{"prompts": ["rain", "sun"], "switch_every": "5s"}', "'switch_every'"),
-        ("p.json", '{"0": "rain", "40": "sun"}', "0, 40"),
+        ("p.json", '{"0": "rain", "120": "snow", "40": "sun", "note": "checked"}', "0, 120, 40"),
+        ("p.csv", "start,prompt\n0,rain\n1m30s,sun\n", "'start'"),
         ("p.json", '{"prompts": {"frame_0": "rain", "frame_40": "sun"}}', "frame_0, frame_40"),
         ("p.json", '{"0-5s": "rain", "5-10s": "sun"}', "0-5s, 5-10s"),
         ("p.txt", "[0] rain\n[40] sun\n", "0, 40"),
