@@ -69,8 +69,11 @@ def select_pairs(num_pairs: int, positions: Sequence[float]) -> list[int]:
 
 
 def select_compared_videos(labels: pd.DataFrame) -> list[str]:
-    """Return the path of one video from each test source. These sources played no part in designing `mawe_fast`."""
-    return list(labels[labels.split == "test"].sort_values("original_sha256").groupby("source").path.first())
+    """Return the path of one video from each of 25 sources that played no part in designing `mawe_fast`.
+
+    These are the sources of the split "fit". That name refers to `degradation`: nothing in MAWE is fitted on them.
+    """
+    return list(labels[labels.split == "fit"].sort_values("original_sha256").groupby("source").path.first())
 
 
 def load_meters(weights: str) -> dict[str, PairMeter]:

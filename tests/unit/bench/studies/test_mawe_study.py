@@ -5,8 +5,9 @@ import pytest
 
 from bench.store.ffv1 import VideoWriter
 from bench.studies.mawe import __main__ as study
-from bench.studies.mawe.measuring import SHIPPED_PAIRS, measure_missing_pairs
+from bench.studies.mawe.measuring import SHIPPED_PAIRS, measure_missing_pairs, select_compared_videos, shorten_path
 from bench.studies.speed import moving_texture
+from bench.studies.stability.labels import SHIPPED_LABELS
 from metrics.cards import load_cards
 
 
@@ -21,6 +22,12 @@ def test_pairs_are_measured_once(tmp_path):
         measure_missing_pairs(tmp_path, ["videos/clip.mp4"], meters, tmp_path / "pairs.csv")
     stored = pd.read_csv(tmp_path / "pairs.csv")[["pair", "warp_error", "motion"]]
     assert stored.to_numpy().tolist() == [[pair, *meters["coarse"](frames[pair:])[:2]] for pair in (1, 19)]
+
+
+def test_the_study_selects_the_videos_behind_the_card():
+    selected = select_compared_videos(pd.read_csv(SHIPPED_LABELS))
+    assert set(map(shorten_path, selected)) == set(pd.read_csv(SHIPPED_PAIRS).query("variant == 'full'").video)
+    assert f"each of {len(selected)} videos" in load_cards()["mawe_fast"].real
 
 
 @pytest.mark.slow
