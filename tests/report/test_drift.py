@@ -149,9 +149,13 @@ def test_a_drift_without_a_value_says_why(run, definition, change, words):
 def test_an_assumed_frame_rate_does_not_affect_frame_based_drifts(run):
     info, records = run
     flagged = [replace(r, flags=(ASSUMED_RATE_FLAG,)) for r in records]
-    for given in (records, flagged):
-        data = read(info, given, reading="start_end_15")
-        assert all(own["clip@start_end_15"] is not None for own in data.values.values())
+    stated, assumed = (
+        {key: own["clip@start_end_15"] for key, own in read(info, given, reading="start_end_15").values.items()}
+        for given in (records, flagged)
+    )
+    assert None not in stated.values()
+    assert any(stated.values())
+    assert assumed == stated
 
 
 def test_segments_follow_prompt_changes_or_last_ten_seconds(run):

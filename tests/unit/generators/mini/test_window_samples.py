@@ -70,6 +70,7 @@ def test_latent_perturbation_is_bounded() -> None:
     for _ in range(50):
         added = perturb_latents(latents, random) - latents
         amounts.append(float(added.std()))
-        assert float((added[1:] - added[:-1]).std()) < float(added.std()) * 1.5  # partly the same in all frames
+        # Two thirds of the variance are the same in all frames, which gives about 0.82. Independent noise gives 1.41.
+        assert float((added[1:] - added[:-1]).std()) < float(added.std()) * 1.1
     assert max(amounts) < 1.5 * MAX_LATENT_NOISE
     assert np.median(amounts) < MAX_LATENT_NOISE / 2
