@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import closing, contextmanager
 from typing import Any
@@ -14,7 +14,7 @@ import numpy as np
 from metrics.api import Accumulator, Frames, Metric, Score
 from metrics.decoding.prefetch import read_ahead
 from metrics.errors import WeightsError, explain_missing_packages
-from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, PreparingPass, VideoFacts
+from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, PreparingPass, SharesWork, VideoFacts
 from metrics.runtime.threads import count_cores
 
 __all__ = ["PREPROCESSING_THREADS", "PreparedInputs", "VideoScorer"]
@@ -52,6 +52,7 @@ class VideoScorer:
         self._accumulators: dict[str, Accumulator] = {}
         self._passes: dict[Feature, FeaturePass] = {}
         self._readers: dict[Feature, list[str]] = defaultdict(list)
+        self._shared: dict[Hashable, Any] = {}
         for name, metric in metrics.items():
             self.add(name, metric)
 
@@ -67,6 +68,9 @@ class VideoScorer:
             else:
                 self._accumulators[name] = metric.begin(self._prompt, self._fps)
             self._metrics[name] = metric
+        for consumer in (*self._passes.values(), *self._accumulators.values()):
+            if isinstance(consumer, SharesWork):
+                consumer.share(self._shared)
 
     def add_all(self, metrics: Mapping[str, Metric | WeightsError]) -> dict[str, Score]:
         """Add the metrics whose weights are available, and return an undefined score for each of the others.

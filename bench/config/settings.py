@@ -168,6 +168,11 @@ def score_settings(metric: Plugin[MetricInfo], settings: Settings, color_convers
     return resolve_key_settings(metric, drop_added_defaults(metric.cls, settings)) | version | conversion
 
 
+def reads_frame_rate(info: MetricInfo, settings: Settings) -> bool:
+    """Return whether a score depends on the frame rate. It always does if the metric cuts the video into clips."""
+    return "fps" in info.inputs or bool(settings.get("clip_seconds"))
+
+
 def get_color_conversion(stored: Settings) -> str:
     """Return the color conversion in the settings of a score."""
     return str(stored.get(COLOR_CONVERSION, "exact"))

@@ -18,7 +18,7 @@ from dataclasses import replace
 from bench.config.catalog import Catalog
 from bench.config.profile import Settings
 from bench.config.prompt import serialize_prompt, serialize_switches
-from bench.config.settings import construct, score_settings, with_local_weights
+from bench.config.settings import construct, reads_frame_rate, score_settings, with_local_weights
 from bench.errors import MetricFailure, format_traceback, wrap_errors
 from bench.execution.contracts import validate_score
 from bench.execution.isolation import changed_state_warnings, plugin_step
@@ -74,7 +74,7 @@ class Scorer:
                 version=metric.info.version,
                 settings=score_settings(metric, settings, color_conversion),
                 text=serialize_prompt(prompt) if "prompt" in metric.info.inputs else "",
-                stated_fps=stated_fps if "fps" in metric.info.inputs else 0.0,
+                stated_fps=stated_fps if reads_frame_rate(metric.info, settings) else 0.0,
                 profile=self._profile,
                 switches=serialize_switches(prompt) if "switches" in metric.info.inputs else "",
             )

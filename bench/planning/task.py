@@ -16,7 +16,7 @@ from bench._system.garbage_collection import gc_disabled
 from bench.config.catalog import Catalog
 from bench.config.profile import Settings
 from bench.config.prompt import serialize_prompt, serialize_switches
-from bench.config.settings import get_color_conversion, matches_settings, score_settings
+from bench.config.settings import get_color_conversion, matches_settings, reads_frame_rate, score_settings
 from bench.errors import CorruptFileError
 from bench.planning.grid import FIRST_CHUNK, Grid, empty_record, external_key
 from bench.planning.metric_weights import can_compute_optional_part
@@ -145,7 +145,7 @@ class TaskPlanner:
                 reasons[name] = f"the color conversion of {name} changed to {self._color_conversion}"
             elif (
                 not self.is_current(name, score)
-                or ("fps" in info.inputs and score.stated_fps != fps)
+                or (reads_frame_rate(info, score.settings) and score.stated_fps != fps)
                 or ("prompt" in info.inputs and _scored_prompt(score, record) != text)
             ):
                 reasons[name] = f"the settings of {name} changed"

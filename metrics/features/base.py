@@ -30,7 +30,7 @@ Example: a metric that reads one feature.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, runtime_checkable
@@ -90,6 +90,15 @@ class PreparingPass(ABC):
 
     def update(self, frames: Frames) -> None:
         self.take(self.prepare(frames))
+
+
+@runtime_checkable
+class SharesWork(Protocol):
+    """A pass or accumulator with expensive intermediate results that other metrics of the same video can reuse."""
+
+    def share(self, shared: dict[Hashable, Any]) -> None:
+        """Look up or register the intermediate results in a dictionary. Called before the first frame."""
+        ...
 
 
 class FramePass(PreparingPass):

@@ -10,19 +10,21 @@ Example: three frame pairs at a resolution of 256 pixels, where the threshold is
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
-from functools import cached_property
+from dataclasses import dataclass, replace
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.api import AssumedFps, Frames, MetricInfo, Part, Score, Series, mean_or_none, metric
+from metrics.api import Accumulator, AssumedFps, Frames, MetricInfo, Part, Score, Series, mean_or_none, metric
 from metrics.features.base import Arrays, Loaded, to_json_list
 from metrics.features.buffers import DeviceRows
 from metrics.features.preprocessing import frames_to_tensor, pad_to_multiple
 from metrics.flow import NON_FINITE_FLOW_REASON, VBENCH_ESTIMATORS
 from metrics.flow.raft import identify_custom_weights
+from metrics.vbench.clip_average import ClipwiseSettings, clip_series
+from metrics.vbench.clips import Clip, ClipFormat, ClipStream
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -50,6 +52,9 @@ SAMPLED_FPS = 8
 
 Source: VBench 45e79ec, `vbench/dynamic_degree.py`.
 """
+
+CLIP_DYNAMIC = "clip_dynamic"
+"""The name of the series with VBench's decision for each clip."""
 
 STATIC_TOP_FRACTION, STATIC_PIXELS = 0.02, 3.0
 """Static filter: the fraction of flow vectors that is averaged, and the motion threshold for 256-pixel frames.
@@ -156,18 +161,24 @@ def mean_top_magnitudes(flows: Tensor, share: float) -> Tensor:
     reads="fps",
 )
 @dataclass
-class DynamicDegree(VBenchFlow):
+class DynamicDegree(VBenchFlow, ClipwiseSettings):
     """The mean magnitude of the largest 5% of flow vectors, averaged over pairs and divided by VBench's threshold.
 
     `parts` contains VBench's binary result, `dynamic`, and the fraction of pairs above the threshold, `moving_share`.
 
     Series, one value per sampled pair: `top5` (pixels), `frame` (its first frame); and `threshold` (pixels), once.
+    With `clip_seconds`, each clip is sampled from its own first frame, and three series have one value per clip:
+    `clip_start`, `clip_stop` (frames) and `clip_dynamic` (0 or 1).
 
     Source: VBench 45e79ec, `vbench/dynamic_degree.py:42-120`; the continuous value is ours.
     """
 
-    def begin(self, prompt: str, fps: float) -> _SampledFlow:
-        return _SampledFlow(self, self.network, None if isinstance(fps, AssumedFps) else sampling_step(fps))
+    def begin(self, prompt: str, fps: float) -> Accumulator:
+        if isinstance(fps, AssumedFps):
+            return _SampledFlow(self, self.network, None)
+        if self.clip_seconds:
+            return _SampledClips(self, self.network, ClipFormat.for_video(self.clip_seconds, fps))
+        return _SampledFlow(self, self.network, sampling_step(fps))
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
         """Return the score of the sampled pairs within frames start <= i < stop, or None if there are none."""
@@ -234,6 +245,56 @@ class _SampledFlow:
             height, width = flow.size
             return f"frames of {height} x {width} are too small: the flow network needs {flow.least} pixels"
         return f"only {flow.count} frame is left after sampling at {SAMPLED_FPS} fps, and motion needs two"
+
+
+class _SampledClips(ClipStream):
+    """Accumulates the flow of each re-encoded clip separately."""
+
+    def __init__(self, metric: DynamicDegree, network: RaftFlow, clip_format: ClipFormat) -> None:
+        super().__init__(clip_format, self._add_clip)
+        self._metric = metric
+        self._new_flow = partial(_SampledFlow, metric, network, sampling_step(clip_format.fps))
+        self._scores: dict[tuple[int, int], Score] = {}
+
+    def _add_clip(self, clip: Clip) -> None:
+        flow = self._new_flow()
+        for frames in clip.read():
+            flow.update(frames)
+        self._scores[clip.start, clip.stop] = flow.compute()
+
+    def compute(self, seams: Sequence[int] = ()) -> Score:
+        self.finish()
+        scores = list(self._scores.values()) or [self._new_flow().compute()]
+        if undefined := [score for score in scores if score.value is None]:
+            return replace(undefined[0], series={**undefined[0].series, "top5": [], "frame": []})
+        magnitudes = self._join_pairs()
+        limit = scores[0].series["threshold"][0] or 0.0
+        decisions = [float(bool(score.parts["dynamic"])) for score in scores]
+        series = {
+            **scores[0].series,
+            "top5": list(magnitudes.values()),
+            "frame": list(magnitudes),
+            **clip_series(self._scores, decisions, CLIP_DYNAMIC),
+        }
+        parts = {
+            **scores[0].parts,
+            "pairs": len(magnitudes),
+            "clips": len(scores),
+            "dynamic": is_dynamic(list(magnitudes.values()), len(magnitudes) + 1, limit),
+            "moving_share": sum(magnitude > limit for magnitude in magnitudes.values()) / len(magnitudes),
+        }
+        return Score(self._metric.window(series, 0, self._num_frames), parts, series)
+
+    def _join_pairs(self) -> dict[float, float]:
+        """Return each pair's magnitude by its first frame in the video, without the overlap of the last clip."""
+        magnitudes = {}
+        previous_stop = 0
+        for (start, stop), score in self._scores.items():
+            for frame, magnitude in zip(score.series["frame"], score.series["top5"], strict=True):
+                if frame is not None and magnitude is not None and start + frame >= previous_stop:
+                    magnitudes[start + frame] = magnitude
+            previous_stop = stop
+        return magnitudes
 
 
 def sampling_step(fps: float) -> int:

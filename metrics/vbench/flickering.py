@@ -9,14 +9,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from statistics import fmean
 
 import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Part, Score, metric
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts
+from metrics.features.base import Arrays, Feature, VideoFacts
 from metrics.features.frame_statistics import FrameStatistics, frame_columns
-from metrics.per_frame import SeriesMean
+from metrics.vbench.clip_average import ClipScores, ClipwiseMean
 from metrics.vbench.dynamic_degree import StaticPairs, passes_static_filter
 
 __all__ = ["Flickering"]
@@ -32,7 +33,7 @@ __all__ = ["Flickering"]
     reads="",
 )
 @dataclass
-class Flickering(SeriesMean, FeatureReader):
+class Flickering(ClipwiseMean):
     """(255 - mean absolute difference of consecutive frames) / 255: VBench's temporal flickering.
 
     The metric cannot distinguish motion from flicker, so VBench applies it only to static videos. Interpret it together
@@ -57,6 +58,7 @@ class Flickering(SeriesMean, FeatureReader):
     device: str = "cpu"
     column = "difference"
     compares = 2
+    per_frame = False
     too_short = "flickering needs at least two frames"
 
     def features(self) -> tuple[Feature, ...]:
@@ -68,7 +70,7 @@ class Flickering(SeriesMean, FeatureReader):
     def scaled(self, mean: NDArray[np.float64]) -> NDArray[np.float64]:
         return (255 - mean) / 255
 
-    def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+    def _read_video(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         score = self.scored(frame_columns(tables, "difference")["difference"])
         if score.value is None or not self.static_filter:
             return score
@@ -79,3 +81,12 @@ class Flickering(SeriesMean, FeatureReader):
         has_motion = "the video contains motion, so the static filter excludes it"
         too_small = "the frames are too small for the flow network of the static filter"
         return Score(None, parts, {"difference": []}, too_small if static is None else has_motion)
+
+    def _average(self, scores: ClipScores) -> Score:
+        """Leave out the clips that the static filter rejects, as VBench-Long does."""
+        static = {span: score for span, score in scores.items() if score.parts.get("static")}
+        averaged = super()._average(static or scores)
+        if "unfiltered" not in averaged.parts:
+            return averaged
+        unfiltered = fmean(float(score.parts["unfiltered"] or 0) for score in scores.values())
+        return replace(averaged, parts={**averaged.parts, "unfiltered": unfiltered})

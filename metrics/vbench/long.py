@@ -1,7 +1,6 @@
 """VBench-Long's consistency metrics, which combine consistency within two-second clips and across clips.
 
-This follows the official code with `--dev_flag` and without scene splitting. It fixes two problems: clips are cut
-without re-encoding, and they are grouped by their source video, as intended. The remapping compresses the upper half of
+This follows the official code with `--dev_flag` and without scene splitting. The remapping compresses the upper half of
 the clip-to-clip range into 0.93..1, so the fused score is insensitive to drift. Use `clip_to_clip` in `parts` to see
 drift.
 
@@ -14,19 +13,23 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import ClassVar, Literal
+from dataclasses import dataclass, field
+from typing import Any, ClassVar, Literal
 
 import numpy as np
+from numpy.typing import NDArray
 
 from metrics.alignment.clip import ZERO_NORM_REASON
 from metrics.api import AssumedFps, Part, Score, Series, mean_or_none, metric
 from metrics.errors import SettingError
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
+from metrics.features.base import Arrays, Feature, VideoFacts, to_json_list
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.features.networks import DinoFeatures
+from metrics.vbench.clip_average import ReencodingReader, select_clips
+from metrics.vbench.clip_features import FirstFrames, PerClip, split_clips
+from metrics.vbench.clips import ClipFormat
 from metrics.vbench.consistency import consistency, similarities
-from metrics.vbench.dynamic_degree import is_dynamic
+from metrics.vbench.dynamic_degree import CLIP_DYNAMIC, is_dynamic
 from metrics.vbench.long_tables import BACKGROUND, SUBJECT
 
 __all__ = [
@@ -51,7 +54,18 @@ Source: `configs/slow_fast_params.yaml`, read with `--dev_flag`.
 """
 
 
-class _LongConsistency(FeatureReader):
+@dataclass
+class _Reencoding:
+    """The setting that both consistency metrics share.
+
+    Attributes:
+        reencode: Encode each clip, and then the video of their first frames, as the official code does.
+    """
+
+    reencode: bool = field(default=False, kw_only=True, metadata={"added": "0.6.0"})
+
+
+class _LongConsistency(_Reencoding, ReencodingReader):
     """Base class of the two VBench-Long consistency metrics, which differ in their features and remapping tables."""
 
     table: ClassVar[tuple[float, ...]]
@@ -67,6 +81,25 @@ class _LongConsistency(FeatureReader):
 
     def features(self) -> tuple[Feature, ...]:
         return tuple(dict.fromkeys((self._within(), self._between())))
+
+    def features_at(self, fps: float) -> tuple[Feature, ...]:
+        if not self.reencode:
+            return self.features()
+        if isinstance(fps, AssumedFps):
+            return ()
+        clip_format = ClipFormat.for_video(CLIP_SECONDS, fps)
+        return PerClip(self._within(), clip_format), FirstFrames(self._between(), clip_format)
+
+    def _split_features(
+        self, tables: Mapping[Feature, Arrays], video: VideoFacts
+    ) -> tuple[dict[tuple[int, int], NDArray[Any]], NDArray[Any]]:
+        """Return the features of each clip by its frame range, and the features of the clips' first frames."""
+        if self.reencode:
+            per_clip, first_frames = (tables[feature] for feature in self.features_at(video.fps))
+            return {span: arrays["image"] for span, arrays in split_clips(per_clip).items()}, first_frames["image"]
+        within = tables[self._within()]["image"]
+        clips = {(start, stop): within[start:stop] for start, stop in clip_spans(len(within), video.fps)}
+        return clips, tables[self._between()]["image"][[start for start, _ in clips]]
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
         """Return the score of the clips within frames start <= i < stop, or None if there are none.
@@ -91,27 +124,25 @@ class _LongConsistency(FeatureReader):
         return None if within is None else fuse_scores(within, between, self.table, self.published_zero)
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        within = tables[self._within()]["image"]
-        between = tables[self._between()]["image"]
         names = ("clip_start", "clip_stop", "in_clip", "clip_previous", "clip_first")
         empty: dict[str, list[float | None]] = {name: [] for name in names}
-        if len(within) < 2:
+        if video.num_frames < 2:
             return Score(None, {}, empty, "consistency needs at least two frames")
         if isinstance(video.fps, AssumedFps):
             return Score(None, {}, empty, "the video states no frame rate, which is needed to cut two-second clips")
-        spans = clip_spans(len(within), video.fps)
-        first_frames = similarities(between[[start for start, _ in spans]])
+        clips, between = self._split_features(tables, video)
+        first_frames = similarities(between)
         series: dict[str, list[float | None]] = {
-            "clip_start": [float(start) for start, _ in spans],
-            "clip_stop": [float(stop) for _, stop in spans],
-            "in_clip": [consistency(**similarities(within[start:stop])) for start, stop in spans],
+            "clip_start": [float(start) for start, _ in clips],
+            "clip_stop": [float(stop) for _, stop in clips],
+            "in_clip": [consistency(**similarities(features)) for features in clips.values()],
             "clip_previous": to_json_list(first_frames["previous"]),
             "clip_first": to_json_list(first_frames["first"]),
         }
         value = self.window(series, 0, video.num_frames)
         clip_to_clip = consistency(**first_frames)
         parts: dict[str, Part] = {
-            "clips": len(spans),
+            "clips": len(clips),
             "in_clip": mean_or_none(series["in_clip"]),
             "clip_to_clip": clip_to_clip,
             "mapped": None if clip_to_clip is None else remap_score(clip_to_clip, self.table),
@@ -216,8 +247,8 @@ def clip_spans(num_frames: int, fps: float) -> list[tuple[int, int]]:
 def count_dynamic_clips(series: Series, num_frames: int, fps: float) -> tuple[int, int]:
     """Return the number of dynamic two-second clips and the total number of clips; (0, 0) without valid flow.
 
-    VBench samples every clip from its own first frame. We reuse the video's samples instead, so a clip that starts
-    between two sampled frames is judged by the pairs that it contains.
+    A score with `clip_seconds` stores the decision for each clip. Otherwise the samples of the whole video are reused,
+    so a clip that starts between two sampled frames is judged by the pairs that it contains.
 
     Args:
         series: the series of `metrics.vbench.dynamic_degree.DynamicDegree`.
@@ -227,6 +258,9 @@ def count_dynamic_clips(series: Series, num_frames: int, fps: float) -> tuple[in
         >>> count_dynamic_clips(series, 40, 10.0)
         (1, 2)
     """
+    if CLIP_DYNAMIC in series:
+        decisions = select_clips(series, CLIP_DYNAMIC, 0, num_frames)
+        return decisions.count(1), len(decisions)
     limit, step = (series[name][0] if series[name] else None for name in ("threshold", "step"))
     tops = [top for top in series["top5"] if top is not None]
     if limit is None or not step or not tops or len(tops) < len(series["top5"]):

@@ -20,11 +20,11 @@ from numpy.typing import NDArray
 from metrics.alignment.clip import ZERO_NORM_REASON, l2_normalize
 from metrics.api import Score, metric
 from metrics.errors import WeightsError
-from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, VideoFacts
+from metrics.features.base import Arrays, Feature, FeaturePass, VideoFacts
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.features.networks import MusiqScores
-from metrics.per_frame import SeriesMean
 from metrics.runtime.availability import find_torch_checkpoints
+from metrics.vbench.clip_average import ClipwiseMean
 
 __all__ = ["AestheticQuality", "ImagingQuality"]
 
@@ -41,7 +41,7 @@ AESTHETIC_HEAD_FILE = "sa_0_4_vit_l_14_linear.pth"
     reads="",
 )
 @dataclass
-class ImagingQuality(SeriesMean, FeatureReader):
+class ImagingQuality(ClipwiseMean):
     """Mean of MUSIQ's score over frames.
 
     Series: `score`, one value per frame, 0..100.
@@ -61,7 +61,7 @@ class ImagingQuality(SeriesMean, FeatureReader):
     def features(self) -> tuple[Feature, ...]:
         return (MusiqScores(self.weights, self.device),)
 
-    def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+    def _read_video(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         return self.scored(tables[MusiqScores(self.weights, self.device)]["score"])
 
 
@@ -75,7 +75,7 @@ class ImagingQuality(SeriesMean, FeatureReader):
     reads="",
 )
 @dataclass
-class AestheticQuality(ClipSettings, SeriesMean, FeatureReader):
+class AestheticQuality(ClipSettings, ClipwiseMean):
     """Mean of the LAION aesthetic predictor over frames, divided by 10.
 
     Series: `score`, one value per frame, about 0..10.
@@ -119,6 +119,6 @@ class AestheticQuality(ClipSettings, SeriesMean, FeatureReader):
     def scaled(self, mean: NDArray[np.float64]) -> NDArray[np.float64]:
         return mean / 10
 
-    def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+    def _read_video(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         weight, bias = self._linear
         return self.scored(l2_normalize(tables[self._feature()]["image"]) @ weight + bias)

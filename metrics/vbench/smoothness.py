@@ -15,9 +15,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Score, metric
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts
+from metrics.features.base import Arrays, Feature, VideoFacts
 from metrics.features.networks import InterpolationErrors
-from metrics.per_frame import SeriesMean
+from metrics.vbench.clip_average import ClipwiseMean
 
 __all__ = ["MotionSmoothness"]
 
@@ -31,7 +31,7 @@ __all__ = ["MotionSmoothness"]
     definition="One minus the mean error of AMT-S in predicting each odd frame from its two neighbors.",
 )
 @dataclass
-class MotionSmoothness(SeriesMean, FeatureReader):
+class MotionSmoothness(ClipwiseMean):
     """(255 - mean absolute difference between the odd frames and their interpolations) / 255.
 
     The metric rewards static and blurry videos. Interpret it together with the dynamic degree.
@@ -48,6 +48,7 @@ class MotionSmoothness(SeriesMean, FeatureReader):
     weights: str = ""
     device: str = "cpu"
     column = "error"
+    per_frame = False
 
     def features(self) -> tuple[Feature, ...]:
         return (InterpolationErrors(self.weights, self.device),)
@@ -60,7 +61,7 @@ class MotionSmoothness(SeriesMean, FeatureReader):
         first = -(-start // 2)
         return slice(first, max((stop - 1) // 2, first))
 
-    def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+    def _read_video(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         arrays = tables[InterpolationErrors(self.weights, self.device)]
         score = self.scored(arrays["error"])
         return score if score.value is not None else replace(score, reason=_explain_undefined(arrays, video.num_frames))

@@ -13,10 +13,10 @@ from dataclasses import dataclass
 
 from metrics.alignment.clip import ZERO_NORM_REASON, l2_normalize
 from metrics.api import Part, PromptSchedule, Score, Series, StyledPrompt, metric
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
+from metrics.features.base import Arrays, Feature, VideoFacts, to_json_list
 from metrics.features.clip import ClipSettings
 from metrics.features.networks import ViClipFeatures
-from metrics.per_frame import SeriesMean
+from metrics.vbench.clip_average import CLIP_SCORE, ClipwiseMean, ClipwiseReader, mean_over_clips
 
 __all__ = ["AppearanceStyle", "OverallConsistency"]
 
@@ -30,7 +30,7 @@ __all__ = ["AppearanceStyle", "OverallConsistency"]
     definition="Cosine similarity between the ViCLIP embeddings of the prompt and of eight sampled frames.",
 )
 @dataclass
-class OverallConsistency(FeatureReader):
+class OverallConsistency(ClipwiseReader):
     """VBench's overall consistency, -1..1. VBench's temporal style is the same score on different prompts.
 
     Series, one value each: `cosine`, and `frames` (the length of the video).
@@ -49,11 +49,13 @@ class OverallConsistency(FeatureReader):
         return (ViClipFeatures(self.weights, self.device),)
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
-        """Return the score if the window covers the whole video, and None otherwise."""
+        """Return the score if the window covers the whole video or whole clips, and None otherwise."""
+        if CLIP_SCORE in series:
+            return mean_over_clips(series, start, stop)
         covers_video = bool(series["frames"]) and start <= 0 and stop >= (series["frames"][0] or 0)
         return series["cosine"][0] if covers_video else None
 
-    def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+    def _read_video(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         arrays = tables[ViClipFeatures(self.weights, self.device)]
         parts: dict[str, Part] = {"prompt_truncated": bool(arrays["truncated"][0])}
         empty: Series = {"cosine": [], "frames": []}
@@ -75,7 +77,7 @@ class OverallConsistency(FeatureReader):
     definition="Mean CLIP cosine similarity between the frames and the prompt's style phrase.",
 )
 @dataclass
-class AppearanceStyle(ClipSettings, SeriesMean, FeatureReader):
+class AppearanceStyle(ClipSettings, ClipwiseMean):
     """VBench's appearance style: the CLIP similarity of the frames to the prompt's style phrase, -1..1.
 
     Series: `score`, one value per frame: the cosine times the logit scale (100 for OpenAI's CLIP), divided by 100.
@@ -92,7 +94,7 @@ class AppearanceStyle(ClipSettings, SeriesMean, FeatureReader):
     def resolved(self) -> Mapping[str, str]:
         return self.clip_feature().text_settings()
 
-    def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+    def _read_video(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         arrays = tables[self.clip_feature()]
         if not isinstance(video.prompt, StyledPrompt):
             return Score(

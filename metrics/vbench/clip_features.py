@@ -1,0 +1,116 @@
+"""Features that are computed on VBench-Long's re-encoded clips instead of the original frames."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections import defaultdict
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from metrics.features.base import Arrays, Feature, FeaturePass, Loaded
+from metrics.vbench.clips import Clip, ClipFormat, ClipStream, EncodedVideo
+
+PassFactory = Callable[[], FeaturePass]
+"""Returns a new pass of the wrapped feature."""
+
+
+@dataclass(frozen=True)
+class ReencodedFeature(ABC):
+    """A feature that applies another feature to re-encoded frames."""
+
+    feature: Feature
+    clip_format: ClipFormat
+
+    @abstractmethod
+    def wrap(self, new_pass: PassFactory) -> FeaturePass:
+        """Return a pass for one video."""
+
+    def load(self) -> Loaded:
+        loaded = self.feature.load()
+        return Loaded(lambda prompt: self.wrap(partial(loaded.begin, prompt)))
+
+    def _describe(self, prompt: str) -> str:
+        import av
+
+        return f"{self.clip_format.seconds} {self.clip_format.fps} {av.__version__} {self.feature.identity(prompt)}"
+
+
+class PerClip(ReencodedFeature):
+    """The feature of each clip, as if the clip were a video of its own. Read the arrays with `split_clips`."""
+
+    def identity(self, prompt: str) -> str:
+        return f"per clip 1 {self._describe(prompt)}"
+
+    def wrap(self, new_pass: PassFactory) -> FeaturePass:
+        return _PerClipPass(self.clip_format, new_pass)
+
+
+class FirstFrames(ReencodedFeature):
+    """The feature of a video that consists of each clip's first frame, and is encoded a second time.
+
+    Source: VBench 45e79ec, `vbench2_beta_long/utils.py`, `create_video_from_first_frames`.
+    """
+
+    def identity(self, prompt: str) -> str:
+        return f"first frames 1 {self._describe(prompt)}"
+
+    def wrap(self, new_pass: PassFactory) -> FeaturePass:
+        return _FirstFramesPass(self.clip_format, new_pass())
+
+
+class _PerClipPass(ClipStream):
+    """Runs a new pass on each clip.
+
+    Arrays:
+        spans: int64 [clips, 2], the start and stop frame of each clip.
+        I/NAME: the array NAME of clip I.
+    """
+
+    def __init__(self, clip_format: ClipFormat, new_pass: PassFactory) -> None:
+        super().__init__(clip_format, self._add_clip)
+        self._new_pass = new_pass
+        self._next_pass = new_pass()  # Missing weights are reported before any frame is decoded.
+        self._spans: list[tuple[int, int]] = []
+        self._arrays: dict[str, NDArray[Any]] = {}
+
+    def _add_clip(self, clip: Clip) -> None:
+        for frames in clip.read():
+            self._next_pass.update(frames)
+        index = len(self._spans)
+        self._arrays |= {f"{index}/{name}": array for name, array in self._next_pass.arrays().items()}
+        self._spans.append((clip.start, clip.stop))
+        self._next_pass = self._new_pass()
+
+    def arrays(self) -> Arrays:
+        self.finish()
+        return {"spans": np.array(self._spans, np.int64).reshape(-1, 2), **self._arrays}
+
+
+class _FirstFramesPass(ClipStream):
+    def __init__(self, clip_format: ClipFormat, feature_pass: FeaturePass) -> None:
+        super().__init__(clip_format, self._add_clip)
+        self._pass = feature_pass
+        self._video = EncodedVideo(clip_format.fps)
+
+    def _add_clip(self, clip: Clip) -> None:
+        self._video.write(next(clip.read())[0])
+
+    def arrays(self) -> Arrays:
+        self.finish()
+        for frames in self._video.read():
+            self._pass.update(frames)
+        return self._pass.arrays()
+
+
+def split_clips(arrays: Arrays) -> dict[tuple[int, int], Arrays]:
+    """Return the arrays of a `PerClip` feature by the (start, stop) frame range of each clip, in order."""
+    by_index = defaultdict[str, dict[str, NDArray[Any]]](dict)
+    for key, array in arrays.items():
+        index, _, name = key.partition("/")
+        by_index[index][name] = array
+    return {(start, stop): by_index[str(index)] for index, (start, stop) in enumerate(arrays["spans"].tolist())}

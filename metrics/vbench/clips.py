@@ -1,0 +1,187 @@
+"""Cut a stream of frames into clips and re-encode them, as VBench-Long does before it scores a video.
+
+The lossy encoding changes the scores, so it is part of the published protocol. VBench-Long writes each clip with
+torchvision's `write_video`, which uses the defaults of PyAV and x264.
+
+Example: a video of 5 frames at 1 fps. The last clip overlaps the previous one.
+    >>> spans = []
+    >>> stream = ClipStream(ClipFormat(seconds=2, fps=1), lambda clip: spans.append((clip.start, clip.stop)))
+    >>> stream.update(np.zeros((5, 16, 16, 3), np.uint8))
+    >>> stream.finish()
+    >>> spans
+    [(0, 2), (2, 4), (3, 5)]
+
+Source: VBench 45e79ec, `vbench2_beta_long/utils.py:146-188`.
+"""
+
+from __future__ import annotations
+
+import io
+from collections import deque
+from collections.abc import Callable, Hashable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from types import MappingProxyType
+from typing import Any
+
+import numpy as np
+
+from metrics.api import Frames
+from metrics.features.base import iter_batches
+
+ENCODER_OPTIONS = MappingProxyType({"crf": "23", "x264-params": "cpu-independent=1"})
+"""x264's default quality, with the same output on every CPU. With AVX-512, it would even vary from run to run."""
+
+ENCODER_THREADS = 32
+"""x264 divides a frame into one slice per thread, up to one slice per 64 rows, and the slices change the pixels.
+
+A fixed number makes the scores independent of the number of cores. It matches VBench-Long on a typical GPU server.
+"""
+
+FRAMES_PER_CHUNK = 16
+"""The number of frames that are decoded at a time."""
+
+
+@dataclass(frozen=True)
+class ClipFormat:
+    """The duration of the clips, and the frame rate at which they are cut and encoded."""
+
+    seconds: int
+    fps: int
+
+    @classmethod
+    def for_video(cls, seconds: int, fps: float) -> ClipFormat:
+        """Return the format for a video. As in VBench-Long, the frame rate is rounded down."""
+        return cls(seconds, max(1, int(fps)))
+
+
+class EncodedVideo:
+    """An H.264 video in memory. Write all frames first, and then read them any number of times."""
+
+    def __init__(self, fps: int) -> None:
+        import av
+
+        self._file = io.BytesIO()
+        self._container = av.open(self._file, "w", format="mp4")
+        self._stream = self._container.add_stream("libx264", rate=fps, options=dict(ENCODER_OPTIONS))
+        self._stream.pix_fmt = "yuv420p"
+        self._stream.codec_context.thread_type = "SLICE"
+        self._stream.codec_context.thread_count = ENCODER_THREADS
+        self._size: tuple[int, int] | None = None
+
+    def write(self, frame: Frames) -> None:
+        """Append a frame [H, W, 3]. Odd sides, which the pixel format cannot store, are padded until `read`."""
+        import av
+
+        height, width = frame.shape[:2]
+        padded = np.pad(frame, ((0, height % 2), (0, width % 2), (0, 0)), mode="edge")
+        if self._size is None:
+            self._size = (height, width)
+            self._stream.height, self._stream.width = padded.shape[:2]
+        self._container.mux(self._stream.encode(av.VideoFrame.from_ndarray(padded, format="rgb24")))
+
+    def read(self) -> Iterator[Frames]:
+        """Yield the decoded frames in chunks, with the color conversion of decord and OpenCV."""
+        return iter_batches(self._decode(), FRAMES_PER_CHUNK)
+
+    def _decode(self) -> Iterator[Frames]:
+        import av
+
+        from metrics.decoding.color import RgbConverter
+
+        if self._size is None:
+            return
+        height, width = self._size
+        converter = RgbConverter(color_conversion="fast")
+        with av.open(io.BytesIO(self._encoded), "r") as container:
+            for frame in container.decode(video=0):
+                yield np.ascontiguousarray(converter.convert(frame)[None, :height, :width])
+
+    @cached_property
+    def _encoded(self) -> bytes:
+        self._container.mux(self._stream.encode())
+        self._container.close()
+        return self._file.getvalue()
+
+
+class Clip:
+    """The frames start <= i < stop of a video. They are encoded once, when they are first read."""
+
+    def __init__(self, start: int, frames: Sequence[Frames], fps: int) -> None:
+        self.start = start
+        self.stop = start + len(frames)
+        self._frames = frames
+        self._fps = fps
+
+    def read(self) -> Iterator[Frames]:
+        """Yield the re-encoded frames in chunks."""
+        return self._video.read()
+
+    @cached_property
+    def _video(self) -> EncodedVideo:
+        video = EncodedVideo(self._fps)
+        for frame in self._frames:
+            video.write(frame)
+        self._frames = ()
+        return video
+
+
+class ClipCutter:
+    """Cuts one video into clips. Several streams can share a cutter if they receive each chunk in turn."""
+
+    def __init__(self, clip_format: ClipFormat) -> None:
+        self._fps = clip_format.fps
+        self._length = clip_format.seconds * clip_format.fps
+        self._recent: deque[Frames] = deque(maxlen=self._length)
+        self._num_frames = 0
+        self._completed: list[Clip] = []
+
+    def push(self, frames: Frames, position: int) -> list[Clip]:
+        """Return the clips that end in a chunk whose first frame has the index `position`."""
+        if position < self._num_frames:  # Another stream has already pushed this chunk.
+            return self._completed
+        self._completed = []
+        for frame in frames:
+            self._recent.append(frame.copy())
+            self._num_frames += 1
+            if self._num_frames % self._length == 0:
+                self._completed.append(self._cut())
+        return self._completed
+
+    @cached_property
+    def last_clip(self) -> Clip | None:
+        """The clip that ends with the leftover frames, if there are any. Read it after the last `push`."""
+        return self._cut() if self._num_frames % self._length else None
+
+    def _cut(self) -> Clip:
+        return Clip(self._num_frames - len(self._recent), tuple(self._recent), self._fps)
+
+
+class ClipStream:
+    """Base class of passes and accumulators that process a video clip by clip. `consume` receives each clip."""
+
+    preserves_frames = True
+
+    def __init__(self, clip_format: ClipFormat, consume: Callable[[Clip], None]) -> None:
+        self._format = clip_format
+        self._consume = consume
+        self._cutter = ClipCutter(clip_format)
+        self._num_frames = 0
+
+    def share(self, shared: dict[Hashable, Any]) -> None:
+        """Use one cutter for all metrics of a video, so that each clip is buffered and encoded only once."""
+        self._cutter = shared.setdefault(self._format, self._cutter)
+
+    def update(self, frames: Frames) -> None:
+        """Process the next frames."""
+        if not len(frames):
+            return
+        clips = self._cutter.push(frames, self._num_frames)
+        self._num_frames += len(frames)
+        for clip in clips:
+            self._consume(clip)
+
+    def finish(self) -> None:
+        """Process the leftover frames. Call this once, after the last `update`."""
+        if self._cutter.last_clip is not None:
+            self._consume(self._cutter.last_clip)

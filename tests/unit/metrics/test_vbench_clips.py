@@ -1,0 +1,176 @@
+"""VBench-Long's clips: cutting, re-encoding and averaging."""
+
+import av
+import numpy as np
+import pytest
+
+from generators.weights import resolve_weights
+from metrics.api import AssumedFps, StyledPrompt
+from metrics.errors import SettingError, WeightsError
+from metrics.features.cache import CachedFeatures, FeatureCache
+from metrics.scoring import VideoScorer
+from metrics.vbench import clips
+from metrics.vbench.consistency import SubjectConsistency
+from metrics.vbench.dynamic_degree import DynamicDegree
+from metrics.vbench.flickering import Flickering
+from metrics.vbench.long import SubjectConsistencyLong, clip_spans, count_dynamic_clips
+from metrics.vbench.quality import ImagingQuality
+from metrics.vbench.text import AppearanceStyle
+
+ENCODER = str(resolve_weights("mini:svd/image_encoder"))
+CLIP = str(resolve_weights("mini:clip_score"))
+RAFT = str(resolve_weights("mini:raft"))
+PROMPT = StyledPrompt("a ball, oil painting", "oil painting")
+FPS = 3
+SPANS = [(0, 6), (6, 12), (8, 14)]
+
+
+def make_video(speeds=(3,) * 14, height=128, width=144):
+    """Return a texture that pans by the given number of pixels before each frame."""
+    texture = np.random.default_rng(0).integers(0, 256, (16, 48, 3), np.uint8).repeat(8, 0).repeat(8, 1)
+    return np.stack([texture[:height, left : left + width] for left in np.cumsum(speeds)])
+
+
+def score(metrics, frames, fps=FPS, chunk=5):
+    scorer = VideoScorer(metrics, PROMPT, fps)
+    for start in range(0, len(frames), chunk):
+        scorer.update(frames[start : start + chunk])
+    return scorer.compute()
+
+
+def score_one(metric, frames, fps=FPS):
+    return score({"it": metric}, frames, fps)["it"]
+
+
+@pytest.fixture
+def reencode(tmp_path):
+    """A function that writes frames to a file with x264's default quality, and reads them back."""
+
+    def round_trip(frames):
+        with av.open(tmp_path / "clip.mp4", "w") as container:
+            stream = container.add_stream("libx264", rate=FPS, height=frames.shape[1], width=frames.shape[2])
+            stream.options = {"x264-params": "cpu-independent=1"}
+            stream.codec_context.thread_count = 16
+            for frame in frames:
+                container.mux(stream.encode(av.VideoFrame.from_ndarray(np.array(frame), format="rgb24")))
+            container.mux(stream.encode())
+        with av.open(tmp_path / "clip.mp4") as container:
+            return np.stack([frame.to_ndarray(format="rgb24") for frame in container.decode(video=0)])
+
+    return round_trip
+
+
+@pytest.mark.parametrize("num_frames", [1, 5, 6, 7, 12, 14])
+def test_streamed_clips_have_the_spans_of_vbench_long(num_frames):
+    spans = []
+    stream = clips.ClipStream(clips.ClipFormat.for_video(2, 3.9), lambda clip: spans.append((clip.start, clip.stop)))
+    for frame in np.zeros((num_frames, 1, 2, 2, 3), np.uint8):
+        stream.update(frame)
+    stream.finish()
+    assert spans == clip_spans(num_frames, 3.9)
+
+
+@pytest.mark.parametrize(("cls", "settings"), [(Flickering, {}), (AppearanceStyle, {"weights": CLIP})])
+def test_score_is_the_mean_over_reencoded_clips(reencode, cls, settings):
+    frames, plain, metric = make_video(), cls(**settings), cls(**settings, clip_seconds=2)
+    expected = [score_one(plain, reencode(frames[start:stop])).value for start, stop in SPANS]
+    actual = score_one(metric, frames)
+    assert actual.series["clip_score"] == expected
+    assert expected[0] != score_one(plain, frames[:6]).value
+    assert actual.value == pytest.approx(np.mean(expected), abs=1e-12)
+    assert metric.window(actual.series, 0, 14) == pytest.approx(actual.value, abs=1e-12)
+    assert metric.window(actual.series, 6, 12) == expected[1]
+
+
+def test_per_frame_metrics_keep_one_value_per_frame(reencode):
+    frames, metric = make_video(), AppearanceStyle(weights=CLIP, clip_seconds=2)
+    series = score_one(metric, frames).series
+    last_clip = score_one(AppearanceStyle(weights=CLIP), reencode(frames[8:])).series
+    assert len(series["score"]) == 14
+    assert series["score"][12:] == last_clip["score"][4:]
+    assert metric.window(series, 0, 9) == pytest.approx(np.mean(series["score"][:9]))
+
+
+def test_first_frames_are_encoded_twice(reencode):
+    frames, plain = make_video(), SubjectConsistency(weights=ENCODER)
+    encoded = [reencode(frames[start:stop]) for start, stop in SPANS]
+    first_frames = reencode(np.stack([clip[0] for clip in encoded]))
+    actual = score_one(SubjectConsistencyLong(weights=ENCODER, between="dino", reencode=True), frames)
+    assert actual.series["in_clip"] == pytest.approx([score_one(plain, clip).value for clip in encoded], abs=1e-9)
+    assert actual.parts["clip_to_clip"] == pytest.approx(score_one(plain, first_frames).value, abs=1e-9)
+
+
+@pytest.mark.slow
+def test_dynamic_degree_is_decided_for_each_clip():
+    metric = DynamicDegree("mini", RAFT, clip_seconds=2)
+    actual = score_one(metric, make_video((6,) * 6 + (0,) * 8))
+    assert actual.series["clip_dynamic"] == [1, 0, 0]
+    assert actual.series["frame"] == [0, 1, 2, 3, 4, 6, 7, 8, 9, 10, 12]
+    assert actual.value == metric.window(actual.series, 0, 14)
+    assert count_dynamic_clips(actual.series, 14, FPS) == (1, 3)
+    assert count_dynamic_clips(actual.series, 13, FPS) == (1, 2)
+
+
+@pytest.mark.slow
+def test_static_filter_selects_clips():
+    actual = score_one(Flickering("mini", RAFT, clip_seconds=2), make_video((6,) * 6 + (0,) * 6))
+    assert actual.series["clip_start"] == [6]
+    assert actual.parts["unfiltered"] < 0.95 < actual.value
+
+
+def test_each_clip_is_encoded_once_for_all_metrics(monkeypatch):
+    frames = make_video()
+    metrics = {"flickering": Flickering(clip_seconds=2), "style": AppearanceStyle(weights=CLIP, clip_seconds=2)}
+    separately = {name: score_one(metric, frames) for name, metric in metrics.items()}
+    videos = []
+    encoded_video = clips.EncodedVideo
+    monkeypatch.setattr(clips, "EncodedVideo", lambda fps: videos.append(encoded_video(fps)) or videos[-1])
+    assert score(metrics, frames, chunk=13) == separately
+    assert len(videos) == len(SPANS)
+
+
+def test_features_of_clips_are_cached_by_frame_rate(tmp_path):
+    metrics = {"it": Flickering(clip_seconds=2)}
+    scorer = VideoScorer(metrics, "", FPS)
+    scorer.update(make_video())
+    expected = scorer.compute()["it"]
+    cached = CachedFeatures(FeatureCache(tmp_path), "content", "")
+    cached.keep(scorer.tables, {})
+    again = VideoScorer({}, "", FPS)
+    again.tables |= cached.find(metrics, FPS)
+    again.add("it", metrics["it"])
+    assert again.compute()["it"] == expected
+    assert not cached.find(metrics, FPS + 1)
+    assert not cached.find({"it": Flickering()}, FPS)
+
+
+@pytest.mark.parametrize(("height", "width"), [(1, 1), (33, 47)])
+def test_odd_frame_sizes_are_encoded(height, width):
+    frames = make_video(height=height, width=width)[:3]
+    assert np.concatenate(list(clips.Clip(0, frames, FPS).read())).shape == frames.shape
+
+
+@pytest.mark.parametrize(
+    "metric",
+    [
+        Flickering(clip_seconds=2),
+        DynamicDegree("mini", RAFT, clip_seconds=2),
+        SubjectConsistencyLong(weights=ENCODER, between="dino", reencode=True),
+    ],
+    ids=lambda metric: metric.info.name,
+)
+def test_videos_without_frame_rate_or_frame_pairs_are_undefined(metric):
+    frames = make_video()
+    assert "frame rate" in score_one(metric, frames, AssumedFps(FPS)).reason
+    for num_frames in (0, 1):
+        actual = score_one(metric, frames[:num_frames])
+        assert actual.value is None
+        assert actual.reason
+        assert metric.window(actual.series, 0, num_frames) is None
+
+
+def test_errors_come_before_the_first_frame():
+    with pytest.raises(SettingError, match="clip_seconds"):
+        Flickering(clip_seconds=-2)
+    with pytest.raises(WeightsError, match="fetch vbench"):
+        ImagingQuality(clip_seconds=2).begin("", FPS)
