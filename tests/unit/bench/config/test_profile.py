@@ -7,8 +7,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile, packaged_profiles
 from bench.errors import ConfigError
+from bench.planning.grid import metric_settings
 from tests.conftest import REPOSITORY
 
 
@@ -17,6 +19,25 @@ def test_built_in_profiles_match_the_paper() -> None:
     assert load_profile("mini").video == msgspec.structs.replace(load_profile("paper").video, height=64, width=64)
     assert load_profile("paper").video.num_frames == 240
     assert load_profile("mini").run.metrics[:3] == ("mawe", "scuts", "clip")
+
+
+@pytest.mark.parametrize("name", packaged_profiles())
+def test_metrics_do_not_inherit_the_half_precision_of_the_generators(name: str) -> None:
+    catalog = find_plugins()
+    with_dtype = [metric for metric, plugin in catalog.metrics.items() if hasattr(plugin.cls, "dtype")]
+    settings = metric_settings(catalog, load_profile(name, {"run.metrics": with_dtype}))
+    assert "aesthetic_quality" in settings
+    assert {settings[metric]["dtype"] for metric in with_dtype} == {"float32"}
+
+
+@pytest.mark.parametrize("name", packaged_profiles())
+def test_only_vbench_long_protocols_score_reencoded_clips(name: str) -> None:
+    profile = load_profile(name)
+    is_long = "subject_consistency_long" in profile.run.metrics
+    for metric, settings in metric_settings(find_plugins(), profile).items():
+        for key in settings.keys() & {"reencode", "clip_seconds"}:
+            assert bool(settings[key]) == is_long, metric
+    assert profile.run.color_conversion == "fast" or not is_long
 
 
 @pytest.mark.parametrize("name", ["mini", "mini-refined", "paper"])
