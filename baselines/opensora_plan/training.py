@@ -94,6 +94,7 @@ class OpenSoraPlanVaeTask(TrainingTask):
     """Reconstruction of rendered clips, with the loss L1 + 2 MSE + a small KL term."""
 
     name = "opensora_plan_vae"
+    # At a learning rate of 0.001, the network loses its initialization.
     recipe = Recipe(steps=520, batch=20, learning_rate=2.5e-4, ema_decay=0.995)
     batch_shapes = ((1, 16), (5, 5), (9, 3), (17, 1), (25, 1))
     """Possible (frames, clips) of a step. Each has roughly `recipe.batch` frames in total."""

@@ -73,7 +73,7 @@ def test_example_method_and_metric_in_the_guide_pass_all_checks(
 ) -> None:
     text = "".join((ROOT / "docs/extend" / page).read_text(encoding="utf-8") for page in ("method.md", "metric.md"))
     method, metric = re.findall(r"```python\n(.*?)```", text, flags=re.DOTALL)
-    for name, source, checks in (("drift", method, 6), ("brightness", metric, 7)):
+    for name, source, checks in (("slide", method, 6), ("brightness", metric, 7)):
         assert len(source.splitlines()) <= 40
         file = tmp_path / f"{name}.py"
         file.write_text(source)
