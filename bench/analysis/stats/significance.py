@@ -1,7 +1,7 @@
 """Paired sign-flip tests between models, with Holm's correction for multiple comparisons.
 
-Each confidence interval is obtained by inverting its test at the Holm-adjusted level, so it always agrees with the
-corrected p-value.
+Each confidence interval is obtained by inverting its test at the corrected level, so it agrees with the corrected
+p-value.
 
 Example:
     >>> better = np.array([[4.0, 5.0, 6.0, 4.0, 5.0, 7.0]])
@@ -13,10 +13,11 @@ Example:
 from __future__ import annotations
 
 import math
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from statistics import NormalDist
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -73,6 +74,8 @@ class PairedTest:
         std: Sample standard deviation (ddof=1) of the per-prompt differences, or None for fewer than two prompts.
         p_holm: The p-value after Holm's correction.
         bootstrapped: Whether `compare` filled `low` and `high` with a bootstrap interval because the test gives none.
+        p_adjusted: The corrected p-value with which the interval agrees. Equals `p_holm` unless `paired_tests` was
+            given another correction.
     """
 
     difference: float | None
@@ -84,12 +87,30 @@ class PairedTest:
     std: float | None = None
     p_holm: float | None = None
     bootstrapped: bool = False
+    p_adjusted: float | None = None
+
+
+class Correction(NamedTuple):
+    """A correction for multiple comparisons.
+
+    Attributes:
+        p_values: The corrected p-value of each test, or None for a test without data.
+        levels: The level below which each test's uncorrected p-value is significant.
+    """
+
+    p_values: list[float | None]
+    levels: Array
 
 
 def paired_tests(
-    first: Array, second: Array, prompts: Sequence[Hashable], levels: Sequence[bool] = ()
+    first: Array,
+    second: Array,
+    prompts: Sequence[Hashable],
+    levels: Sequence[bool] = (),
+    *,
+    correct: Callable[[Array], Correction] | None = None,
 ) -> list[PairedTest]:
-    """Test several pairs of models as one Holm family.
+    """Test several pairs of models as one family.
 
     Differences are first averaged over seeds. Under the null hypothesis that the two models are exchangeable for each
     prompt, every sign pattern of these differences is equally likely. No distribution is assumed. The smallest possible
@@ -101,42 +122,65 @@ def paired_tests(
         prompts: [videos] The prompt of each column.
         levels: [pairs] True for pairs in decibels. They are tested as mean squared errors, and the results are
             converted back to decibels. Empty if there are no such pairs.
+        correct: A correction to use instead of Holm's. It receives the differences as [pairs, prompts], with NaN where
+            undefined, and as mean squared errors for pairs in decibels.
     """
     rows = np.flatnonzero(levels)
     if len(rows):
         first = first.copy()
         second = second.copy()
         first[rows], second[rows] = db_to_mse(first[rows]), db_to_mse(second[rows])
-    tests = _run_tests(first, second, prompts)
+    tests = _run_tests(first, second, prompts, correct)
     for row in rows:
         tests[row] = _convert_to_decibels(tests[row], first[row], second[row], prompts)
     return tests
 
 
-def _run_tests(first: Array, second: Array, prompts: Sequence[Hashable]) -> list[PairedTest]:
+def _run_tests(
+    first: Array, second: Array, prompts: Sequence[Hashable], correct: Callable[[Array], Correction] | None
+) -> list[PairedTest]:
     with np.errstate(invalid="ignore"):
         differences = mean_per_prompt(first - second, cluster_codes(prompts))
-    is_finite = np.isfinite(differences)
-    num_tests = int(is_finite.any(axis=1).sum())
-    groups = [
-        (row, np.ascontiguousarray(differences[row][:, defined]))
-        for rows, defined in group_rows_by_mask(is_finite)
-        for row in np.array_split(rows, -(-len(rows) // TESTS_PER_BATCH))
-        if defined.any()
-    ]
-    results = [PairedTest(None, None, None, None, 0, exact=True)] * len(first)
-    for rows, batch in groups:
-        p_values, exact = sign_flip_p(batch, num_tests)
-        stds = batch.std(axis=1, ddof=1).tolist() if batch.shape[1] > 1 else [None] * len(rows)
-        for row, mean, p, std in zip(rows, batch.mean(axis=1).tolist(), p_values, stds, strict=True):
-            mean = 0.0 if std is not None and abs(mean) <= ROUNDING * std else mean
-            results[row] = PairedTest(mean, None, None, p, batch.shape[1], exact, std)
-    corrected = holm([test.p for test in results])
-    levels = _holm_levels([test.p for test in results])
-    for rows, batch in groups:
-        for row, (low, high) in zip(rows, _invert_test(batch, levels[rows], num_tests), strict=True):
-            results[row] = replace(results[row], low=low, high=high, p_holm=corrected[row])
-    return results
+    num_tests = int(np.isfinite(differences).any(axis=1).sum())
+    batches = _split_into_batches(differences)
+    tests = [PairedTest(None, None, None, None, 0, exact=True)] * len(first)
+    for rows, batch in batches:
+        for row, test in zip(rows, _test_batch(batch, num_tests), strict=True):
+            tests[row] = test
+
+    p_values = [test.p for test in tests]
+    p_holm = holm(p_values)
+    correction = correct(differences) if correct else Correction(p_holm, _holm_levels(p_values))
+    for rows, batch in batches:
+        intervals = _invert_test(batch, correction.levels[rows], num_tests)
+        for row, (low, high) in zip(rows, intervals, strict=True):
+            tests[row] = replace(tests[row], low=low, high=high, p_holm=p_holm[row], p_adjusted=correction.p_values[row])
+    return tests
+
+
+def _split_into_batches(differences: Array) -> list[tuple[NDArray[np.int64], Array]]:
+    """Group the rows that are defined for the same prompts. Return the indices and defined values of each batch."""
+    batches = []
+    for rows, is_defined in group_rows_by_mask(np.isfinite(differences)):
+        if not is_defined.any():
+            continue
+        num_batches = math.ceil(len(rows) / TESTS_PER_BATCH)
+        for batch_rows in np.array_split(rows, num_batches):
+            batches.append((batch_rows, np.ascontiguousarray(differences[batch_rows][:, is_defined])))
+    return batches
+
+
+def _test_batch(differences: Array, num_tests: int) -> list[PairedTest]:
+    """Return the test of each row of finite differences, without an interval or a correction."""
+    num_prompts = differences.shape[1]
+    p_values, exact = sign_flip_p(differences, num_tests)
+    means = differences.mean(axis=1).tolist()
+    stds = differences.std(axis=1, ddof=1).tolist() if num_prompts > 1 else [None] * len(means)
+    tests = []
+    for mean, std, p in zip(means, stds, p_values, strict=True):
+        is_rounding_error = std is not None and abs(mean) <= ROUNDING * std
+        tests.append(PairedTest(0.0 if is_rounding_error else mean, None, None, p, num_prompts, exact, std))
+    return tests
 
 
 def _convert_to_decibels(test: PairedTest, first: Array, second: Array, prompts: Sequence[Hashable]) -> PairedTest:
@@ -168,13 +212,16 @@ def mean_per_prompt(values: Array, codes: NDArray[np.int64]) -> Array:
         codes: [videos] The prompt index of each video.
     """
     defined = np.isfinite(values)
-    k = int(codes.max(initial=-1)) + 1
-    sums, counts = (
-        np.array([np.bincount(codes, weights=row, minlength=k) for row in table]).reshape(len(values), k)
-        for table in (np.where(defined, values, 0.0), defined)
-    )
+    sums = _sum_per_prompt(np.where(defined, values, 0.0), codes)
+    counts = _sum_per_prompt(defined.astype(np.float64), codes)
     means: Array = np.divide(sums, counts, where=counts > 0, out=np.full(sums.shape, np.nan))
     return means
+
+
+def _sum_per_prompt(values: Array, codes: NDArray[np.int64]) -> Array:
+    num_prompts = int(codes.max(initial=-1)) + 1
+    sums = [np.bincount(codes, weights=row, minlength=num_prompts) for row in values]
+    return np.array(sums, np.float64).reshape(len(values), num_prompts)
 
 
 def sign_flip_p(differences: Array, tests: int = 1) -> tuple[list[float], bool]:
@@ -187,7 +234,7 @@ def sign_flip_p(differences: Array, tests: int = 1) -> tuple[list[float], bool]:
     Source: Fisher (1935), The Design of Experiments, section 21; Monte-Carlo form with (b + 1) / (m + 1):
     Phipson and Smyth (2010), Permutation p-values should never be zero.
     """
-    signs, exact = _sign_patterns(differences.shape[1], tests)
+    signs, exact = sign_patterns(differences.shape[1], tests)
     flipped = np.abs(blocked_matmul(signs, differences.T))
     observed = np.abs(differences.sum(axis=1))
     # Sums of the same numbers in another order differ in the last bits; those are ties, not smaller values.
@@ -204,7 +251,7 @@ def _invert_test(differences: Array, levels: Array, tests: int) -> list[Interval
 
     Source: Hartigan (1969), Using subsample values as typical values, JASA 64(328).
     """
-    signs, exact = _sign_patterns(differences.shape[1], tests)
+    signs, exact = sign_patterns(differences.shape[1], tests)
     num_prompts = signs.shape[1]
     means = differences.mean(axis=1, keepdims=True)
     num_kept = (num_prompts + signs.sum(axis=1, dtype=np.int64)) / 2
@@ -240,14 +287,22 @@ def _order_statistics(values: Array, ranks: NDArray[np.int64]) -> Array:
 
 
 @lru_cache(maxsize=4)
-def _sign_patterns(n: int, tests: int) -> tuple[NDArray[np.int8], bool]:
-    """Return sign patterns of shape [patterns, n], and whether they are all 2^n. Sampling uses a fixed seed."""
+def sign_patterns(n: int, tests: int) -> tuple[NDArray[np.int8], bool]:
+    """Return sign patterns of shape [patterns, n], and whether they are all 2^n.
+
+    A complete set starts with the pattern that flips nothing, and its second half holds the mirror images of the first.
+    Sampling uses a fixed seed.
+    """
     if n <= EXACT_UP_TO:
-        return (1 - 2 * ((np.arange(2**n)[:, None] >> np.arange(n)) & 1)).astype(np.int8), True
+        bits = (np.arange(2**n)[:, None] >> np.arange(n)) & 1
+        return (1 - 2 * bits).astype(np.int8), True
     rng = np.random.default_rng(0)
     flips = _count_flips(tests)
-    sizes = [min(MATMUL_BLOCK, flips - first) for first in range(0, flips, MATMUL_BLOCK)]
-    return np.concatenate([(1 - 2 * rng.integers(0, 2, size=(size, n))).astype(np.int8) for size in sizes]), False
+    blocks = []
+    for first in range(0, flips, MATMUL_BLOCK):
+        bits = rng.integers(0, 2, size=(min(MATMUL_BLOCK, flips - first), n))
+        blocks.append((1 - 2 * bits).astype(np.int8))
+    return np.concatenate(blocks), False
 
 
 def _count_flips(tests: int) -> int:
@@ -275,8 +330,9 @@ def _holm_levels(p_values: Sequence[float | None]) -> Array:
     level = 0.0
     has_stopped = False
     for rank, (p, index) in enumerate(order):
-        level = level if has_stopped else SIGNIFICANCE_LEVEL / (len(order) - rank)
-        has_stopped = has_stopped or p >= level
+        if not has_stopped:
+            level = SIGNIFICANCE_LEVEL / (len(order) - rank)
+            has_stopped = p >= level
         levels[index] = level
     return levels
 
@@ -313,16 +369,19 @@ def prompts_needed(difference: float, std: float | None, tests: int) -> int | No
     return max(fewest_prompts(tests), math.ceil(root**2))
 
 
-def detectable_difference(std: float | None, prompts: int, tests: int) -> float | None:
+def detectable_difference(
+    std: float | None, prompts: int, tests: int, *, min_prompts: int | None = None
+) -> float | None:
     """Return the minimum detectable mean difference, or None if no difference can be detected.
 
     This solves the sample size of a paired t-test for the difference: (z_{1 - a/2} + z_{power}) * std / sqrt(n - z^2 /
-    2). The level and power are those of `prompts_needed`.
+    2). The level and power are those of `prompts_needed`. Nothing can be detected with fewer than `min_prompts`, which
+    defaults to the minimum under Holm's correction.
 
     Source: Guenther (1981), Sample size formulas for normal theory t tests, The American Statistician 35(4).
     """
     critical_z = NormalDist().inv_cdf(1 - SIGNIFICANCE_LEVEL / tests / 2)
     effective_prompts = prompts - critical_z**2 / 2
-    if not std or effective_prompts <= 0 or prompts < fewest_prompts(tests):
+    if not std or effective_prompts <= 0 or prompts < (min_prompts or fewest_prompts(tests)):
         return None
     return (critical_z + NormalDist().inv_cdf(POWER)) * std / math.sqrt(effective_prompts)
