@@ -1,11 +1,16 @@
 """Measure the false alarm rate and the detection rate of `compare --fail-if-worse`.
 
-The toy renderer takes the place of a model. Two versions differ either only in their seeds, or by a fault of known
-severity. Videos are scored with the `gate` profile. Each comparison samples its prompts, and two different seeds for
-each prompt.
+Without arguments, the toy renderer takes the place of a model. Two versions differ either only in their seeds, or by a
+fault of known severity. Videos are scored with the `gate` profile. Each comparison samples its prompts, and two
+different seeds for each prompt.
+
+With `--results` and `--labels`, both versions are resampled from the stored scores of real videos. For an unchanged
+prompt, the two videos come from one model. They show different scenes, so they differ more than two seeds would. For a
+prompt that newly degrades, the old video is labelled clean and the new one clearly degraded.
 
 Example:
     $ python -m bench.studies.regression_gate
+    $ python -m bench.studies.regression_gate --results results/real --labels VIDEOS/labels.csv
 """
 
 from __future__ import annotations
@@ -15,26 +20,44 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial
+from pathlib import Path
 
 import numpy as np
 import pandas as pd
+from numpy.typing import NDArray
 
-from bench.analysis.records.sources import Sources
+from bench.analysis.records.sources import Sources, gather
 from bench.analysis.regression.gate import CompareOptions, VersionComparison, compare_versions
-from bench.analysis.regression.runs import SIDES
-from bench.analysis.temporal.derived_scores import shared_break_metrics, with_breaks, with_noise_and_blur
+from bench.analysis.regression.runs import SIDES, add_derived_metrics
+from bench.analysis.regression.verdicts import PairedScores, compare_scores
+from bench.analysis.results import Results
+from bench.analysis.stats.intervals import Array
+from bench.analysis.temporal.derived_scores import (
+    BLUR,
+    BREAKS,
+    NOISE,
+    shared_break_metrics,
+    with_breaks,
+    with_noise_and_blur,
+)
+from bench.analysis.temporal.windows import VIDEO
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
+from bench.errors import BenchError, ConfigError
 from bench.planning.scoring_settings import build_profile_metrics
+from bench.store.bundles import open_records
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo, external_method_info
+from bench.studies.stability.labels import read_labels
 from bench.validation.markdown import markdown_table
 from bench.validation.measuring import run_in_parallel
 from bench.validation.severity_sweep import STRENGTHS
 from generators.mini.faults import STRENGTH_UNITS, Fault, FaultyClip, add_noise
 from generators.mini.grammar import caption, random_scene
 from generators.mini.renderer import FPS
+from metrics.api import MetricInfo
 from metrics.scoring import VideoScorer
+from metrics.stability import STABLE_TIME
 
 PROFILE = "gate"
 """The profile whose metrics are compared."""
@@ -62,6 +85,15 @@ PROMPT_COUNTS = (8, 12, 24)
 
 NO_FAULT = ("sound", 0.0)
 """The (kind, severity) pair of a fault-free video."""
+
+REAL_PROMPT_COUNTS = (6, 8, 9, 12, 24, 50)
+"""Sample sizes at which the gate is evaluated on real videos."""
+
+DEGRADED_FRACTIONS = {"none": 0.0, "1/4": 1 / 4, "1/2": 1 / 2, "2/3": 2 / 3, "7/8": 7 / 8}
+"""The fractions of real videos that newly degrade. Counts are rounded."""
+
+REAL_SECONDS = 30
+"""The real videos differ in length, so their stable times are scaled to this duration."""
 
 
 @dataclass(frozen=True)
@@ -130,8 +162,115 @@ def count_failures(scores: ScoresByVideo, fault: tuple[str, float], prompts: int
     return counts
 
 
+def measure_toy_videos(comparisons: int, workers: int) -> str:
+    """Return a Markdown table of the fraction of failed comparisons, without a fault and with each fault."""
+    faults = [(kind, severity) for kind, severities in SEVERITIES.items() for severity in severities]
+    videos = [VideoSpec(scene, seed) for scene in range(SCENES) for seed in range(SEEDS)]
+    # Faulty videos get a seed that no clean video has.
+    videos += [VideoSpec(scene, SEEDS, fault) for scene in range(SCENES) for fault in faults]
+    video_scores = run_in_parallel([partial(render_and_score, video) for video in videos], workers)
+    scores = dict(zip(videos, video_scores, strict=True))
+    rows = {}
+    for fault in (NO_FAULT, *faults):
+        times = comparisons if fault == NO_FAULT else max(1, comparisons // 4)
+        failure_counts = [count_failures(scores, fault, prompts, times) for prompts in PROMPT_COUNTS]
+        detected_by = [name for name, count in failure_counts[-1].most_common() if name and count > times / 2]
+        name = "other seeds" if fault == NO_FAULT else f"{fault[0]}, {fault[1]:g} {SEVERITY_UNITS[fault[0]]}"
+        rows[name] = [*(counts[""] / times for counts in failure_counts), ", ".join(detected_by) or "–"]
+    table = pd.DataFrame(rows, [*(f"{prompts} prompts" for prompts in PROMPT_COUNTS), "seen by"]).T
+    return markdown_table(table.rename_axis("new version"), ".1%")
+
+
+@dataclass(frozen=True)
+class RealVideos:
+    """The scores of labelled videos. The other arrays hold indices of videos.
+
+    Attributes:
+        metrics: The metrics that `compare` tests for the `gate` profile.
+        scores: [metrics, videos] The scores, with NaN where undefined.
+        same_model_pairs: [pairs, 2] All ordered pairs of two videos of one model.
+        clean: The videos with the labelled severity 0.
+        degraded: The videos with a labelled severity of 2 or more.
+    """
+
+    metrics: Sequence[MetricInfo]
+    scores: Array
+    same_model_pairs: NDArray[np.int64]
+    clean: NDArray[np.int64]
+    degraded: NDArray[np.int64]
+
+
+def load_real_videos(folder: str, label_file: Path) -> RealVideos:
+    """Read the scores of a results folder, and a label file whose paths are relative to that file.
+
+    Raises:
+        ConfigError: A metric of the `gate` profile is missing, or the videos cannot form both kinds of pairs.
+    """
+    results = Results(add_derived_metrics(gather([open_records(folder)])))
+    names = [*build_profile_metrics(PROFILE, ()), NOISE.name, BLUR.name, BREAKS.name]
+    known = {metric.name: metric for metric in results.info.metrics}
+    if missing := [name for name in names if name not in known]:
+        raise ConfigError(f"{folder} has no scores for {', '.join(missing)}. Score it with `--profile {PROFILE}`.")
+    metrics = [known[name] for name in names if known[name].better != "neither"]
+    whole_videos = results.scores[results.scores["reading"] == VIDEO]
+    table = whole_videos.pivot(index="video", columns="metric", values="value").reindex(range(len(results.records)))
+    table[STABLE_TIME] *= REAL_SECONDS / results.durations
+
+    labels = {(label_file.parent / label.path).resolve(): label.severity for label in read_labels(label_file)}
+    severities = np.array([labels.get(Path(record.source).resolve(), np.nan) for record in results.records])
+    models = np.array([record.method for record in results.records])
+    is_same_model = models[:, None] == models
+    np.fill_diagonal(is_same_model, False)
+    videos = RealVideos(
+        metrics,
+        scores=table[[metric.name for metric in metrics]].to_numpy().T,
+        same_model_pairs=np.argwhere(is_same_model),
+        clean=np.flatnonzero(severities == 0),
+        degraded=np.flatnonzero(severities >= 2),
+    )
+    if not (len(videos.same_model_pairs) and len(videos.clean) and len(videos.degraded)):
+        raise ConfigError(
+            f"{folder} needs two videos of one model, and videos that {label_file} labels with severity 0 and with "
+            "severity 2 or more. Check that the label paths are relative to that file."
+        )
+    return videos
+
+
+def resample_outcome(videos: RealVideos, prompts: int, degraded: int, rng: np.random.Generator) -> str:
+    """Compare two random versions in which `degraded` videos newly degrade: "fails", "inconclusive" or "passes"."""
+    unchanged = rng.choice(videos.same_model_pairs, prompts - degraded)
+    changed = np.column_stack([rng.choice(videos.clean, degraded), rng.choice(videos.degraded, degraded)])
+    pairs = np.concatenate([unchanged, changed])
+    scores = []
+    for metric, values in zip(videos.metrics, videos.scores, strict=True):
+        paired = values[pairs.T]
+        old, new = np.where(np.isfinite(paired).all(axis=0), paired, np.nan)
+        scores.append(PairedScores(metric, old, new))
+    comparisons = compare_scores(scores, range(prompts))
+    if any(comparison.verdict == "worse" for comparison in comparisons):
+        return "fails"
+    return "inconclusive" if any(comparison.inconclusive for comparison in comparisons) else "passes"
+
+
+def measure_real_videos(videos: RealVideos, comparisons: int) -> str:
+    """Return a Markdown table of the fraction of failed comparisons, with the inconclusive ones in parentheses."""
+    rows: dict[str, dict[str, str]] = {}
+    for name, fraction in DEGRADED_FRACTIONS.items():
+        times = max(1, comparisons // 4) if fraction else comparisons
+        form = ".0%" if fraction else ".1%"
+        rows[name] = {}
+        for prompts in REAL_PROMPT_COUNTS:
+            degraded = round(fraction * prompts)
+            rng = np.random.default_rng([33, prompts, degraded])
+            outcomes = Counter(resample_outcome(videos, prompts, degraded, rng) for _ in range(times))
+            failed = outcomes["fails"] / times
+            inconclusive = outcomes["inconclusive"] / times
+            rows[name][f"{prompts} prompts"] = f"{failed:{form}} ({inconclusive:.0%})"
+    return markdown_table(pd.DataFrame(rows).T.rename_axis("videos that newly degrade"))
+
+
 def main() -> None:
-    """Print a Markdown table of the fraction of failed comparisons, without a fault and with each fault."""
+    """Print the table for toy videos, or for real videos if their scores and labels are given."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.regression_gate", description=__doc__)
     parser.add_argument(
         "--comparisons",
@@ -139,30 +278,20 @@ def main() -> None:
         default=200,
         help="number of comparisons without a fault; each fault gets a quarter as many",
     )
-    parser.add_argument("--workers", type=int, default=0, help="number of processes (0: one per core)")
+    parser.add_argument("--workers", type=int, default=0, help="processes that score toy videos (0: one per core)")
+    parser.add_argument("--results", help="a results folder of real videos, with the metrics of the gate profile")
+    parser.add_argument("--labels", type=Path, help="their labels, in the format of bench/studies/stability/labels.csv")
     options = parser.parse_args()
-    faults = [(kind, severity) for kind, severities in SEVERITIES.items() for severity in severities]
-    videos = [VideoSpec(scene, seed) for scene in range(SCENES) for seed in range(SEEDS)]
-    # Faulty videos get a seed that no clean video has.
-    videos += [VideoSpec(scene, SEEDS, fault) for scene in range(SCENES) for fault in faults]
-    scores = dict(
-        zip(
-            videos,
-            run_in_parallel([partial(render_and_score, video) for video in videos], options.workers),
-            strict=True,
-        )
-    )
-    rows = {}
-    for fault in (NO_FAULT, *faults):
-        times = options.comparisons if fault == NO_FAULT else max(1, options.comparisons // 4)
-        failure_counts = [count_failures(scores, fault, prompts, times) for prompts in PROMPT_COUNTS]
-        detected_by = (
-            ", ".join(name for name, count in failure_counts[-1].most_common() if name and count > times / 2) or "–"
-        )
-        name = "other seeds" if fault == NO_FAULT else f"{fault[0]}, {fault[1]:g} {SEVERITY_UNITS[fault[0]]}"
-        rows[name] = [*(counts[""] / times for counts in failure_counts), detected_by]
-    table = pd.DataFrame(rows, [*(f"{prompts} prompts" for prompts in PROMPT_COUNTS), "seen by"]).T
-    print(markdown_table(table.rename_axis("new version"), ".1%"))
+    if (options.results is None) != (options.labels is None):
+        parser.error("pass both --results and --labels, or neither")
+    if options.results is None:
+        print(measure_toy_videos(options.comparisons, options.workers))
+        return
+    try:
+        videos = load_real_videos(options.results, options.labels)
+    except BenchError as error:
+        parser.error(str(error))
+    print(measure_real_videos(videos, options.comparisons))
 
 
 if __name__ == "__main__":

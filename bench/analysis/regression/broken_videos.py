@@ -35,7 +35,13 @@ def compare_broken_videos(results: Results) -> MetricComparison | None:
         failures.append(failure)
     pairs = runs.pair_videos(results)
     has_repairs = any(old_video.broken and new_video.broken == "" for old_video, new_video in pairs)
-    verdict: Verdict = "worse" if added else "better" if has_repairs else "equal"
+    verdict: Verdict
+    if added:
+        verdict = "worse"
+    elif has_repairs:
+        verdict = "better"
+    else:
+        verdict = "equal"
     prompts = len({old_video.prompt_key for old_video, _ in pairs})
     return MetricComparison(
         BROKEN_VIDEOS,

@@ -5,7 +5,7 @@ into a `Change`, the row of `VersionComparison.table` from which every output fo
 
 Example:
     >>> cuts = MetricInfo("scuts", "SCuts", "cuts", "lower", "1")
-    >>> test = PairedTest(difference=2.0, low=1.0, high=3.0, p=0.001, n=12, exact=True, p_holm=0.004)
+    >>> test = PairedTest(difference=2.0, low=1.0, high=3.0, p=0.001, n=12, exact=True, p_adjusted=0.004)
     >>> comparison = MetricComparison(cuts, 0.5, 2.5, videos=12, test=test, p=0.004, smallest=1.4, verdict="worse")
     >>> comparison.worse_by, comparison.to_row()[:5]
     ('worse by 2, p = 0.004', ('scuts', 'worse', 0.5, 2.5, 2.0))
@@ -24,7 +24,7 @@ Verdict = Literal["worse", "better", "not worse", "equal", "no difference shown"
 """The result for the new version on one metric.
 
 "equal" means that every pair of scores is identical. "not worse" means that the difference is significant, but the loss
-is too small to see or the improvement does not count (see `bench.analysis.regression.gate.NO_GAIN_METRICS`).
+is too small to see or the improvement does not count (see `bench.analysis.regression.verdicts.NO_GAIN_METRICS`).
 """
 
 
@@ -40,7 +40,7 @@ class Margin:
         return abs(mean) * self.size / 100 if self.relative else self.size
 
     def __str__(self) -> str:
-        return f"{self.size:g}" + (" %" if self.relative else "")
+        return f"{self.size:g} %" if self.relative else f"{self.size:g}"
 
 
 @dataclass(frozen=True)
@@ -65,7 +65,10 @@ class Change(NamedTuple):
 
     Attributes:
         old, new: The means of the two versions.
-        difference, low, high, p, p_holm: The paired test of new minus old.
+        difference, low, high, p: The paired test of new minus old.
+        p_adjusted: The p-value that decides the verdict, with Westfall and Young's correction over the metrics.
+        p_holm: The p-value with Holm's correction, as in a report of two models.
+        inconclusive: Whether the loss is large, but not significant.
         smallest: The minimum detectable difference at 80 % power.
         margin: The largest accepted loss, in the metric's unit.
         failures: Why the gate fails on this metric.
@@ -73,9 +76,10 @@ class Change(NamedTuple):
         prompts_needed: The estimated number of prompts that would detect the difference with 80 % power. None unless
             the verdict is "no difference shown".
         old_is_lower_bound, new_is_lower_bound: Whether a mean stable time includes videos that never degrade.
-        interval: How `low` and `high` were computed. "sign-flip" is the interval that agrees with `p_holm`. Where that
-            interval is unbounded or a single point, "bootstrap" is the uncorrected 95 % bootstrap interval, which is
-            too narrow with fewer than ten prompts and does not affect the verdict. An empty string means no interval.
+        interval: How `low` and `high` were computed. "sign-flip" is the interval that agrees with `p_adjusted`.
+            Where that interval is unbounded or a single point, "bootstrap" is the uncorrected 95 % bootstrap interval,
+            which is too narrow with fewer than ten prompts and does not affect the verdict. An empty string means no
+            interval.
     """
 
     metric: str
@@ -101,6 +105,8 @@ class Change(NamedTuple):
     prompts_needed: int | None = None
     old_is_lower_bound: bool = False
     new_is_lower_bound: bool = False
+    p_adjusted: float | None = None
+    inconclusive: bool = False
 
 
 @dataclass(frozen=True)
@@ -113,7 +119,7 @@ class MetricComparison:
         new: The mean of the new version, or None likewise.
         videos: The number of video pairs.
         test: The paired test of new minus old.
-        p: The p-value, Holm-corrected over the compared metrics.
+        p: The p-value, Holm-corrected over the compared metrics. The verdict follows `test.p_adjusted`.
         smallest: The minimum detectable difference at 80 % power, or None if there are too few prompts.
         missing: Descriptions of the scores that are missing on either side.
         obstacle: Why the scores are not comparable. Empty if they are.
@@ -122,6 +128,7 @@ class MetricComparison:
         verdict: The result in words.
         prompts_needed: The prompts that would detect the difference with 80 % power, if it is not significant.
         lower_bounds: Whether the old and the new mean are only lower bounds.
+        inconclusive: Whether the loss is large, but not significant.
     """
 
     metric: MetricInfo
@@ -138,6 +145,7 @@ class MetricComparison:
     verdict: Verdict = "not compared"
     prompts_needed: PromptEstimate | None = None
     lower_bounds: tuple[bool, bool] = (False, False)
+    inconclusive: bool = False
 
     @property
     def loss(self) -> float | None:
@@ -149,21 +157,26 @@ class MetricComparison:
     @property
     def lacks(self) -> tuple[str, ...]:
         """The reasons why scores are missing or not comparable."""
-        obstacles = (f"cannot be compared: {self.obstacle}",) if self.obstacle else ()
-        missing = self.missing or (() if self.videos or obstacles else ("none is defined on both sides",))
-        return (*obstacles, *(f"scores are missing: {description}" for description in missing))
+        reasons = [f"cannot be compared: {self.obstacle}"] if self.obstacle else []
+        reasons += [f"scores are missing: {description}" for description in self.missing]
+        if not reasons and not self.videos:
+            reasons.append("scores are missing: none is defined on both sides")
+        return tuple(reasons)
 
     @property
     def worse_by(self) -> str:
         """The loss and its p-value in words. Empty unless the new version is significantly worse."""
-        if self.verdict != "worse" or self.loss is None or self.p is None:
+        p = self.p if self.test.p_adjusted is None else self.test.p_adjusted
+        if self.verdict != "worse" or self.loss is None or p is None:
             return ""
-        return f"worse by {self.loss:.3g}, p = {self.p:.2g}"
+        return f"worse by {self.loss:.3g}, p = {p:.2g}"
 
     def to_row(self) -> Change:
         """Return the comparison as a table row."""
         test = self.test
-        interval = "bootstrap" if test.bootstrapped else "sign-flip"
+        interval = ""
+        if test.low is not None:
+            interval = "bootstrap" if test.bootstrapped else "sign-flip"
         return Change(
             self.metric.name,
             self.verdict,
@@ -184,8 +197,10 @@ class MetricComparison:
             title=self.metric.title,
             unit=self.metric.unit,
             better=self.metric.better,
-            interval="" if test.low is None else interval,
+            interval=interval,
             prompts_needed=self.prompts_needed.prompts if self.prompts_needed else None,
             old_is_lower_bound=self.lower_bounds[0],
             new_is_lower_bound=self.lower_bounds[1],
+            p_adjusted=test.p_adjusted,
+            inconclusive=self.inconclusive,
         )

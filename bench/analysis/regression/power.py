@@ -12,6 +12,7 @@ import pandas as pd
 from bench.analysis.records.sources import Sources
 from bench.analysis.regression.gate import CompareOptions, Margin, choose_metrics
 from bench.analysis.regression.runs import add_derived_metrics
+from bench.analysis.regression.verdicts import count_equivalent_tests, is_degradation
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import DECIBELS, DECIBELS_PER_RELATIVE_ERROR, db_to_mse
 from bench.analysis.stats.significance import prompts_needed
@@ -55,29 +56,38 @@ def analyze_power(old: Sources, options: CompareOptions) -> list[PowerAnalysis]:
     results = Results(add_derived_metrics(old))
     metrics = choose_metrics(results, options)
     video_scores = results.scores[results.scores["reading"] == VIDEO].dropna()
+    has_primary = any(map(is_degradation, metrics))
     analyses = []
     for metric in metrics:
         scores = video_scores[video_scores["metric"] == metric.name]
         if scores.empty or (options.margins and metric.name not in options.margins):
             continue
-        values = scores["value"].to_numpy()
-        if metric.unit == DECIBELS:
-            values = db_to_mse(values)
-        by_prompt = pd.Series(values).groupby(scores["prompt"].to_numpy())
-        means = by_prompt.mean()
-        seed_variances = by_prompt.var().dropna()
-        if len(seed_variances):
-            variance = seed_variances.mean()
-        elif len(means) > 1:
-            variance = means.var()
-        else:
-            variance = 0.0
-        mean = float(means.mean())
-        std = math.sqrt(2 * variance)
-        if metric.unit == DECIBELS:
-            std = DECIBELS_PER_RELATIVE_ERROR * std / mean
-            mean = float(-10 * np.log10(mean))
+        mean, std, several_seeds = _estimate_spread(scores, metric)
+        num_tests = count_equivalent_tests(len(metrics), is_primary=is_degradation(metric), has_primary=has_primary)
         losses = [options.margins[metric.name]] if options.margins else DEFAULT_LOSSES
-        prompts = {loss: prompts_needed(loss.of(mean), std, len(metrics)) for loss in losses}
-        analyses.append(PowerAnalysis(metric, mean, prompts, len(seed_variances) > 0))
+        prompts = {loss: prompts_needed(loss.of(mean), std, num_tests) for loss in losses}
+        analyses.append(PowerAnalysis(metric, mean, prompts, several_seeds))
     return analyses
+
+
+def _estimate_spread(scores: pd.DataFrame, metric: MetricInfo) -> tuple[float, float, bool]:
+    """Return the mean, the standard deviation of a paired difference, and whether any prompt has several seeds."""
+    values = scores["value"].to_numpy()
+    if metric.unit == DECIBELS:
+        values = db_to_mse(values)
+    by_prompt = pd.Series(values).groupby(scores["prompt"].to_numpy())
+    means = by_prompt.mean()
+    seed_variances = by_prompt.var().dropna()
+    several_seeds = len(seed_variances) > 0
+    if several_seeds:
+        variance = seed_variances.mean()
+    elif len(means) > 1:
+        variance = means.var()
+    else:
+        variance = 0.0
+    mean = float(means.mean())
+    std = math.sqrt(2 * variance)
+    if metric.unit == DECIBELS:
+        std = DECIBELS_PER_RELATIVE_ERROR * std / mean
+        mean = float(-10 * np.log10(mean))
+    return mean, std, several_seeds

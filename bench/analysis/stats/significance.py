@@ -154,7 +154,9 @@ def _run_tests(
     for rows, batch in batches:
         intervals = _invert_test(batch, correction.levels[rows], num_tests)
         for row, (low, high) in zip(rows, intervals, strict=True):
-            tests[row] = replace(tests[row], low=low, high=high, p_holm=p_holm[row], p_adjusted=correction.p_values[row])
+            tests[row] = replace(
+                tests[row], low=low, high=high, p_holm=p_holm[row], p_adjusted=correction.p_values[row]
+            )
     return tests
 
 

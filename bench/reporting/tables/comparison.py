@@ -13,10 +13,11 @@ from dataclasses import replace
 from typing import Any
 from xml.etree import ElementTree
 
-from bench._system.console import escape_text, join_words
+from bench._system.console import count_noun, escape_text, join_words
 from bench.analysis.metric_names import STABILITY_METRICS
-from bench.analysis.regression.gate import Verdict, VersionComparison
+from bench.analysis.regression.gate import Margin, Verdict, VersionComparison
 from bench.analysis.regression.power import PowerAnalysis
+from bench.analysis.regression.verdicts import MIN_PROMPTS
 from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.stats.sample_size import format_estimate
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
@@ -68,10 +69,13 @@ def format_comparison_markdown(comparison: VersionComparison, gate: bool = False
         escape_markdown(summarize_comparison(comparison, gate)),
         "",
     ]
-    lines += [f"| {' | '.join(COLUMN_HEADERS)} |", f"| --- |{' ---: |' * (len(COLUMN_HEADERS) - 2)} --- |"]
+    numeric_columns = ["---:"] * (len(COLUMN_HEADERS) - 2)
+    lines += [_format_markdown_row(COLUMN_HEADERS), _format_markdown_row(["---", *numeric_columns, "---"])]
     for row in comparison.rows:
         *cells, verdict = map(escape_markdown, format_comparison_row(row))
-        lines.append(f"| {' | '.join([*cells, f'**{verdict}**' if row.failures else verdict])} |")
+        if row.failures:
+            verdict = f"**{verdict}**"
+        lines.append(_format_markdown_row([*cells, verdict]))
     lines += ["", *(f"- {escape_markdown(sentence)}" for sentence in list_comparison_notes(comparison, gate))]
     return "\n".join(lines) + "\n"
 
@@ -80,7 +84,8 @@ def format_comparison_json(comparison: VersionComparison) -> str:
     """Return the comparison as JSON."""
     fields = {name: value for name, value in vars(comparison).items() if name not in ("table", "metrics")}
     metrics = [row._asdict() for row in comparison.rows]
-    return json.dumps({**fields, "passed": comparison.passed, "metrics": metrics}, indent=2) + "\n"
+    outcome = {"passed": comparison.passed, "inconclusive": comparison.inconclusive}
+    return json.dumps({**fields, **outcome, "metrics": metrics}, indent=2) + "\n"
 
 
 def format_comparison_junit(comparison: VersionComparison) -> str:
@@ -101,79 +106,61 @@ def format_comparison_junit(comparison: VersionComparison) -> str:
         ElementTree.SubElement(case, "system-out").text = "; ".join(f"{name}: {cell}" for name, cell in cells)
     for element in suite.iter():  # XML cannot represent control characters.
         element.attrib.update({name: escape_text(text) for name, text in element.attrib.items()})
-        element.text = element.text and escape_text(element.text)
+        if element.text:
+            element.text = escape_text(element.text)
     return ElementTree.tostring(suite, encoding="unicode", xml_declaration=True) + "\n"
 
 
 def format_comparison_row(row: Any) -> tuple[str, ...]:
     """Return the table cells of one metric, in the order of `COLUMN_HEADERS`."""
+    interval = "–"
+    if row.interval == "sign-flip":
+        interval = f"[{format_difference(row.low, row.unit)}, {format_difference(row.high, row.unit)}]"
     return (
         f"{row.title} {ARROWS[row.better]}",
-        f"{LOWER_BOUND} " * row.old_is_lower_bound + format_value(row.old, row.unit),
-        f"{LOWER_BOUND} " * row.new_is_lower_bound + format_value(row.new, row.unit),
+        _format_mean(row.old, row.unit, is_lower_bound=row.old_is_lower_bound),
+        _format_mean(row.new, row.unit, is_lower_bound=row.new_is_lower_bound),
         format_difference(row.difference, row.unit),
-        f"[{format_difference(row.low, row.unit)}, {format_difference(row.high, row.unit)}]"
-        if row.interval == "sign-flip"
-        else "–",
-        "–" if row.p_holm is None else f"{row.p_holm:.2g}",
+        interval,
+        "–" if row.p_adjusted is None else f"{row.p_adjusted:.2g}",
         format_value(row.smallest, row.unit),
-        row.verdict,
+        "inconclusive" if row.inconclusive else row.verdict,
     )
 
 
 def format_difference(value: float | None, unit: str = "") -> str:
     """Format a difference with its sign. Floating-point noise is rounded to zero."""
-    value = None if value is None else round(value, 9)
+    if value is None:
+        return format_value(None, unit)
+    value = round(value, 9)
     text = format_value(value, unit)
-    return f"+{text}" if value is not None and value > 0 else text
+    return f"+{text}" if value > 0 else text
 
 
 def summarize_comparison(comparison: VersionComparison, gate: bool = False) -> str:
     """Summarize on which metrics the new version is worse, better or equal, and where prompts are too few to tell."""
-    undecidable = [
-        row.title for row in comparison.rows if row.verdict == "no difference shown" and row.smallest is None
-    ]
-    parts = []
-    for verdict, phrase in VERDICT_PHRASES.items():
-        titles = [row.title for row in comparison.rows if row.verdict == verdict]
-        if titles:
-            parts.append(f"{phrase} {join_words(titles)}")
-    sentences = [f"{comparison.new} is {'; '.join(parts)}."] if parts else []
-    if titles := [
-        row.title for row in comparison.rows if row.verdict == "no difference shown" and row.smallest is not None
-    ]:
-        subject = "It" if sentences else comparison.new
-        sentences.append(f"{subject} shows no significant difference on {join_words(titles)}.")
-    sentences += _describe_uncounted_changes(comparison)
-    if undecidable:
-        subject = f"{_format_count(comparison.prompts, 'prompt')} cannot tell"
-        sentence = f"{subject} whether {comparison.new} is worse or better on {join_words(undecidable)}."
-        # Lead with the reason why a gate fails: a regression if there is one, otherwise the lack of prompts.
-        has_regression = any(row.verdict == "worse" for row in comparison.rows)
-        sentences.insert(len(sentences) if has_regression else 0, sentence)
-    outcome = ("PASSES: " if comparison.passed else "FAILS: ") if gate else ""
-    return outcome + " ".join(sentences)
+    findings = [*_describe_verdicts(comparison), *_describe_uncounted_changes(comparison)]
+    open_questions = [*_describe_too_few_prompts(comparison), *_describe_large_losses(comparison)]
+    # Lead with what decides the outcome: a regression if there is one, otherwise the lack of prompts.
+    if any(row.verdict == "worse" for row in comparison.rows):
+        summary = " ".join([*findings, *open_questions])
+    else:
+        summary = " ".join([*open_questions, *findings])
+    if gate:
+        return f"{_name_outcome(comparison)}: {summary}"
+    if comparison.inconclusive:
+        return f"The result is inconclusive. {summary}"
+    return summary
 
 
 def list_comparison_notes(comparison: VersionComparison, gate: bool = False) -> list[str]:
     """Return the notes below the table: the sample, the tests, what was excluded, and why a gate fails."""
-    tests = sum(row.p_holm is not None for row in comparison.rows)
-    pairs = f"{_format_count(comparison.pairs, 'pair')} of videos from {_format_count(comparison.prompts, 'prompt')}"
-    corrected = f"; p is corrected for {tests} metrics (Holm)" if tests > 1 else ""
-    level = f"; worse and better mean p < {SIGNIFICANCE_LEVEL:g}" if tests else ""
-    lines = [f"{_format_title(comparison)}: {pairs}{corrected}{level}."]
+    lines = [_describe_sample(comparison)]
     if comparison.only_old or comparison.only_new:
         lines.append(
             f"Unpaired videos: {comparison.only_old} of {comparison.old}, {comparison.only_new} of {comparison.new}."
         )
-    reasons: dict[tuple[str, str], list[str]] = {}
-    for row in comparison.rows:
-        failures = row.failures if gate or row.verdict != "worse" else ()  # Otherwise the table already shows "worse".
-        for reason in dict.fromkeys((*failures, *row.lacks)):
-            prefix = "FAILS on " if gate and reason in row.failures else ""
-            reasons.setdefault((prefix, reason), []).append(row.title)
-    lines += [*_describe_prompts_needed(comparison), *comparison.notes]
-    return [*lines, *(f"{prefix}{', '.join(titles)}: {reason}." for (prefix, reason), titles in reasons.items())]
+    return [*lines, *_describe_prompts_needed(comparison), *comparison.notes, *_describe_problems(comparison, gate)]
 
 
 def format_power_table(old: str, estimates: Sequence[PowerAnalysis]) -> str:
@@ -181,8 +168,7 @@ def format_power_table(old: str, estimates: Sequence[PowerAnalysis]) -> str:
     sizes = list(dict.fromkeys(size for estimate in estimates for size in estimate.prompts))
     rows = [("metric", old, *(f"worse by {size}" for size in sizes))]
     for estimate in estimates:
-        bound = "" if estimate.several_seeds else "≤ "
-        counts = [f"{bound}{estimate.prompts[size]}" if estimate.prompts.get(size) else "–" for size in sizes]
+        counts = [_format_prompts_needed(estimate, size) for size in sizes]
         rows.append((format_header(estimate.metric), format_value(estimate.mean, estimate.metric.unit), *counts))
     lines = ["Prompts needed to detect a regression with 80% power:", "", format_text_table(rows), ""]
     lines.append(
@@ -204,23 +190,88 @@ def format_power_table(old: str, estimates: Sequence[PowerAnalysis]) -> str:
 
 def _apply_display_titles(comparison: VersionComparison) -> VersionComparison:
     """Return the comparison with the titles that `report` displays. Titles that name a detector are kept."""
-    titles = [
-        row.title
-        if row.metric in STABILITY_METRICS
-        else display_title(MetricInfo(row.metric, row.title, row.unit, row.better, version=""))
-        for row in comparison.rows
-    ]
+    titles = []
+    for row in comparison.rows:
+        if row.metric in STABILITY_METRICS:
+            titles.append(row.title)
+        else:
+            titles.append(display_title(MetricInfo(row.metric, row.title, row.unit, row.better, version="")))
     return replace(comparison, table=comparison.table.assign(title=titles))
+
+
+def _name_outcome(comparison: VersionComparison) -> str:
+    if not comparison.passed:
+        return "FAILS"
+    return "INCONCLUSIVE" if comparison.inconclusive else "PASSES"
+
+
+def _describe_verdicts(comparison: VersionComparison) -> list[str]:
+    """Return a sentence on the metrics in `VERDICT_PHRASES`, and one on those without a significant difference."""
+    rows = comparison.rows
+    clauses = []
+    for verdict, phrase in VERDICT_PHRASES.items():
+        titles = [row.title for row in rows if row.verdict == verdict]
+        if titles:
+            clauses.append(f"{phrase} {join_words(titles)}")
+    sentences = []
+    if clauses:
+        sentences.append(f"{comparison.new} is {'; '.join(clauses)}.")
+    undecided = [row for row in rows if row.verdict == "no difference shown" and not _has_too_few_prompts(row)]
+    titles = [row.title for row in undecided if not row.inconclusive]
+    if titles:
+        subject = "It" if sentences else comparison.new
+        sentences.append(f"{subject} shows no significant difference on {join_words(titles)}.")
+    return sentences
+
+
+def _has_too_few_prompts(row: Any) -> bool:
+    return row.verdict == "no difference shown" and row.smallest is None and row.prompts < MIN_PROMPTS
+
+
+def _describe_too_few_prompts(comparison: VersionComparison) -> list[str]:
+    """Return a sentence on the metrics that have too few prompts for any significant result."""
+    rows = [row for row in comparison.rows if _has_too_few_prompts(row)]
+    if not rows:
+        return []
+    prompts = count_noun(max(row.prompts for row in rows), "prompt")
+    titles = join_words([row.title for row in rows])
+    return [f"{prompts} cannot tell whether {comparison.new} is worse or better on {titles}."]
+
+
+def _describe_large_losses(comparison: VersionComparison) -> list[str]:
+    """Return sentences on the large losses that are not significant, and on the prompts that would decide them."""
+    rows = [row for row in comparison.rows if row.inconclusive]
+    if not rows:
+        return []
+    losses = [f"{row.title} ({format_value(row.old, row.unit)} to {format_value(row.new, row.unit)})" for row in rows]
+    prompts = count_noun(comparison.prompts, "prompt")
+    sentences = [f"{comparison.new} has a large loss on {join_words(losses)} that is not significant with {prompts}."]
+    estimates = [
+        metric.prompts_needed for metric in comparison.metrics if metric.inconclusive and metric.prompts_needed
+    ]
+    if estimates:
+        fewest = min(estimates, key=lambda estimate: estimate.prompts)
+        sentences.append(f"Deciding this takes {format_estimate(fewest)}.")
+    return sentences
 
 
 def _describe_uncounted_changes(comparison: VersionComparison) -> list[str]:
     """Return sentences about the changes that count as neither worse nor better."""
-    rows = [row for row in comparison.rows if row.verdict == "not worse"]
-    untested = [row.title for row in rows if row.difference is None]  # `--reference` has margins, but no test.
-    tested = [row for row in rows if row.difference is not None]
-    losses = [row.title for row in tested if (row.difference > 0) == (row.better == "lower")]
-    gains = [row.title for row in tested if row.title not in losses]
-    sentences = [f"{comparison.new} is within the margin on {join_words(untested)}."] if untested else []
+    untested = []
+    losses = []
+    gains = []
+    for row in comparison.rows:
+        if row.verdict != "not worse":
+            continue
+        if row.difference is None:  # `--reference` has margins, but no test.
+            untested.append(row.title)
+        elif (row.difference > 0) == (row.better == "lower"):
+            losses.append(row.title)
+        else:
+            gains.append(row.title)
+    sentences = []
+    if untested:
+        sentences.append(f"{comparison.new} is within the margin on {join_words(untested)}.")
     if losses:
         sentences.append(f"The loss on {join_words(losses)} is significant, but too small to count as worse.")
     if gains:
@@ -228,22 +279,65 @@ def _describe_uncounted_changes(comparison: VersionComparison) -> list[str]:
     return sentences
 
 
+def _describe_sample(comparison: VersionComparison) -> str:
+    """Return a sentence on the number of videos and prompts, and on the meaning of the p-values."""
+    num_tests = sum(row.p_adjusted is not None for row in comparison.rows)
+    clauses = [f"{count_noun(comparison.pairs, 'pair')} of videos from {count_noun(comparison.prompts, 'prompt')}"]
+    if num_tests > 1:
+        clauses.append(f"p is corrected for {num_tests} metrics (Westfall-Young)")
+    if num_tests:
+        clauses.append(f"worse and better mean p < {SIGNIFICANCE_LEVEL:g}")
+    return f"{_format_title(comparison)}: {'; '.join(clauses)}."
+
+
 def _describe_prompts_needed(comparison: VersionComparison) -> list[str]:
     """Return the number of prompts for one undecided metric: degradation, or else the one that needs the fewest.
 
-    A metric with a margin is skipped, because its failure states the number of prompts.
+    The failure of a margin and the summary of a large loss state their own numbers, which are not repeated.
     """
+    if any(row.inconclusive for row in comparison.rows):
+        return []
     titles = {row.metric: row.title for row in comparison.rows}
-    estimates = {m.metric.name: m.prompts_needed for m in comparison.metrics if m.prompts_needed and not m.margin}
+    estimates = {}
+    for compared in comparison.metrics:
+        if compared.prompts_needed and not compared.margin:
+            estimates[compared.metric.name] = compared.prompts_needed
     if not estimates:
         return []
     name = DEGRADATION if DEGRADATION in estimates else min(estimates, key=lambda name: estimates[name].prompts)
     return [f"Detecting the difference in {titles[name]} with 80% power takes {format_estimate(estimates[name])}."]
 
 
+def _describe_problems(comparison: VersionComparison, gate: bool) -> list[str]:
+    """Return one line for each failure and each gap in the scores, with all the metrics to which it applies."""
+    titles: dict[tuple[str, str], list[str]] = {}
+    for row in comparison.rows:
+        reasons = [*row.failures, *row.lacks]
+        is_insignificant = row.p_adjusted is not None and row.p_adjusted >= SIGNIFICANCE_LEVEL
+        if not gate and row.verdict == "worse" and not is_insignificant:
+            reasons = row.lacks  # The table already explains the verdict.
+        for reason in dict.fromkeys(reasons):
+            prefix = "FAILS on " if gate and reason in row.failures else ""
+            titles.setdefault((prefix, reason), []).append(row.title)
+    return [f"{prefix}{', '.join(names)}: {reason}." for (prefix, reason), names in titles.items()]
+
+
+def _format_mean(mean: float | None, unit: str, *, is_lower_bound: bool) -> str:
+    text = format_value(mean, unit)
+    return f"{LOWER_BOUND} {text}" if is_lower_bound else text
+
+
+def _format_prompts_needed(estimate: PowerAnalysis, loss: Margin) -> str:
+    """Return a cell of the power table. With one seed per prompt, the number is an upper bound."""
+    prompts = estimate.prompts.get(loss)
+    if not prompts:
+        return "–"
+    return str(prompts) if estimate.several_seeds else f"≤ {prompts}"
+
+
+def _format_markdown_row(cells: Sequence[str]) -> str:
+    return f"| {' | '.join(cells)} |"
+
+
 def _format_title(comparison: VersionComparison) -> str:
     return f"{comparison.new} against {comparison.old}"
-
-
-def _format_count(number: int, noun: str) -> str:
-    return f"{number} {noun}{'s' * (number != 1)}"

@@ -37,18 +37,15 @@ def compared_names(comparison):
     return comparison.table["metric"].tolist()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(("established", "prompts", "kept"), [(6, 8, 0), (4, 8, 2), (3, 7, 0), (6, 9, 4)])
-def test_added_metrics_are_compared_only_while_the_gate_stays_decidable(tmp_path, established, prompts, kept):
-    old, new = (write_run(tmp_path / name, (*SIX[:established], *ADDED), prompts) for name in ("old", "new"))
+@pytest.mark.parametrize("prompts", [6, 8])
+def test_few_prompts_leave_out_no_metric(tmp_path, prompts):
+    old, new = (write_run(tmp_path / name, (*SIX, *ADDED), prompts) for name in ("old", "new"))
     comparison = compare(old, new)
-    assert comparison.passed
-    assert compared_names(comparison) == [*SIX[:established], *ADDED[:kept]]
-    assert [name for name in ADDED if name.title() in " ".join(comparison.notes)] == list(ADDED[kept:])
+    assert (comparison.passed, compared_names(comparison), comparison.notes) == (True, [*SIX, *ADDED], ())
     assert call("compare", str(old), str(new), "--fail-if-worse") == 0
 
 
-def test_a_loss_still_fails_a_gate_that_leaves_out_added_metrics(tmp_path):
+def test_a_loss_on_an_established_metric_still_fails_with_eight_prompts(tmp_path):
     old = write_run(tmp_path / "old", (*SIX, *ADDED))
     new = write_run(tmp_path / "new", (*SIX, *ADDED), shift={"metric_2": 9})
     (failure,) = compare(old, new).failures["metric_2"]
@@ -69,11 +66,10 @@ def test_an_undecidable_gate_stays_undecidable_and_shows_every_metric(tmp_path):
     assert compared_names(comparison) == [*SIX, *ADDED]
 
 
-def test_requested_and_plugin_metrics_are_never_left_out(tmp_path):
-    old, new = (write_run(tmp_path / name, (*SIX, "degradation")) for name in ("old", "new"))
-    assert "at least 9 are needed" in compare(old, new, [*SIX, "degradation"]).failures["degradation"][0]
-    old, new = (write_run(tmp_path / name, (*SIX, "degradation"), version="1+0a1b2c3d") for name in ("a", "b"))
-    assert "degradation" in compared_names(compare(old, new))
+def test_a_plugin_metric_with_the_name_of_an_added_one_is_never_left_out(tmp_path):
+    old = write_run(tmp_path / "old", (*SIX, "degradation"), version="1+0a1b2c3d")
+    new = write_run(tmp_path / "new", SIX, version="1+0a1b2c3d")
+    assert "not scored" in compare(old, new).failures["degradation"][0]
 
 
 @pytest.mark.parametrize("unscored", [(), ADDED[1:]], ids=["old folder", "old row in an updated folder"])
