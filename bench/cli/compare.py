@@ -34,7 +34,8 @@ STANDARD_OUTPUT = "-"
 @click.option(
     "--fail-if-worse",
     is_flag=True,
-    help="Exit with 1 if NEW is significantly worse, has newly broken videos, or lacks scores.",
+    help="Exit with 1 if NEW is significantly worse, has newly broken videos, or lacks scores. "
+    "An inconclusive result exits with 0.",
 )
 @click.option(
     "--margin",
@@ -121,4 +122,5 @@ def compare(
                 temporary.write_text(formatter(result), encoding="utf-8")
     print_table = log_message if used_stdout else print_output  # Keep machine-readable output free of the table.
     print_table(comparison_tables.format_comparison_text(result, is_gate))
-    sys.exit(BenchError.exit_code if is_gate and result.failures else 0)
+    if is_gate and not result.passed:
+        sys.exit(BenchError.exit_code)

@@ -47,10 +47,12 @@ def compare_videos(old: str, new: str, options: CompareOptions) -> VersionCompar
             f"--reference compares videos by {', '.join(METRICS)}. Do not use --metrics. Give each metric's "
             "required value in --margin, such as --margin psnr=30,lpips=0.1"
         )
-    if bundles := [argument for argument in (old, new) if runs.split_run_argument(argument)[0].endswith(".zip")]:
-        raise ConfigError(
-            f"--reference needs the videos, but the bundle {bundles[0]} has none. Pass the results folder instead"
-        )
+    for argument in (old, new):
+        location, _ = runs.split_run_argument(argument)
+        if location.endswith(".zip"):
+            raise ConfigError(
+                f"--reference needs the videos, but the bundle {argument} has none. Pass the results folder instead"
+            )
     metrics = [_load_metric(name) for name in margins]
     versions = runs.open_versions(old, new)
     results = Results(versions)
@@ -60,17 +62,16 @@ def compare_videos(old: str, new: str, options: CompareOptions) -> VersionCompar
         if old_video.status == new_video.status == "ok"
     ]
     missing = len(runs.version_videos(results, OLD)) + results.count_pending(OLD) - len(pairs)
-    gaps = (f"{missing} of the videos of {runs.version_title(results, OLD)} have no finished pair",) if missing else ()
+    gaps: tuple[str, ...] = ()
+    if missing:
+        gaps = (f"{missing} of the videos of {runs.version_title(results, OLD)} have no finished pair",)
     comparisons = []
     notes = list[str]()
     for metric, margin in zip(metrics, margins.values(), strict=True):
-        scores = [
-            (
-                new_video,
-                compare(metric, (new_video, versions.frames(new_video)), (old_video, versions.frames(old_video))),
-            )
-            for old_video, new_video in pairs
-        ]
+        scores = []
+        for old_video, new_video in pairs:
+            score = compare(metric, (new_video, versions.frames(new_video)), (old_video, versions.frames(old_video)))
+            scores.append((new_video, score))
         comparison = _compare_pooled_scores(metric, scores, margin)
         with_gaps = replace(comparison, missing=gaps)
         lacks = comparison.lacks if options.allow_missing and pairs else with_gaps.lacks
@@ -123,13 +124,10 @@ def _compare_pooled_scores(
         return comparison
     value = _pool_series(metric, [score.series[metric.column] for _, score in compared])
     is_within_margin = value >= limit if metric.info.better == "higher" else value <= limit
-    return replace(
-        comparison,
-        new=value,
-        verdict="worse" if not is_within_margin else "equal" if value == perfect else "not worse",
-        margin=MarginTest(margin, limit, shown=is_within_margin, prompts=None),
-        failures=() if is_within_margin else (f"{value:.4g} is beyond the margin of {limit:g}",),
-    )
+    comparison = replace(comparison, new=value, margin=MarginTest(margin, limit, shown=is_within_margin, prompts=None))
+    if not is_within_margin:
+        return replace(comparison, verdict="worse", failures=(f"{value:.4g} is beyond the margin of {limit:g}",))
+    return replace(comparison, verdict="equal" if value == perfect else "not worse")
 
 
 def _pool_series(metric: Fidelity, series: Sequence[Sequence[float | None]]) -> float:
@@ -140,11 +138,13 @@ def _pool_series(metric: Fidelity, series: Sequence[Sequence[float | None]]) -> 
 
 def _describe_worst_pair(metric: MetricInfo, scores: Sequence[tuple[Record, Score]], limit: float) -> Iterator[str]:
     """Yield the required value of a metric, and the worst pair of videos, which the mean could hide."""
-    higher = metric.better == "higher"
-    yield f"Frame by frame, {metric.title} over all pairs must be {limit:g} or {'more' if higher else 'less'}."
+    higher_is_better = metric.better == "higher"
+    direction = "more" if higher_is_better else "less"
+    yield f"Frame by frame, {metric.title} over all pairs must be {limit:g} or {direction}."
     values = [(score.value, record) for record, score in scores if score.value is not None]
     if len({value for value, _ in values}) > 1:
-        value, record = (min if higher else max)(values, key=itemgetter(0))
+        find_worst = min if higher_is_better else max
+        value, record = find_worst(values, key=itemgetter(0))
         name = Path(record.source).name or f"{record.prompt.id}, seed {record.seed}"
         yield f"The worst pair scores {value:.4g}: {name}."
 

@@ -11,7 +11,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from bench._system.console import join_words
+from bench._system.console import count_noun, join_words
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.ranking import flags
 from bench.analysis.records.seeds import use_name_as_prompt
@@ -91,12 +91,12 @@ def open_versions(*arguments: str, named: Collection[str] = ()) -> Sources:
         ConfigError: The model is ambiguous or unknown.
         StoreError: A run does not exist or cannot be read.
     """
-    parsed = [_locate_version(argument) for argument in arguments]
-    runs = [gather([open_records(location)], keep_variants=True) for location, _ in parsed]
-    methods = [_resolve_method(run, method, location) for run, (location, method) in zip(runs, parsed, strict=True)]
-    if parsed[0][0] != parsed[-1][0]:
+    locations, models = zip(*map(_locate_version, arguments), strict=True)
+    runs = [gather([open_records(location)], keep_variants=True) for location in locations]
+    methods = list(map(_resolve_method, runs, models, locations))
+    if locations[0] != locations[-1]:
         methods = [methods[0] or methods[1], methods[1] or methods[0]]
-    for run, method, argument, (location, _) in zip(runs, methods, arguments, parsed, strict=True):
+    for run, method, argument, location in zip(runs, methods, arguments, locations, strict=True):
         if not run.info.methods:
             raise ConfigError(" ".join((f"{argument}: the run has no model to compare.", *run.notes)))
         if method not in run.info.methods:
@@ -123,10 +123,13 @@ def combine_versions(*versions: tuple[Sources, str, str], named: Collection[str]
     titles = {}
     for side, (run, selected, title) in zip(SIDES, versions, strict=False):
         titles[side] = without_backticks(title)
-        cells += [
-            f"{side}/{key}" for method, key in (cell.split("/", 1) for cell in run.info.cells) if method == selected
-        ]
-        for record in (record for record in run.records if record.method == selected):
+        for cell in run.info.cells:
+            method, cell_key = cell.split("/", 1)
+            if method == selected:
+                cells.append(f"{side}/{cell_key}")
+        for record in run.records:
+            if record.method != selected:
+                continue
             key = f"{side}-{record.key}"  # different videos of two versions can have the same key
             records.append(replace(use_name_as_prompt(record), key=key, method=side, title=titles[side]))
             places[key] = run.places[record.key]
@@ -165,13 +168,14 @@ def pair_videos(results: Results) -> list[tuple[Record, Record]]:
     new = version_videos(results, NEW)
     if shared := sorted(old.keys() & new.keys()):
         return [(old[key], new[key]) for key in shared]
-    contents = "; ".join(
-        f"{version_title(results, side)} has {len({text for text, _ in videos})} prompts with the seeds "
-        f"{', '.join(map(str, sorted({seed for _, seed in videos}))) or '(none)'}"
-        for side, videos in ((OLD, old), (NEW, new))
-    )
+    contents = []
+    for side, videos in ((OLD, old), (NEW, new)):
+        prompts = count_noun(len({prompt for prompt, _ in videos}), "prompt")
+        seeds = ", ".join(map(str, sorted({seed for _, seed in videos})))
+        contents.append(f"{version_title(results, side)} has {prompts} with the seeds {seeds or '(none)'}")
     raise ConfigError(
-        f"the two versions share no prompt and seed: {contents}. Generate or score both with the same prompts and seeds"
+        f"the two versions share no prompt and seed: {'; '.join(contents)}. Generate or score both with the same "
+        "prompts and seeds"
     )
 
 
@@ -196,9 +200,7 @@ def add_derived_metrics(versions: Sources) -> Sources:
         return versions
     # Breaks are counted without the metrics whose versions differ, so that both sides follow the same rules.
     mixed = {name for name in ADDED_METRICS if len(list_versions(versions.records, name)) > 1}
-    count_breaks = derived.create_break_counter(
-        [replace(r, scores={name: s for name, s in r.scores.items() if name not in mixed}) for r in versions.records]
-    )
+    count_breaks = derived.create_break_counter([_without_scores(record, mixed) for record in versions.records])
     for derive, metrics, note in (
         (derived.with_noise_and_blur, (derived.NOISE, derived.BLUR), NO_NOISE_AND_BLUR_NOTE),
         (count_breaks, (derived.BREAKS,), NO_BREAKS_NOTE),
@@ -207,12 +209,15 @@ def add_derived_metrics(versions: Sources) -> Sources:
             continue  # a plugin metric has this name
         records = tuple(map(derive, versions.records))
         if all(metrics[0].name in record.scores for record in records if record.status == "ok"):
-            versions = replace(
-                versions, info=replace(versions.info, metrics=(*versions.info.metrics, *metrics)), records=records
-            )
+            info = replace(versions.info, metrics=(*versions.info.metrics, *metrics))
+            versions = replace(versions, info=info, records=records)
         else:
             versions = replace(versions, notes=(*versions.notes, note))
     return versions
+
+
+def _without_scores(record: Record, metrics: Collection[str]) -> Record:
+    return replace(record, scores={name: score for name, score in record.scores.items() if name not in metrics})
 
 
 # -- Missing and incomparable scores -----------------------------------------------------------------------------------
@@ -228,19 +233,21 @@ def describe_missing_scores(results: Results, metric: str) -> tuple[str, ...]:
     new = version_videos(results, NEW)
     missing: dict[tuple[str, str], list[str]] = {}
     for key in old.keys() | new.keys():
-        (old_state, old_reason), (new_state, new_reason) = (
-            _score_state(videos.get(key), metric) for videos in (old, new)
-        )
+        old_state, old_reason = _score_state(old.get(key), metric)
+        new_state, new_reason = _score_state(new.get(key), metric)
         if old_state not in ("", UNDEFINED, ABSENT):
             missing.setdefault((OLD, old_state), []).append(old_reason)
         if new_state not in ("", UNDEFINED) or (new_state == UNDEFINED and not old_state):
             missing.setdefault((NEW, new_state), []).append(new_reason)
     for side in SIDES:
-        if (pending := results.count_pending(side)) > len(missing.get((side, ABSENT), ())):
+        pending = results.count_pending(side)
+        if pending > len(missing.get((side, ABSENT), ())):
             missing[side, ABSENT] = [""] * pending
     counts: dict[str, list[str]] = {}  # report a reason once if it applies to both versions
-    for (side, state), reasons in sorted(missing.items(), key=lambda gap: (SIDES.index(gap[0][0]), gap[0][1])):
-        description = f"{state} ({reason})" if (reason := max(reasons)) else state
+    for side, state in sorted(missing, key=lambda gap: (SIDES.index(gap[0]), gap[1])):
+        reasons = missing[side, state]
+        reason = max(reasons)  # any that is not empty
+        description = f"{state} ({reason})" if reason else state
         counts.setdefault(description, []).append(f"{version_title(results, side)}: {len(reasons)} ×")
     return tuple(f"{', '.join(sides)} {description}" for description, sides in counts.items())
 
@@ -261,7 +268,9 @@ def _score_state(record: Record | None, metric: str) -> tuple[str, str]:
         return "not scored", ""
     if score.status != "ok":
         return f"score {score.status}", score.reason
-    return ("", "") if is_defined(score.value) else (UNDEFINED, score.reason)
+    if not is_defined(score.value):
+        return UNDEFINED, score.reason
+    return "", ""
 
 
 def _may_be_lossless_h264(records: Sequence[Record]) -> bool:

@@ -142,7 +142,7 @@ def summarize_comparison(comparison: VersionComparison, gate: bool = False) -> s
     findings = [*_describe_verdicts(comparison), *_describe_uncounted_changes(comparison)]
     open_questions = [*_describe_too_few_prompts(comparison), *_describe_large_losses(comparison)]
     # Lead with what decides the outcome: a regression if there is one, otherwise the lack of prompts.
-    if any(row.verdict == "worse" for row in comparison.rows):
+    if _has_regression(comparison):
         summary = " ".join([*findings, *open_questions])
     else:
         summary = " ".join([*open_questions, *findings])
@@ -199,6 +199,10 @@ def _apply_display_titles(comparison: VersionComparison) -> VersionComparison:
     return replace(comparison, table=comparison.table.assign(title=titles))
 
 
+def _has_regression(comparison: VersionComparison) -> bool:
+    return any(row.verdict == "worse" for row in comparison.rows)
+
+
 def _name_outcome(comparison: VersionComparison) -> str:
     if not comparison.passed:
         return "FAILS"
@@ -249,7 +253,7 @@ def _describe_large_losses(comparison: VersionComparison) -> list[str]:
     estimates = [
         metric.prompts_needed for metric in comparison.metrics if metric.inconclusive and metric.prompts_needed
     ]
-    if estimates:
+    if estimates and not _has_regression(comparison):
         fewest = min(estimates, key=lambda estimate: estimate.prompts)
         sentences.append(f"Deciding this takes {format_estimate(fewest)}.")
     return sentences
