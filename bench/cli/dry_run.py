@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from statistics import fmean
 
-from bench._system.console import abbreviate, escape_text
+from bench._system.console import abbreviate, count_noun, escape_text
 from bench.cli.progress import format_duration
 from bench.execution.executors import describe_workers, note_idle_gpus
-from bench.execution.executors.scaling import plan_workers
+from bench.execution.executors.scaling import announce_estimate, plan_workers, predict_parallelism
 from bench.planning.metric_weights import predict_missing_models
 from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import NO_TORCH, Machine, describe_missing_hardware
@@ -39,11 +39,12 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     new = Counter(task.cell.method for task in pending.tasks if task.kind == "video")
     rescored = Counter(task.cell.method for task in pending.tasks if task.kind == "scores")
     num_tasks = new.total() + rescored.total()
-    workers, worker_text = describe_workers(grid.profile.run, num_tasks)
-    if work.scale_workers and (budget := plan_workers(grid, store, pending.tasks)):
-        workers = budget.count_workers()
-        worker_text = f"up to {workers} process{'es' * (workers > 1)} on this machine"
-    estimate = estimate_time(grid, work.catalog, store, pending.tasks, workers)
+    estimate = estimate_time(grid, work.catalog, store, pending.tasks)
+    budget = plan_workers(grid, store, pending.tasks, estimate) if work.scale_workers else None
+    _, worker_text = describe_workers(grid.profile.run, num_tasks)
+    if budget:
+        worker_text = f"up to {count_noun(budget.count_workers(), 'process', 'processes')} on this machine"
+    workers, threads = predict_parallelism(grid.profile.run, budget, num_tasks)
     megabytes = _average_megabytes(store)
 
     is_external = all(cell.external is not None for cell in grid.cells)
@@ -74,11 +75,13 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
 
     if num_tasks:
         total_megabytes = sum(megabytes.get(method, 0.0) * count for method, count in new.items())
-        line = f"expected: {_describe_total(estimate, total_megabytes, workers)}"
+        line = f"expected: {_describe_total(estimate, total_megabytes, workers, threads)}"
         models = sorted(names[method] for method in estimate.unmeasured_models)
         if unmeasured := [*models, *sorted(estimate.unmeasured_metrics)]:
             line += f"; {store} has no timings yet for: {abbreviate(unmeasured, MAX_LISTED_MODELS)}"
         yield line
+        if is_external:
+            announce_estimate(estimate, grid.profile.run, budget, num_tasks)
     if num_tasks or without_torch:
         yield from predict_missing_models(
             grid.metrics if num_tasks else {}, grid.profile.run.weights_dir, without_torch
@@ -88,14 +91,13 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         yield f"{len(missing)} videos are missing or cannot be read: {paths}; check the paths"
 
 
-def _describe_total(estimate: TimeEstimate, megabytes: float, workers: int) -> str:
+def _describe_total(estimate: TimeEstimate, megabytes: float, workers: int, threads: int) -> str:
     """Describe the time and disk space of the pending videos. The time is a lower bound if timings are missing."""
-    seconds = sum(estimate.seconds.values())
-    if not seconds:
+    if not estimate.total_seconds:
         return "unknown"
-    bound = "at least " if estimate.unmeasured_models or estimate.unmeasured_metrics else ""
-    duration = format_duration(seconds / workers)
-    return f"{bound}{duration} on {workers} worker{'' if workers == 1 else 's'}, {megabytes:.1f} MB"
+    bound = "at least " if estimate.is_lower_bound else ""
+    duration = format_duration(estimate.compute_duration(workers, threads))
+    return f"{bound}{duration} on {count_noun(workers, 'worker')}, {megabytes:.1f} MB"
 
 
 def _average_megabytes(store: Store) -> dict[str, float]:

@@ -28,6 +28,9 @@ SAFE_PATH_VARIABLE = "PYTHONSAFEPATH"
 BLAS_THREADS_VARIABLE = "GOTO_NUM_THREADS"
 """OpenBLAS reads this variable when it is loaded, but prefers `OPENBLAS_NUM_THREADS`."""
 
+SLEEPING_THREADS_VARIABLES = {"OPENBLAS_THREAD_TIMEOUT": "16", "OMP_WAIT_POLICY": "PASSIVE"}
+"""Idle threads sleep after 2^16 cycles instead of 2^28 in OpenBLAS, and at once in OpenMP, which torch uses."""
+
 SAFE_PATH_MARKER = "bench"
 """The value that tells `bench/__init__.py` in a child process that we set the variable, not the user."""
 
@@ -41,12 +44,18 @@ def stay_offline() -> None:
 
 
 def stop_busy_waiting() -> None:
-    """Make the idle threads of OpenBLAS sleep, in this process and its workers. Call this before NumPy is imported.
+    """Make idle threads sleep, in this process and its workers. Call this before NumPy and torch are imported.
 
-    NumPy and OpenCV each start one such thread per core. By default, they spin for 2^28 cycles after the import and
-    after every large matrix product. The number of threads, and therefore every result, stays the same.
+    By default, the threads of OpenBLAS and of torch spin while they wait. Beside other jobs, that takes the CPU from
+    the very thread that they are waiting for. The number of threads, and therefore every result, stays the same.
     """
-    os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "16")  # 2^16 cycles
+    for name, value in SLEEPING_THREADS_VARIABLES.items():
+        os.environ.setdefault(name, value)
+
+
+def sleeping_threads() -> AbstractContextManager[None]:
+    """Apply `stop_busy_waiting` only to the libraries and workers that are loaded inside the block."""
+    return temporary_env(**{name: os.environ.get(name, value) for name, value in SLEEPING_THREADS_VARIABLES.items()})
 
 
 def import_single_threaded_numpy() -> None:

@@ -54,7 +54,8 @@ class RunSettings(Struct, frozen=True, forbid_unknown_fields=True):
     Attributes:
         executor: "serial", "processes" or "ray".
         workers: The number of workers. 0 means one per GPU if `device` is "cuda", otherwise one per `threads` cores.
-        threads: Torch threads per video. This is fixed, so that results do not depend on the number of workers.
+        threads: The most torch threads per video. Generation on a CPU uses exactly this number, because its frames
+            depend on it. Everything else uses no more threads than the worker has cores.
         device: A torch device. It is the default for methods, metrics and the first chunk that have this setting.
         dtype: "float32", "float16" or "bfloat16". It is passed on like `device`.
         prompts: A built-in prompt set or a prompt file.

@@ -20,13 +20,14 @@ from pathlib import Path
 from bench.errors import StoreError
 from bench.execution.executors import note_idle_gpus, open_executor
 from bench.execution.executors.pool import Pool
-from bench.execution.executors.scaling import open_scaled_pool
+from bench.execution.executors.scaling import announce_estimate, open_scaled_pool, plan_workers
 from bench.execution.reference_phase import compare_with_reference
 from bench.execution.summary import RunSummary, summarize_run
 from bench.planning.grid import Grid, empty_record, run_info
 from bench.planning.prepare import PreparedWork
 from bench.planning.references import needs_reference
 from bench.planning.task import Outcome, Task, find_pending_work, save_skipped, update_records
+from bench.planning.time_estimate import estimate_time
 from bench.store.cell import Cell
 from bench.store.records import Record, Status
 from bench.store.run_info import merge_run_info
@@ -66,8 +67,11 @@ def execute(work: PreparedWork, progress: Progress | None = None) -> RunSummary:
     tasks = _sort_tasks(pending.tasks, grid)
 
     executor: AbstractContextManager[Pool]
-    if work.scale_workers:
-        executor = open_scaled_pool(grid, store, tasks, progress.note)
+    if tasks and all(task.cell.external is not None for task in tasks):
+        estimate = estimate_time(shard, catalog, store, tasks)
+        budget = plan_workers(grid, store, tasks, estimate) if work.scale_workers else None
+        announce_estimate(estimate, grid.profile.run, budget, len(tasks))
+        executor = open_scaled_pool(grid, store, tasks, budget, progress.note)
     else:
         executor = open_executor(grid, store, len(tasks))
     # Open the executor first: if it rejects a setting, that setting must not be stored in run.json.

@@ -17,6 +17,7 @@ from typing import Any
 import numpy as np
 
 from bench._system.console import log_message
+from bench._system.resources import count_usable_cores
 from bench.config.catalog import find_plugins
 from bench.errors import (
     CorruptFileError,
@@ -72,6 +73,7 @@ class Worker:
         self._corruption_notes: list[str] = []  # Messages about corrupt files that the current task regenerated.
         self._warnings = self._scorer.warnings  # Messages about global state that plugins changed.
         self._seed = 0  # The seed of the global generators for the current task.
+        self._cores = count_usable_cores()
 
     def run(self, task: Task) -> Outcome:
         """Run a task and store its results. Work that another command or worker has finished is not repeated.
@@ -98,7 +100,7 @@ class Worker:
             self._warnings.clear()
             self._seed = seed_from_key(cell.start_key if is_first_chunk else cell.key)
             start_time = time.perf_counter()
-            with interruptible(), isolated_state(self._seed, self.grid.profile.run.threads, self._warnings):
+            with interruptible(), isolated_state(self._seed, self._count_threads(task), self._warnings):
                 if is_first_chunk:
                     outcome = self._run_first_chunk_task(task)
                 elif stored is not None and task.kind == "scores":
@@ -109,11 +111,22 @@ class Worker:
         return replace(outcome, seconds=seconds, damage=tuple(self._corruption_notes), warnings=tuple(self._warnings))
 
     def limit_cores(self, cores: int) -> None:
-        """Score with this many cores from now on. Scores do not depend on it, and torch's threads are not affected."""
+        """Score with this many cores from now on. The scores of torch's networks may change by rounding."""
         import cv2
 
         cv2.setNumThreads(cores)
         self._scorer.single_core = cores == 1
+        self._cores = cores
+
+    def _count_threads(self, task: Task) -> int:
+        """Return the number of torch threads for a task: the profile's, but no more than this worker has cores.
+
+        Generation on a CPU is the exception. It amplifies rounding errors, so its frames depend on the exact number.
+        """
+        run = self.grid.profile.run
+        if task.cell.external is None and task.kind != "scores" and run.device == "cpu":
+            return run.threads
+        return min(run.threads, self._cores)
 
     def load_metrics(self, names: Sequence[str], prompt: str) -> None:
         """Load metrics and their weights ahead of the first task.
@@ -122,7 +135,7 @@ class Worker:
             BenchError: If a metric is unknown in this process or fails to load. Missing weights are not an error.
         """
         metrics = {name: self.grid.metrics[name] for name in self._catalog.choose_metrics(names)}
-        with isolated_state(0, self.grid.profile.run.threads, self._warnings):
+        with isolated_state(0, 1, self._warnings):
             video = self._scorer.begin(metrics, prompt, self.grid.profile.video.fps)
         if reasons := video.list_failures():
             raise MetricFailure(reasons[0])

@@ -33,7 +33,6 @@ from bench.planning.grid import Grid, metric_settings, parse_shard, plan, select
 from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.references import ReferencePairs, plan_pairs, shard_with_pairs
 from bench.planning.scoring_settings import keep_color_conversion, scoring_profile, with_flow, without_absent_metrics
-from bench.planning.time_estimate import warn_of_slow_flow
 from bench.planning.variants import select_variant
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
@@ -142,8 +141,6 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
         log_message(f"note: {note}")
     reference = find_external_reference(grid, store.info_or_none(), options.reference)
     grid = replace(grid, reference=reference, redo=options.redo, named_metrics=catalog.named_metrics(metrics))
-    if warning := warn_of_slow_flow(select_shard(grid, shard), catalog, store):
-        log_message(f"warning: {warning}")
     return PreparedWork(grid, catalog, store, shard, scale_workers)
 
 

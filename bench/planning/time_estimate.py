@@ -1,141 +1,240 @@
 """Predict how long the pending tasks of a command take.
 
-A stored timing is used only for the same model, metric, version and settings. RAFT on a CPU is predicted from the
-videos' headers instead, because it can take hours, and users must learn that before the first video has finished.
+Scoring external videos is predicted from their headers (see `bench.planning.network_cost`), because it can take hours,
+and users must learn that before the first video has finished. Stored timings are used for generation, for plugins and
+for GPUs. They count only for the same model, metric, version and settings.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from statistics import fmean
-from typing import NamedTuple
 
 from bench._system.console import join_words
-from bench._system.resources import count_usable_cores
 from bench.config.catalog import Catalog
-from bench.config.settings import construct
+from bench.config.profile import Settings
+from bench.config.settings import construct, list_weight_locations, with_local_weights
+from bench.errors import ConfigError
 from bench.planning.grid import Grid
+from bench.planning.network_cost import NetworkCost, list_network_costs, measure_cpu_speed
 from bench.planning.readiness import find_optional_part, missing_weights
-from bench.planning.task import Task, TaskPlanner, find_pending_work
-from bench.store.cell import ExternalVideo
+from bench.planning.task import Task, TaskPlanner
+from bench.planning.video_shapes import VideoShape, sample_shapes
 from bench.store.records import Record
 from bench.store.store import Store
-from metrics.decoding import FrameFormat
-from metrics.decoding.headers import read_header
-from metrics.errors import VideoError
-from metrics.features.flow_statistics import FlowSettings
-from metrics.features.sampled_flow import SampledFlowSettings
-from metrics.flow.estimators import RAFT_UPDATES, VBENCH_UPDATES
-from metrics.motion.motion_drift import MotionDrift
+from generators.weights import MissingWeightsError
+from metrics.api import Metric
+from metrics.errors import MetricError
 from metrics.runtime.availability import is_torch_installed
-from metrics.vbench.dynamic_degree import SAMPLED_FPS, DynamicDegree, VBenchFlow, sampling_step
 
-ENCODING_SECONDS, UPDATE_SECONDS = 4.5, 0.45
-"""CPU seconds of RAFT per frame pair at 720 x 720: for the encoders, and for each refinement iteration.
+DECODING_SECONDS, PIXEL_METRIC_SECONDS = 8e-9, 4e-9
+"""CPU seconds per pixel: to decode H.264, and for a typical metric's work outside its networks (AMD EPYC)."""
 
-They were measured on an AMD EPYC (Zen 3). The time is roughly proportional to the number of pixels.
-"""
+ASSUMED_GPU_TFLOPS = 10
+"""The speed that is assumed for a GPU until the results folder has timings."""
 
-LONG_JOB_SECONDS = 20 * 60
-"""The predicted time from which `score` warns before it starts."""
+SHORT_JOB_SECONDS, LONG_JOB_SECONDS = 60, 20 * 60
+"""The predicted times from which `score` announces a job without a pretrained network, and warns of any job."""
 
 HEADERS_PER_MODEL = 4
 """The number of videos of each model whose headers stand for the others."""
 
+TIMINGS_PER_MODEL = 100
+"""The approximate number of records of each model whose timings are averaged."""
+
 FASTER_OPTIONS = {
-    "mawe": "replace mawe with mawe_fast in --metrics (under 30 CPU s per video, but not the paper's MAWE)",
+    "mawe": "replace mawe with mawe_fast in --metrics (an estimate, not the paper's MAWE)",
     "seams": "leave out seams",
     "stillness": "add `--set metrics.stillness.flow=`, which does not change its score",
 }
 """Faster options for each metric that uses the full optical flow."""
 
-RaftMetric = FlowSettings | VBenchFlow
-
-
-class VideoShape(NamedTuple):
-    """The amount of data that the metrics receive from a video."""
-
-    num_frames: float
-    fps: float
-    pixels: int
+SLOW_METRIC_SHARE = 0.2
+"""The fraction of the total time from which a message names a metric."""
 
 
 @dataclass
 class TimeEstimate:
-    """The predicted time of some tasks.
+    """The predicted time of some tasks, for one worker with one thread.
 
     Attributes:
-        seconds: By model, the time that one worker needs for the work that can be predicted.
+        seconds: By model, the time of the work that can be predicted.
+        network_seconds: By metric, the time of its networks on the CPU. A shared pass counts for each of its metrics.
+        torch_seconds: The part of the time that torch spends on the CPU. More threads shorten only this part.
+        assumes_gpu_speed: Whether a part of the time rests on `ASSUMED_GPU_TFLOPS`.
+        has_pretrained_network: Whether a network with downloaded weights will run.
         unmeasured_models: The models that have no finished video to predict from.
-        unmeasured_metrics: The metrics that have no timing for one of the other models.
+        unmeasured_metrics: The metrics that cannot be predicted for one of the other models.
     """
 
     seconds: dict[str, float] = field(default_factory=lambda: defaultdict(float))
+    network_seconds: dict[str, float] = field(default_factory=lambda: defaultdict(float))
+    torch_seconds: float = 0.0
+    assumes_gpu_speed: bool = False
+    has_pretrained_network: bool = False
     unmeasured_models: set[str] = field(default_factory=set)
     unmeasured_metrics: set[str] = field(default_factory=set)
 
+    @property
+    def is_lower_bound(self) -> bool:
+        """Whether some of the work is not included."""
+        return bool(self.unmeasured_models or self.unmeasured_metrics)
 
-def estimate_time(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Task], workers: int) -> TimeEstimate:
+    @property
+    def assumption(self) -> str:
+        """The condition under which the estimate holds, to follow a duration in a sentence."""
+        if self.assumes_gpu_speed:
+            return f"if the GPU reaches {ASSUMED_GPU_TFLOPS} TFLOP/s"
+        return "if this machine is otherwise idle"
+
+    @property
+    def total_seconds(self) -> float:
+        """The time of all models together."""
+        return sum(self.seconds.values())
+
+    def compute_duration(self, workers: int, threads: int) -> float:
+        """Return the seconds that this many workers with this many torch threads each need on an idle machine."""
+        return (self.total_seconds - self.torch_seconds + self.torch_seconds / threads) / workers
+
+    def list_slow_metrics(self) -> list[str]:
+        """Return the metrics whose networks take much of the time."""
+        least = SLOW_METRIC_SHARE * self.total_seconds
+        return [name for name, seconds in self.network_seconds.items() if seconds > least]
+
+
+def estimate_time(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Task]) -> TimeEstimate:
     """Predict the time of these tasks. Metrics that will be skipped for missing weights do not count."""
     planner = TaskPlanner(catalog, grid.metrics)
-    raft_metrics = _find_cpu_raft_metrics(grid, catalog)
-    threads = max(1, min(grid.profile.run.threads, count_usable_cores() // workers))
     skipped = {name for name in grid.metrics if _will_be_skipped(name, grid)}
+    predictable = _construct_predictable_metrics(grid, catalog, skipped)
     finished = defaultdict(list)
     for record in store.records_without_series():
         if record.status == "ok":
             finished[record.method].append(record)
 
     estimate = TimeEstimate()
-    for (method, kind, names), similar in _group_tasks(grid, tasks).items():
+    for (method, kind, all_names), similar in _group_tasks(grid, tasks).items():
+        names = [name for name in all_names if name not in skipped]
         records = finished[method]
-        shapes = _sample_shapes(similar) if records or raft_metrics else []
-        modeled = {name: raft_metrics[name] for name in names if name in raft_metrics} if shapes else {}
-        timed = [name for name in names if name not in modeled and name not in skipped]
-        seconds, unmeasured = _time_metrics(timed, records, planner, shapes)
-        seconds += _estimate_raft_seconds(modeled.values(), shapes) / threads
+        videos = [task.cell.external for task in similar if task.cell.external is not None]
+        shapes = sample_shapes(videos, HEADERS_PER_MODEL)
+        stored_seconds = _find_stored_timings(names, records, planner, shapes)
+        modeled = {}
+        for name in names:
+            is_timed_on_gpu = name in stored_seconds and grid.metrics[name].get("device", "cpu") != "cpu"
+            if shapes and name in predictable and not is_timed_on_gpu:
+                modeled[name] = predictable[name]
+        for shape in shapes if names else ():
+            _add_scoring_time(estimate, method, modeled, shape, len(similar) / len(shapes))
+
+        others = [name for name in names if name not in modeled]
+        seconds = sum(stored_seconds.get(name, 0.0) for name in others)
         if kind == "video" and records:
             seconds += fmean(record.cost.get("generation_seconds") or 0.0 for record in records)
         estimate.seconds[method] += seconds * len(similar)
-        if records:
-            estimate.unmeasured_metrics |= unmeasured
-        elif timed or not modeled:
+        if records or shapes:
+            estimate.unmeasured_metrics |= set(others) - stored_seconds.keys()
+        else:
             estimate.unmeasured_models.add(method)
     return estimate
 
 
-def warn_of_slow_flow(grid: Grid, catalog: Catalog, store: Store) -> str:
-    """Return a warning with faster options if RAFT will keep the CPU busy for a long time, and otherwise ""."""
-    raft_metrics = _find_cpu_raft_metrics(grid, catalog)
-    if not raft_metrics or grid.profile.run.executor == "ray":  # A cluster's hardware is unknown here.
+def describe_estimate(estimate: TimeEstimate, workers: int, threads: int) -> str:
+    """Return the note or warning that precedes scoring, or "" for a short job without a pretrained network."""
+    seconds = estimate.compute_duration(workers, threads)
+    if seconds < SHORT_JOB_SECONDS and not estimate.has_pretrained_network:
         return ""
-    cpu_seconds = 0.0
-    pending: dict[str, RaftMetric] = {}
-    for (_, _, names), similar in _group_tasks(grid, find_pending_work(grid, catalog, store).tasks).items():
-        metrics = {name: raft_metrics[name] for name in names if name in raft_metrics}
-        cpu_seconds += len(similar) * _estimate_raft_seconds(metrics.values(), _sample_shapes(similar))
-        pending |= metrics
-    seconds = cpu_seconds / min(grid.profile.run.threads * max(1, grid.profile.run.workers), count_usable_cores())
-    if seconds < LONG_JOB_SECONDS:
-        return ""
-    duration = f"{seconds / 60:.0f} minutes" if seconds < 7200 else f"{seconds / 3600:.0f} hours"
-    options = [option for name, option in FASTER_OPTIONS.items() if name in pending]
-    alternative = f" Without a GPU, {'; '.join(options)}." if options else ""
-    return (
-        f"optical flow for {join_words(list(pending))} will take about {duration} on this CPU, unless it is cached. "
-        f"With a GPU, pass --device cuda.{alternative}"
-    )
+    bound = "at least" if estimate.is_lower_bound else "about"
+    sentence = f"scoring will take {bound} {_round_duration(seconds)} {estimate.assumption}"
+    slow_metrics = estimate.list_slow_metrics()
+    if slow_metrics and estimate.has_pretrained_network:
+        sentence += f", mainly for {join_words(slow_metrics, most=4)}"
+    if seconds < LONG_JOB_SECONDS or estimate.torch_seconds < estimate.total_seconds / 2:
+        return f"note: {sentence}"
+    lines = [f"warning: {sentence}. Cached features take less.", "  With a GPU, pass --device cuda."]
+    lines += [f"  Without one, {FASTER_OPTIONS[name]}." for name in slow_metrics if name in FASTER_OPTIONS]
+    return "\n".join(lines)
+
+
+def _round_duration(seconds: float) -> str:
+    """Format a duration no more precisely than it can be predicted.
+
+    Example:
+        >>> [_round_duration(seconds) for seconds in (0.4, 43, 400, 30_000)]
+        ['5 seconds', '45 seconds', '7 minutes', '8 hours']
+    """
+    if seconds < 2 * 60:
+        return f"{5 * max(1, round(seconds / 5))} seconds"
+    if seconds < 2 * 3600:
+        return f"{seconds / 60:.0f} minutes"
+    return f"{seconds / 3600:.0f} hours"
+
+
+def _add_scoring_time(
+    estimate: TimeEstimate, method: str, metrics: Mapping[str, Metric], shape: VideoShape, num_videos: float
+) -> None:
+    """Add the time to decode videos of one shape and to score them with these metrics."""
+    seconds = shape.work_pixels * (DECODING_SECONDS + len(metrics) * PIXEL_METRIC_SECONDS)
+    estimate.seconds[method] += num_videos * seconds
+    passes: dict[Hashable, NetworkCost] = {}
+    for name, metric in metrics.items():
+        try:
+            costs = list_network_costs(metric, shape)
+        except MetricError:  # Scoring reports the invalid setting.
+            continue
+        if not is_torch_installed() and any(cost.uses_torch for cost in costs.values()):
+            continue
+        passes |= costs
+        cpu_seconds = sum(_convert_to_seconds(cost) for cost in costs.values() if cost.device == "cpu")
+        estimate.network_seconds[name] += num_videos * cpu_seconds
+    for cost in passes.values():
+        seconds = num_videos * _convert_to_seconds(cost)
+        estimate.seconds[method] += seconds
+        estimate.has_pretrained_network |= cost.is_pretrained
+        if cost.device != "cpu":
+            estimate.assumes_gpu_speed = True
+        elif cost.uses_torch:
+            estimate.torch_seconds += seconds
+
+
+def _convert_to_seconds(cost: NetworkCost) -> float:
+    return cost.gflop / (measure_cpu_speed() if cost.device == "cpu" else 1000 * ASSUMED_GPU_TFLOPS)
 
 
 def _will_be_skipped(name: str, grid: Grid) -> bool:
     """Return whether a metric lacks weights that it cannot do without."""
+    settings = grid.metrics[name]
     part = find_optional_part(name)
     optional = [part.setting] if part is not None else []
-    missing = dict(missing_weights(name, grid.metrics[name], grid.profile.run.weights_dir))
+    missing = dict(missing_weights(name, settings, grid.profile.run.weights_dir))
     return any(setting.removeprefix(f"{name}.") not in optional for setting in missing)
+
+
+def _construct_predictable_metrics(grid: Grid, catalog: Catalog, skipped: set[str]) -> dict[str, Metric]:
+    """Return the metrics whose cost is known: the built-in ones, unless they use toy networks or cannot run."""
+    metrics = {}
+    for name, settings in grid.metrics.items():
+        plugin = catalog.metrics[name]
+        if name in skipped or not plugin.is_built_in or _has_unknown_network(settings):
+            continue
+        try:
+            local_settings = with_local_weights(name, settings, grid.profile.run.weights_dir)
+            metrics[name] = construct(plugin.cls, local_settings, name)
+        except (ConfigError, MissingWeightsError):  # Scoring reports these errors for the metric.
+            continue
+    return metrics
+
+
+def _has_unknown_network(settings: Settings) -> bool:
+    """Return whether a metric's settings name a toy network, or a checkpoint of optical flow that does not exist."""
+    locations = list_weight_locations({"": settings}).values()
+    if settings.get("flow") == "mini" or any(location.startswith("mini:") for location in locations):
+        return True
+    checkpoint = settings.get("flow_weights")
+    return bool(checkpoint) and checkpoint not in locations and not Path(settings["flow_weights"]).exists()
 
 
 def _group_tasks(grid: Grid, tasks: Sequence[Task]) -> dict[tuple[str, str, tuple[str, ...]], list[Task]]:
@@ -147,14 +246,14 @@ def _group_tasks(grid: Grid, tasks: Sequence[Task]) -> dict[tuple[str, str, tupl
     return groups
 
 
-def _time_metrics(
+def _find_stored_timings(
     names: Sequence[str], records: Sequence[Record], planner: TaskPlanner, shapes: Sequence[VideoShape]
-) -> tuple[float, set[str]]:
-    """Return the mean stored time of these metrics on one video, and the metrics that have no stored time."""
+) -> dict[str, float]:
+    """Return the mean stored time on one video for each of these metrics that has one."""
     num_frames = fmean(shape.num_frames for shape in shapes) if shapes else None
     timings = defaultdict(list)
     totals = []
-    for record in records:
+    for record in records[:: max(1, len(records) // TIMINGS_PER_MODEL)]:
         scale = 1.0 if num_frames is None else num_frames / record.num_frames
         computed = {name: score for name, score in record.scores.items() if score.status == "ok"}
         current = [name for name in names if name in computed and planner.is_current(name, computed[name])]
@@ -164,62 +263,5 @@ def _time_metrics(
         if len(current) == len(computed) == len(names):
             totals.append(scale * (record.cost.get("metric_seconds") or 0.0))
     if totals and not timings:  # Generated videos store only the total time of their metrics.
-        return fmean(totals), set()
-    return sum(map(fmean, timings.values())), set(names) - timings.keys()
-
-
-def _sample_shapes(tasks: Sequence[Task]) -> list[VideoShape]:
-    """Return the shapes of a few evenly spaced external videos."""
-    videos = [task.cell.external for task in tasks if task.cell.external is not None]
-    count = min(len(videos), HEADERS_PER_MODEL)
-    shapes = (_read_shape(videos[index * len(videos) // count]) for index in range(count))
-    return [shape for shape in shapes if shape is not None]
-
-
-def _read_shape(video: ExternalVideo) -> VideoShape | None:
-    try:
-        header = read_header(video.path)
-    except (VideoError, OSError):  # Scoring reports this error for the video.
-        return None
-    wanted = video.wanted or FrameFormat()
-    source_fps = video.fps or header.fps or SAMPLED_FPS
-    fps = min(wanted.rate or source_fps, source_fps)
-    num_frames = min(header.num_frames * fps / source_fps, video.num_frames or header.num_frames)
-    return VideoShape(num_frames, fps, wanted.width * wanted.height or header.width * header.height)
-
-
-def _find_cpu_raft_metrics(grid: Grid, catalog: Catalog) -> dict[str, RaftMetric]:
-    """Return the metrics that will run the full-size RAFT on a CPU, by name."""
-    weights_dir = grid.profile.run.weights_dir
-    metrics: dict[str, RaftMetric] = {}
-    for name, settings in grid.metrics.items():
-        cls = catalog.metrics[name].cls
-        if not issubclass(cls, RaftMetric) or (settings["flow"], settings["device"]) != ("raft_large", "cpu"):
-            continue
-        if settings["flow_weights"]:
-            has_weights = Path(settings["flow_weights"]).is_file()
-        else:
-            has_weights = f"{name}.flow_weights" not in dict(missing_weights(name, settings, weights_dir))
-        if has_weights and is_torch_installed():
-            metrics[name] = construct(cls, settings, name)
-    return metrics
-
-
-def _estimate_raft_seconds(metrics: Collection[RaftMetric], shapes: Sequence[VideoShape]) -> float:
-    """Return the mean CPU time of RAFT on one video. Metrics with equal flow settings share one pass."""
-    passes = {metric.flow_feature() if isinstance(metric, FlowSettings) else id(metric): metric for metric in metrics}
-    seconds = [sum(_estimate_pass_seconds(metric, shape) for metric in passes.values()) for shape in shapes]
-    return fmean(seconds) if seconds else 0.0
-
-
-def _estimate_pass_seconds(metric: RaftMetric, shape: VideoShape) -> float:
-    pairs, pixels, updates = shape.num_frames - 1, shape.pixels, VBENCH_UPDATES
-    if isinstance(metric, SampledFlowSettings):  # Both frames of each pair are encoded, not only the new one.
-        pairs, pixels, updates = min(pairs, metric.pairs), metric.flow_size**2, metric.flow_updates + 3
-    elif isinstance(metric, FlowSettings):
-        pixels, updates = metric.size**2 or pixels, RAFT_UPDATES
-    elif isinstance(metric, MotionDrift):
-        pairs = 2 * min(pairs, metric.seconds * shape.fps) / sampling_step(shape.fps)
-    elif isinstance(metric, DynamicDegree):
-        pairs /= sampling_step(shape.fps)
-    return pairs * pixels / 720**2 * (ENCODING_SECONDS + updates * UPDATE_SECONDS)
+        return {name: fmean(totals) / len(names) for name in names}
+    return {name: fmean(seconds) for name, seconds in timings.items()}

@@ -1,4 +1,4 @@
-"""Run tasks in this process, in local worker processes or on a Ray cluster. All give identical results."""
+"""Run tasks in this process, in local worker processes or on a Ray cluster. All generate identical videos."""
 
 from __future__ import annotations
 
@@ -29,7 +29,14 @@ def open_executor(grid: Grid, store: Store, tasks: int) -> AbstractContextManage
     free_slots = worker_slots(run, visible_gpus)[:tasks]
     count = len(free_slots)
     worker_grid = replace(grid, cells=())
-    return Pool(grid, store, spawn=lambda: ProcessWorker(worker_grid, store.location, free_slots), size=lambda: count)
+
+    def start_worker() -> ProcessWorker:
+        worker = ProcessWorker(worker_grid, store.location, free_slots)
+        if worker.only_scores and run.device == "cpu":
+            worker.cores = max(1, count_usable_cores() // count)
+        return worker
+
+    return Pool(grid, store, spawn=start_worker, size=lambda: count)
 
 
 def worker_slots(run: RunSettings, gpus: Callable[[], Sequence[str]]) -> list[str | None]:

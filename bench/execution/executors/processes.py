@@ -50,6 +50,7 @@ class ProcessWorker:
 
     Attributes:
         cores: The worker's share of the cores for the next tasks, or 0 for no limit.
+        only_scores: Whether all videos are external, so that the worker generates nothing.
     """
 
     def __init__(self, grid: Grid, location: str, free: list[str | None]) -> None:
@@ -57,9 +58,9 @@ class ProcessWorker:
         self._gpus = free.pop(0)
         self._context = TrackingSpawnContext()
         self.cores = 0
+        self.only_scores = not any(grid.methods.values())  # External videos have no settings.
         # See `import_single_threaded_numpy`. Methods may compute with large matrices, and keep their threads.
-        only_scores = not any(grid.methods.values())  # External videos have no settings.
-        self._variables = ALLOCATOR_VARIABLES | ({BLAS_THREADS_VARIABLE: "1"} if only_scores else {})
+        self._variables = ALLOCATOR_VARIABLES | ({BLAS_THREADS_VARIABLE: "1"} if self.only_scores else {})
         with safe_path_env():  # This also starts Python's resource tracker process.
             self._pool = ProcessPoolExecutor(1, self._context, _initialize_process, (grid, location))
 

@@ -1,9 +1,9 @@
 """Choose how many processes score external videos on a CPU, and start them.
 
-The number of workers is limited by the job's cores, by the available memory, and by the amount of work: starting a
-process takes about a second, so a few small videos are scored in the calling process. The first worker loads the
-metrics and reports what they need. A worker that runs a network gets `run.threads` cores; any other worker gets one.
-The thread count itself is never changed, because the rounding of torch's sums depends on it.
+Single-threaded workers use the cores best, and lose the least time beside other jobs. Their number is limited by the
+job's cores, by the available memory, and by the amount of work: starting a process takes about a second, so a few small
+videos are scored in the calling process. The first worker loads the metrics and reports the memory that they need. If
+there are fewer workers than cores, torch's threads use the others.
 """
 
 from __future__ import annotations
@@ -12,18 +12,22 @@ import multiprocessing
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
+from statistics import fmean
 
+from bench._system.console import log_message
 from bench._system.resources import available_memory, count_usable_cores
-from bench.execution.executors import open_executor
+from bench.config.environment import sleeping_threads
+from bench.config.profile import RunSettings
+from bench.execution.executors import describe_workers, open_executor
 from bench.execution.executors.pool import Pool, WorkerLost
 from bench.execution.executors.processes import Footprint, ProcessWorker
 from bench.planning.grid import Grid
 from bench.planning.readiness import missing_weights
 from bench.planning.task import Task
+from bench.planning.time_estimate import TimeEstimate, describe_estimate
+from bench.planning.video_shapes import sample_shapes
 from bench.store.cell import ExternalVideo
 from bench.store.store import Store
-from metrics.decoding.headers import read_header
-from metrics.errors import VideoError
 
 SAMPLED_VIDEOS = 16
 """Number of videos whose headers are read to estimate the work."""
@@ -38,8 +42,8 @@ The calling process already decodes and scores in parallel threads. On a smaller
 more CPU time and saves only a second or two.
 """
 
-FRAME_OVERHEAD_PIXELS = 20_000
-"""The fixed cost of scoring a frame, expressed in pixels. It dominates for very small frames."""
+MIN_NETWORK_SECONDS, MIN_TORCH_SECONDS = 3.0, 15.0
+"""The least CPU time of pretrained networks that justifies a process: in NumPy, and in torch, which is slow to load."""
 
 BYTES_PER_PIXEL = 600
 """Memory for the chunks that a worker decodes and scores at one time, per pixel of one frame."""
@@ -53,6 +57,9 @@ USABLE_MEMORY = 0.8
 WITHOUT_NETWORKS = Footprint(resident_bytes=200_000_000, uses_torch=False)
 """The footprint that is assumed until a worker has reported its own."""
 
+WITH_TORCH = Footprint(resident_bytes=1_500_000_000, uses_torch=True)
+"""The same for a job that is known to run a network in torch."""
+
 
 @dataclass(frozen=True)
 class WorkerBudget:
@@ -63,29 +70,29 @@ class WorkerBudget:
         fixed: Whether the user chose the number. Cores and memory do not limit it then.
         cores: Cores that this job may use.
         memory: Available memory in bytes, before any worker has started.
-        threads: Torch threads per worker.
         frame_pixels: Pixels in a frame of the largest video.
+        expected: The footprint of a worker, as far as it is known before one has started.
     """
 
     max_workers: int
     fixed: bool
     cores: int
     memory: int
-    threads: int
     frame_pixels: int
+    expected: Footprint = WITHOUT_NETWORKS
 
-    def count_workers(self, footprint: Footprint = WITHOUT_NETWORKS) -> int:
-        """Return how many workers with this footprint to use, at least one."""
+    def count_workers(self, footprint: Footprint | None = None) -> int:
+        """Return how many workers with this footprint, or the expected one, to use, at least one."""
         if self.fixed:
             return self.max_workers
-        cores = self.threads if footprint.uses_torch else 1
+        footprint = footprint or self.expected
         memory = footprint.resident_bytes + BYTES_PER_PIXEL * self.frame_pixels
         if footprint.uses_torch:
             memory += ACTIVATION_BYTES
-        return max(1, min(self.max_workers, self.cores // cores, int(USABLE_MEMORY * self.memory / memory)))
+        return max(1, min(self.max_workers, self.cores, int(USABLE_MEMORY * self.memory / memory)))
 
 
-def plan_workers(grid: Grid, store: Store, tasks: Sequence[Task]) -> WorkerBudget | None:
+def plan_workers(grid: Grid, store: Store, tasks: Sequence[Task], estimate: TimeEstimate) -> WorkerBudget | None:
     """Return the limits for scoring these tasks in processes, or None to use the profile's executor as it is."""
     run = grid.profile.run
     devices = {run.device, *(settings.get("device", "cpu") for settings in grid.metrics.values())}
@@ -96,26 +103,61 @@ def plan_workers(grid: Grid, store: Store, tasks: Sequence[Task]) -> WorkerBudge
     videos = _find_videos_to_decode(grid, store, tasks)
     if len(videos) < 2:
         return None
-    total_pixels, frame_pixels = _estimate_pixels(videos)
+    shapes = sample_shapes(videos, SAMPLED_VIDEOS)
+    total_pixels = len(videos) * fmean(shape.work_pixels for shape in shapes) if shapes else 0
     max_workers = len(videos)
     if run.executor == "serial":
-        default_workers = total_pixels // MIN_PIXELS_PER_WORKER if total_pixels >= MIN_TOTAL_PIXELS else 1
-        max_workers = min(max_workers, run.workers or default_workers)
+        max_workers = min(max_workers, run.workers or _count_worthwhile_workers(total_pixels, estimate))
     budget = WorkerBudget(
-        max_workers, bool(run.workers), count_usable_cores(), available_memory(), run.threads, frame_pixels
+        max_workers,
+        fixed=bool(run.workers),
+        cores=count_usable_cores(),
+        memory=available_memory(),
+        frame_pixels=max((shape.largest_pixels for shape in shapes), default=0),
+        expected=WITH_TORCH if estimate.torch_seconds else WITHOUT_NETWORKS,
     )
     return None if run.executor == "serial" and budget.count_workers() == 1 else budget
 
 
+def _count_worthwhile_workers(total_pixels: float, estimate: TimeEstimate) -> int:
+    """Return how many processes would have enough work to repay their start."""
+    workers = int(total_pixels // MIN_PIXELS_PER_WORKER) if total_pixels >= MIN_TOTAL_PIXELS else 1
+    if estimate.has_pretrained_network:
+        least_seconds = MIN_TORCH_SECONDS if estimate.torch_seconds else MIN_NETWORK_SECONDS
+        workers = max(workers, int(estimate.total_seconds // least_seconds))
+    return workers
+
+
+def predict_parallelism(run: RunSettings, budget: WorkerBudget | None, num_tasks: int) -> tuple[int, int]:
+    """Return how many workers will work at the same time, and how many torch threads each of them has."""
+    workers = budget.count_workers() if budget else describe_workers(run, num_tasks)[0]
+    if run.executor == "ray":
+        return workers, run.threads
+    cores = count_usable_cores()
+    if run.device == "cpu":
+        workers = min(workers, cores)
+    return workers, max(1, min(run.threads, cores // workers))
+
+
+def announce_estimate(estimate: TimeEstimate, run: RunSettings, budget: WorkerBudget | None, num_tasks: int) -> None:
+    """Log how long scoring will take, unless the job is short or runs on a cluster, whose hardware is unknown here."""
+    if run.executor == "ray":
+        return
+    if message := describe_estimate(estimate, *predict_parallelism(run, budget, num_tasks)):
+        log_message(message)
+
+
 @contextmanager
-def open_scaled_pool(grid: Grid, store: Store, tasks: Sequence[Task], note: Callable[[str], None]) -> Iterator[Pool]:
-    """Open a process pool sized by `plan_workers`, or the profile's executor if no pool is planned.
+def open_scaled_pool(
+    grid: Grid, store: Store, tasks: Sequence[Task], budget: WorkerBudget | None, note: Callable[[str], None]
+) -> Iterator[Pool]:
+    """Open a process pool within the budget from `plan_workers`, or the profile's executor if there is no budget.
 
     The profile's executor is also used, with a note, if the metrics cannot be loaded in a worker process.
     """
-    with ExitStack() as stack:
+    with sleeping_threads(), ExitStack() as stack:
         pool = None
-        if budget := plan_workers(grid, store, tasks):
+        if budget:
             try:
                 pool = stack.enter_context(_open_processes(grid, store, tasks, budget))
             except WorkerLost as error:
@@ -173,21 +215,3 @@ def _find_videos_to_decode(grid: Grid, store: Store, tasks: Sequence[Task]) -> l
         return all(name in scores and scores[name].status == "skipped" for name in task.stale)
 
     return [task.cell.external for task in tasks if task.cell.external is not None and not is_skipped_again(task)]
-
-
-def _estimate_pixels(videos: Sequence[ExternalVideo]) -> tuple[int, int]:
-    """Return the pixels of all videos and of the largest frame, estimated from evenly spaced headers."""
-    count = min(len(videos), SAMPLED_VIDEOS)
-    total = largest = 0
-    for index in range(count):
-        video = videos[index * len(videos) // count]
-        try:
-            header = read_header(video.path)
-        except (VideoError, OSError):  # Scoring reports this error for the video.
-            continue
-        pixels = header.width * header.height
-        if video.wanted is not None:
-            pixels = max(pixels, video.wanted.width * video.wanted.height)
-        total += (pixels + FRAME_OVERHEAD_PIXELS) * min(header.num_frames, video.num_frames or header.num_frames)
-        largest = max(largest, pixels)
-    return total * len(videos) // count, largest
