@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from pathlib import Path
@@ -25,6 +26,9 @@ MAX_LISTED_VIDEOS = 5
 
 MAX_LISTED_MODELS = 20
 """The maximum number of models to list in one line."""
+
+LINE_WIDTH = 140
+"""The length from which a sentence is wrapped."""
 
 
 def describe_dry_run(work: PreparedWork) -> Iterator[str]:
@@ -64,12 +68,12 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     skipped = pending.skip_counts.copy()
     without_torch = skipped.pop(NO_TORCH, 0)
     for reason, count in skipped.items():
-        yield f"{count} videos to skip, because weights are missing: {reason}"
+        yield _wrap(f"{count} videos to skip, because weights are missing: {reason}")
     if not is_external and grid.profile.run.executor != "ray":  # A cluster's hardware is unknown here.
         machine = Machine.detect(grid.profile.run.device, Path(store.location))
         for method in new:
             for reason in describe_missing_hardware(method, grid, machine):
-                yield f"{method}: {reason}"
+                yield _wrap(f"{method}: {reason}")
     if idle_note := note_idle_gpus(grid.profile.run, num_tasks):
         yield f"note: {idle_note}"
 
@@ -79,7 +83,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         models = sorted(names[method] for method in estimate.unmeasured_models)
         if unmeasured := [*models, *sorted(estimate.unmeasured_metrics)]:
             line += f"; {store} has no timings yet for: {abbreviate(unmeasured, MAX_LISTED_MODELS)}"
-        yield line
+        yield _wrap(line)
         if is_external:
             announce_estimate(estimate, grid.profile.run, budget, num_tasks)
     if num_tasks or without_torch:
@@ -88,7 +92,19 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         )
     if missing:
         paths = abbreviate([escape_text(format_path(video.path)) for video in missing], MAX_LISTED_VIDEOS)
-        yield f"{len(missing)} videos are missing or cannot be read: {paths}; check the paths"
+        yield _wrap(f"{len(missing)} videos are missing or cannot be read: {paths}; check the paths")
+
+
+def _wrap(sentence: str) -> str:
+    """Wrap a long sentence. A command in backticks stays on one line, so that it can be copied."""
+    first, *words = re.findall(r"(?:`[^`]*`|\S)+", sentence)
+    lines = [first]
+    for word in words:
+        if len(lines[-1]) + len(word) < LINE_WIDTH:
+            lines[-1] += f" {word}"
+        else:
+            lines.append(f"  {word}")
+    return "\n".join(lines)
 
 
 def _describe_total(estimate: TimeEstimate, megabytes: float, workers: int, threads: int) -> str:

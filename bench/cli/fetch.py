@@ -80,23 +80,24 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
             f"To undo this, delete {marker}."
         )
     if failed:
-        hints = _suggest_weightless_flow([entry for entry in entries if entry.repository in failed])
+        hints = _suggest_other_flow([entry for entry in entries if entry.repository in failed])
         raise BenchError("\n".join([*failed.values(), *hints]))
 
 
-def _suggest_weightless_flow(missing: Sequence[Weights]) -> list[str]:
-    """Suggest `--flow dis` for the metrics that can use it in place of flow weights that failed to download."""
+def _suggest_other_flow(missing: Sequence[Weights]) -> list[str]:
+    """Suggest substitutes for RAFT weights that failed to download: a checkpoint that the user has, and then DIS."""
     from bench.config.catalog import find_plugins
     from metrics.flow.estimators import ESTIMATORS
 
     metrics = find_plugins().metrics
     affected = [name for entry in missing if entry.known_as in ESTIMATORS for name in entry.methods if name in metrics]
+    if not affected:
+        return []
+    hints = ["`score --flow-weights FILE` accepts any RAFT checkpoint, such as the RAFT authors' raft-things.pth"]
     supported = [name for name in dict.fromkeys(affected) if "dis" in getattr(metrics[name].cls, "flows", ESTIMATORS)]
-    return (
-        [
-            f"`score --flow dis` computes {join_words(supported)} without these weights. "
+    if supported:
+        hints.append(
+            f"Without one, `score --flow dis` computes {join_words(supported)}. "
             "DIS mistakes flicker for motion, so it can rank models differently"
-        ]
-        if supported
-        else []
-    )
+        )
+    return hints

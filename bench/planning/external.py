@@ -263,7 +263,7 @@ def _note_format_differences(cells: Sequence[Cell], store: Store) -> str:
     if not suggest_format_options([spec for spec, _ in formats]):
         return ""
     formats += read_formats(1, SAMPLED_HEADERS)
-    options = suggest_format_options([spec for spec, _ in formats])
+    options = suggest_format_options([spec for spec, _ in formats]).replace(" (", "\n  (")  # one remark per line
     scope = (
         f"the first {SAMPLED_HEADERS} videos of each model"
         if max(map(len, cells_by_method.values())) > SAMPLED_HEADERS
@@ -274,7 +274,7 @@ def _note_format_differences(cells: Sequence[Cell], store: Store) -> str:
         note += " (here, or later to `report`)"
     if not all(exact for _, exact in formats):
         shortest = min(spec.frames for spec, _ in formats)
-        note += f" (lengths are estimated from the headers; the shortest video has about {shortest} frames)"
+        note += f"\n  (lengths are estimated from the headers; the shortest video has about {shortest} frames)"
     return note
 
 

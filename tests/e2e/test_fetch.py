@@ -374,7 +374,7 @@ def test_one_failed_repository_does_not_stop_the_others(
 
 
 @pytest.mark.parametrize(("name", "suggests_dis"), [("mawe", True), ("dynamic_degree", False)])
-def test_failed_flow_download_suggests_the_weightless_estimator(
+def test_failed_flow_download_suggests_another_checkpoint_before_dis(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], name: str, suggests_dis: bool
 ) -> None:
     def download(entry: Weights, weights_dir: str) -> Path:
@@ -383,7 +383,10 @@ def test_failed_flow_download_suggests_the_weightless_estimator(
     monkeypatch.setattr("generators.weights.download.fetch_weights", download)
     with pytest.raises(SystemExit):
         main(["fetch", name])
-    assert ("--flow dis" in capsys.readouterr().err) is suggests_dis
+    before, suggestion, after = capsys.readouterr().err.partition("--flow-weights FILE")
+    assert suggestion
+    assert "--flow dis" not in before
+    assert ("--flow dis" in after) is suggests_dis
 
 
 def test_metrics_load_pretrained_weights_from_the_weights_dir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -14,6 +14,7 @@ from pathlib import PurePath
 from textwrap import shorten
 
 from bench._system.console import abbreviate, escape_text
+from bench.config.prompt import Prompt
 from bench.inputs.manifest import VideoEntry
 from bench.planning.grid import Grid
 from bench.planning.references import ReferencePairs
@@ -33,6 +34,12 @@ COMPACT_MODELS = 6
 
 PROMPT_WIDTH = 40
 """Maximum length of a prompt in a table. It is enough to check that the prompt matches the video."""
+
+SCHEDULE_WIDTH = 60
+"""The characters that all texts of a video's prompt share in the list of pairs."""
+
+LISTED_SWITCHES = 5
+"""The number of a video's prompt switches that this list shows."""
 
 
 def format_plan(grid: Grid, videos: Sequence[VideoEntry], compact: bool = False) -> str:
@@ -106,14 +113,12 @@ def format_pairs(grid: Grid, pairs: ReferencePairs | None = None) -> str:
     is_long = len(grid.cells) > 2 * VIDEOS_AT_EACH_END
     for cell in (*grid.cells[:VIDEOS_AT_EACH_END], *grid.cells[-VIDEOS_AT_EACH_END:]) if is_long else grid.cells:
         prompt = cell.prompt
-        switches = (f"[{frame}{' cut' if frame in prompt.cuts else ''}]" for frame in prompt.switch_frames)
-        text = " ".join([prompt.text or "-", *map("{} {}".format, switches, prompt.texts[1:])])
-        scored_by = strip_control_characters(prompt.score_prompt)
+        scored_by = _shorten_middle(prompt.score_prompt, PROMPT_WIDTH)
         partner = _format_video_label(partners[cell.key]) if cell.key in partners else ""
         lines.append(
             (
                 _format_video_label(cell),
-                strip_control_characters(text),
+                _format_schedule(prompt),
                 grid.titles[cell.method],
                 str(cell.seed),
                 scored_by,
@@ -127,6 +132,33 @@ def format_pairs(grid: Grid, pairs: ReferencePairs | None = None) -> str:
     table_lines = table.splitlines()
     table_lines.insert(1 + VIDEOS_AT_EACH_END, f"… {len(grid.cells) - 2 * VIDEOS_AT_EACH_END} more …")
     return "\n".join(table_lines)
+
+
+def _format_schedule(prompt: Prompt) -> str:
+    """Return a prompt's shortened texts, each later one after the frame at which it takes effect."""
+    frames = prompt.switch_frames[:LISTED_SWITCHES]
+    width = SCHEDULE_WIDTH // (1 + len(frames))
+    words = [_shorten_middle(prompt.text, width) or "-"]
+    for frame, text in zip(frames, prompt.texts[1:], strict=False):
+        words.append(f"[{frame} cut]" if frame in prompt.cuts else f"[{frame}]")
+        words.append(_shorten_middle(text, width))
+    if hidden := len(prompt.switch_frames) - len(frames):
+        words.append(f"and {hidden} more")
+    return " ".join(words)
+
+
+def _shorten_middle(text: str, width: int) -> str:
+    """Cut the middle out of a long prompt. Its end stays, because the prompts of a list often begin alike.
+
+    Example:
+        >>> _shorten_middle("A cinematic photograph of a red fox", 24)
+        'A cinematic phot…red fox'
+    """
+    text = strip_control_characters(text)
+    if len(text) <= width:
+        return text
+    start = 2 * width // 3
+    return f"{text[:start]}…{text[start + 1 - width :]}"
 
 
 def format_path(path: str) -> str:

@@ -180,9 +180,10 @@ def suggest_substitutes(skipped: Mapping[str, Mapping[str, Any]]) -> list[str]:
         and "dis" in getattr(entry_points[name].load() if name in entry_points else None, "flows", ["dis"])
     ]
     if flow_metrics:
+        options = "--flow-weights FILE with any RAFT checkpoint, or else " if is_torch_installed() else ""
         hints.append(
-            f"To score {join_words(sorted(flow_metrics))} without weights, use --flow dis. DIS mistakes flicker for "
-            "motion, so its scores differ from RAFT's and can rank models differently."
+            f"To score {join_words(sorted(flow_metrics))} without that download, use {options}--flow dis. DIS mistakes "
+            "flicker for motion, so it can rank models differently."
         )
     if "clip" in skipped and not str(skipped["clip"].get("model")).startswith(HUB_PREFIX) and is_torch_installed():
         hints.append(

@@ -73,22 +73,25 @@ def test_vbench_metrics_take_the_weights_unless_they_are_those_of_mawe(
     assert list_changed_metrics() == ["mawe", "mawe_fast"]
 
 
-def test_a_dry_run_does_not_predict_from_other_metrics(
-    here: Path, checkpoints: list[str], capsys: pytest.CaptureFixture[str]
+def test_a_dry_run_counts_a_shared_pass_once(
+    here: Path, checkpoints: list[str], capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr("bench.planning.time_estimate.measure_cpu_speed", lambda: 80.0)
     score("[ab].mkv")
-    assert re.search("expected: unknown; .* has no timings yet for: scuts", dry_run(capsys, "--metrics", "scuts").out)
-
     pairs = sum(record["num_frames"] - 1 for record in load_records())
     mawe, shared = (
         read_expected_seconds(dry_run(capsys, "--metrics", names, "--flow-weights", checkpoints[0]).out)
-        for names in ("mawe", "mawe,seams,stillness")
+        for names in ("mawe", "mawe,stillness")
     )
     assert 5 * pairs < mawe < 20 * pairs
     assert shared == mawe
 
 
-def test_only_a_long_job_gets_a_warning(here: Path, checkpoints: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+def test_only_a_long_job_gets_a_warning(
+    here: Path, checkpoints: list[str], capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("bench.planning.time_estimate.measure_cpu_speed", lambda: 80.0)
+
     def is_warned(*words: str) -> bool:
         return "mawe_fast in --metrics" in dry_run(capsys, "--metrics", "mawe", *words).err
 

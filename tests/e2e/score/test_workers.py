@@ -10,6 +10,8 @@ import pytest
 from bench.cli import main
 from bench.execution.executors import scaling
 from bench.execution.executors.processes import Footprint
+from bench.planning import time_estimate
+from bench.planning.video_shapes import FRAME_OVERHEAD_PIXELS
 from bench.store.ffv1 import VideoWriter
 from tests.e2e.score.scoring import PLUGIN, score
 
@@ -63,7 +65,7 @@ def test_one_model_is_scored_in_workers_with_identical_scores(worthwhile):
 
 @pytest.mark.parametrize(("shortfall", "expected"), [(1, "this process"), (0, "up to 2 processes on this machine")])
 def test_workers_start_only_from_the_minimum_job_size(worthwhile, monkeypatch, capsys, shortfall, expected):
-    total_pixels = 4 * 12 * (32 * 32 + scaling.FRAME_OVERHEAD_PIXELS)
+    total_pixels = 4 * 12 * (32 * 32 + FRAME_OVERHEAD_PIXELS)
     monkeypatch.setattr(scaling, "MIN_TOTAL_PIXELS", total_pixels + shortfall)
     assert planned_workers(capsys) == expected
 
@@ -120,11 +122,47 @@ def test_scores_that_still_lack_weights_start_no_process(worthwhile, capsys):
     assert planned_workers(capsys) == "this process"
 
 
+def test_a_network_makes_few_small_videos_worth_a_worker_per_core(monkeypatch, capsys):
+    monkeypatch.setattr(time_estimate, "measure_cpu_speed", lambda: 80.0)
+    Path("raft.pth").touch()
+    main(["score", "clips", "--dry-run", "--metrics", "mawe_fast", "--flow-weights", "raft.pth"])
+    output = capsys.readouterr()
+    assert "by up to 2 processes" in output.out
+    assert "expected: 0:27 on 2 workers" in output.out  # 44 frame pairs of 97 GFLOP
+    assert "scoring will take about 25 seconds if this machine is otherwise idle, mainly for mawe_fast" in output.err
+
+
+def test_the_estimate_precedes_the_first_video(monkeypatch, capsys):
+    monkeypatch.setattr(time_estimate, "SHORT_JOB_SECONDS", 0)
+    score("clips", metrics="scuts")
+    assert "note: scoring will take about" in capsys.readouterr().err.partition("[1/4 videos]")[0]
+
+
+@pytest.mark.parametrize(("options", "threads"), [([], 2), (["--set", "run.threads=1"], 1), (["--workers", "2"], 1)])
+def test_torch_has_no_more_threads_than_its_worker_has_cores_and_they_sleep(monkeypatch, options, threads):
+    monkeypatch.setattr("bench.execution.worker.count_usable_cores", lambda: 2)
+    monkeypatch.setattr("bench.cli.stop_busy_waiting", lambda: None)  # as in the Python API
+    monkeypatch.delenv("OMP_WAIT_POLICY", raising=False)
+    state = "f\"{__import__('torch').get_num_threads()} {os.environ['OMP_WAIT_POLICY']}\""
+    Path("plugin.py").write_text(REPORTS_PROCESS.replace("os.getpid()", state))
+    assert processes(score("clips", *options)) == {f"{threads} PASSIVE"}
+    assert "OMP_WAIT_POLICY" not in os.environ
+
+
+def test_long_prompts_do_not_make_long_lines(capsys):
+    Path("prompts.txt").write_text("".join(f"{'a very long prompt ' * 40}number {index}\n" for index in range(4)))
+    main(["score", "clips", "--dry-run", "--prompts", "prompts.txt", "--metrics", "scuts"])
+    output = capsys.readouterr().out
+    assert max(map(len, output.splitlines())) < 120
+    assert "prompt number 3" in output
+
+
 def test_memory_and_networks_limit_the_workers():
-    budget = scaling.WorkerBudget(100, False, cores=32, memory=64 * GIGABYTE, threads=8, frame_pixels=832 * 480)
+    budget = scaling.WorkerBudget(100, False, cores=32, memory=64 * GIGABYTE, frame_pixels=832 * 480)
     network = Footprint(GIGABYTE, uses_torch=True)
     assert budget.count_workers() == 32
-    assert budget.count_workers(network) == 4
+    assert budget.count_workers(network) == 18
+    assert replace(budget, cores=2).count_workers(network) == 2
     assert replace(budget, memory=2 * GIGABYTE).count_workers() == 3
     assert replace(budget, memory=8 * GIGABYTE).count_workers(network) == 2
     assert replace(budget, frame_pixels=3840 * 2160).count_workers() == 9

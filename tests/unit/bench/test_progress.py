@@ -118,5 +118,6 @@ def test_missing_weights_suggest_a_weightless_setting() -> None:
     }
     new_record = Record("a", "ours", "Ours", Prompt("p1", "a ball"), 0, "ok", num_frames=20, scores=lost)
     flow, clip = suggest_weightless_options([new_record])
-    assert flow.startswith("To score mawe and seams without weights, use --flow dis.")
+    assert flow.startswith("To score mawe and seams without that download, use --flow-weights FILE")
+    assert "or else --flow dis" in flow
     assert "--set metrics.clip.model=hub:google/siglip" in clip
