@@ -31,7 +31,7 @@ from __future__ import annotations
 
 import os
 import warnings
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from pathlib import Path
 from typing import Any
@@ -77,8 +77,8 @@ def score(
 
     Warns:
         UserWarning: If the file is readable but has defects, such as "2 damaged frames" or "completeness unknown", if
-            a metric is skipped because its weights are missing, or if a video that is scored for degradation is blank
-            or noise from its start.
+            a metric is skipped because its weights are missing, or if a video that is scored for degradation is broken
+            or partly blank. See `VideoScores.broken` and `VideoScores.warnings`.
 
     Raises:
         VideoError: If the file is not a readable video.
@@ -97,10 +97,17 @@ def score(
     result = score_file(video, metrics_by_name, prompt, seams, num_frames, feature_cache)
     if flags := result.condition.flags():
         warnings.warn(f"{video}: {', '.join(flags)}", stacklevel=2)
-    _warn_if_broken(str(video), result.broken, result.scores)
     for name in result.lacking:
         warnings.warn(f"{name} is not scored: {result.scores[name].reason}", stacklevel=2)
-    return VideoScores(result.scores, metrics_by_name, result.num_frames, result.probe.fps)
+    scores = VideoScores(
+        result.scores,
+        metrics_by_name,
+        result.num_frames,
+        result.probe.fps,
+        broken=result.broken or "",
+        warnings=result.content_warnings,
+    )
+    return _apply_content_check(str(video), scores)
 
 
 def score_frames(
@@ -147,17 +154,34 @@ def score_frames(
     for chunk in check.watch(frame_chunks(frames, layout=layout, value_range=value_range)):
         scorer.update(chunk)
         num_frames += len(chunk)
-    scores = scorer.compute(seams) | skipped
-    _warn_if_broken("the video", check.compute(), scores)
-    return VideoScores({name: scores[name] for name in metrics_by_name}, metrics_by_name, num_frames, float(fps))
+    measured = scorer.compute(seams) | skipped
+    findings = check.compute()
+    scores = VideoScores(
+        {name: measured[name] for name in metrics_by_name},
+        metrics_by_name,
+        num_frames,
+        float(fps),
+        broken=findings.broken or "",
+        warnings=findings.list_warnings(float(fps)),
+    )
+    return _apply_content_check("the video", scores)
 
 
-def _warn_if_broken(video: str, kind: str | None, scores: Mapping[str, Score]) -> None:
-    """Warn if a video is broken from its start and a score would suggest that it never degrades."""
+def _apply_content_check(video: str, scores: VideoScores) -> VideoScores:
+    """Count a broken video as failed. Warn about any finding if a score could suggest that the video holds up."""
+    from metrics.broken_scores import fail_at_start
     from metrics.content import KINDS
+    from metrics.stability import reports_onset
 
-    if kind and any("onset_frame" in score.parts for score in scores.values()):
-        warnings.warn(f"{video} is broken from the start ({KINDS[kind]}), so its scores mean little", stacklevel=3)
+    if not any(map(reports_onset, scores.values())):
+        return scores
+    if scores.broken:
+        scores.update({name: fail_at_start(name, score, scores.broken) for name, score in scores.items()})
+        kind = KINDS[scores.broken]
+        warnings.warn(f"{video} is broken from the start ({kind}), and counts as failed at 0 s", stacklevel=3)
+    for warning in scores.warnings:
+        warnings.warn(f"{video} {warning}", stacklevel=3)
+    return scores
 
 
 def read_frames(video: str | Path, chunk: int = 16, num_frames: int | None = None) -> Iterator[Frames]:

@@ -14,6 +14,7 @@ from __future__ import annotations
 import math
 import os
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
 from numbers import Real
 from typing import Any
 
@@ -48,11 +49,16 @@ class FramesError(ValueError):
 
 def convert_video(video: Any, layout: str = "", value_range: ValueRange | None = None) -> Iterator[NDArray[np.uint8]]:
     """Yield a video as chunks of uint8 RGB [t, H, W, 3]. See `metrics.score_frames` for the arguments."""
+    yield from convert_with(PixelConverter(value_range), video, layout)
+
+
+def convert_with(pixels: PixelConverter, video: Any, layout: str = "") -> Iterator[NDArray[np.uint8]]:
+    """Yield a video as `convert_video` does, using a converter that the caller can inspect afterwards."""
     if layout and layout not in LAYOUTS:
         raise FramesError("not-frames", f"layout must be one of {', '.join(LAYOUTS)}, not {layout!r}")
+    value_range = pixels.value_range
     if value_range is not None and not _is_range(value_range):
         raise FramesError("depth", f"value_range must be two increasing numbers, such as (-1, 1), not {value_range!r}")
-    pixels = PixelConverter(value_range)
     video = _unwrap_output(video)
     if value_range is None:
         pixels.detect_range(_list_arrays(video))
@@ -90,14 +96,17 @@ def split_batch(videos: Any) -> list[Any]:
 def detect_batch_range(batch: Any) -> ValueRange | None:
     """Return the range of a float array with several videos, or None if each video's range is detected on its own.
 
-    One bright video from -1 to 1 may have no negative value, but the other videos of its batch do.
+    One bright video from -1 to 1 may have no negative value, but the other videos of its batch do. Videos with NaN or
+    infinite values are ignored, because their other values may have diverged too.
 
     Raises:
         FramesError: The videos of a list seem to have different ranges.
     """
-    if _is_array(batch := _unwrap_output(batch)):
-        return PixelConverter().detect_range([batch])
-    if {PixelConverter().detect_range(_list_arrays(video)) for video in split_batch(batch)} >= RANGE_BOUNDS.keys():
+    videos = [_list_arrays(video) for video in split_batch(batch)]
+    finite_videos = [arrays for arrays in videos if all(map(_is_finite, arrays))]
+    if _is_array(_unwrap_output(batch)):
+        return PixelConverter().detect_range(chain.from_iterable(finite_videos))
+    if {PixelConverter().detect_range(arrays) for arrays in finite_videos} >= RANGE_BOUNDS.keys():
         raise FramesError("depth", f"some videos seem to range from 0 to 1, and others from -1 to 1. {_RANGE_ADVICE}")
     return None
 
@@ -120,16 +129,24 @@ class PixelConverter:
     Args:
         value_range: The range of the values. None detects the range of floats from the first values that are seen.
         advice: What the user can do if the range cannot be detected.
+        allow_nonfinite: Whether to turn NaN into black and clip infinity, instead of raising an error.
+
+    Attributes:
+        has_nonfinite: Whether a NaN or infinite value was seen. From then on, no value is too far out of range.
     """
 
-    def __init__(self, value_range: ValueRange | None = None, advice: str = _RANGE_ADVICE) -> None:
+    def __init__(
+        self, value_range: ValueRange | None = None, advice: str = _RANGE_ADVICE, *, allow_nonfinite: bool = False
+    ) -> None:
         self.value_range = value_range
+        self.has_nonfinite = False
+        self._allow_nonfinite = allow_nonfinite
         self._is_detected = value_range is None
         self._advice = advice
 
     def detect_range(self, arrays: Iterable[Any]) -> ValueRange | None:
         """Set `value_range` from the extreme values of the float arrays, if there are any, and return it."""
-        extremes = [_find_extremes(array) for array in arrays if _is_float(array) and math.prod(array.shape)]
+        extremes = [self._find_extremes(array) for array in arrays if _is_float(array) and math.prod(array.shape)]
         if extremes:
             low, high = min(low for low, _ in extremes), max(high for _, high in extremes)
             self.value_range = (-1.0, 1.0) if low < SURELY_SIGNED else (0.0, 1.0)
@@ -143,6 +160,8 @@ class PixelConverter:
         """Return RGB or gray frames [..., H, W, C] as uint8 RGB."""
         if frames.dtype != np.uint8 or not self._is_detected:
             black, white = self._check_range(frames)
+            if self.has_nonfinite:
+                frames = np.nan_to_num(frames, nan=black).clip(black, white)
             scaled = (frames.astype(np.float32) - np.float32(black)) * np.float32(255 / (white - black))
             frames = np.rint(scaled, out=scaled).clip(0, 255, out=scaled).astype(np.uint8)
         return frames if frames.shape[-1] == 3 else frames.repeat(3, axis=-1)
@@ -154,7 +173,7 @@ class PixelConverter:
         if self.value_range is None:
             self.detect_range([frames])
         assert self.value_range is not None
-        low, high = _find_extremes(frames)
+        low, high = self._find_extremes(frames)
         if self._is_detected and not self._tolerates(low, high):
             black, white = self.value_range
             raise FramesError(
@@ -167,7 +186,19 @@ class PixelConverter:
     def _tolerates(self, low: float, high: float) -> bool:
         assert self.value_range is not None
         lowest, highest = RANGE_BOUNDS[self.value_range]
-        return lowest <= low and high <= highest
+        return self.has_nonfinite or (lowest <= low and high <= highest)
+
+    def _find_extremes(self, array: Any) -> tuple[float, float]:
+        """Return the smallest and the largest value. If some are not finite, return the range that seems to fit."""
+        low, high = _find_extremes(array)
+        if math.isfinite(low) and math.isfinite(high):
+            return low, high
+        if not self._allow_nonfinite:
+            message = "the frames contain NaN or infinity. Replace them, for example with `nan_to_num`."
+            raise FramesError("depth", message)
+        self.has_nonfinite = True
+        is_signed = bool((array < SURELY_SIGNED).any())
+        return (-1.0, 1.0) if is_signed else (0.0, 1.0)
 
 
 def _is_range(value: Any) -> bool:
@@ -247,10 +278,14 @@ def _to_channels_last(array: Any, layout: str, position: int) -> Any:
 
 def _find_extremes(array: Any) -> tuple[float, float]:
     values = array.detach() if hasattr(array, "detach") else array
-    low, high = float(values.min()), float(values.max())
-    if not (math.isfinite(low) and math.isfinite(high)):
-        raise FramesError("depth", "the frames contain NaN or infinity. Replace them, for example with `nan_to_num`.")
-    return low, high
+    return float(values.min()), float(values.max())
+
+
+def _is_finite(part: Any) -> bool:
+    """Return whether a part of a video is free of NaN and infinity."""
+    if not _is_float(part) or not math.prod(part.shape):
+        return True
+    return all(map(math.isfinite, _find_extremes(part)))
 
 
 def _to_numpy(array: Any) -> NDArray[Any]:

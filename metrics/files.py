@@ -26,7 +26,8 @@ class ScoredFile:
         probe: The frame rate and resolution.
         condition: Corruption and completeness of the file. Report its `flags()` together with the scores.
         lacking: The names of the metrics whose weights are missing. Their scores have a reason but no value.
-        broken: How the video is broken from its start, if it is. See `metrics.content.ContentCheck.compute`.
+        broken: How the video is broken from its start, if it is. See `metrics.content.ContentFindings`.
+        content_warnings: Other findings of that check, such as "is blank from 5.0 to 8.0 s".
     """
 
     scores: Mapping[str, Score]
@@ -35,6 +36,7 @@ class ScoredFile:
     condition: Condition
     lacking: tuple[str, ...]
     broken: BrokenKind | None = None
+    content_warnings: tuple[str, ...] = ()
 
 
 def score_file(
@@ -65,4 +67,6 @@ def score_file(
     if features is not None:
         features.keep(scorer.tables, cached)
     ordered = {name: scores[name] for name in metrics}
-    return ScoredFile(ordered, count, probe, reader.condition, tuple(skipped), check.compute())
+    findings = check.compute()
+    warnings = tuple(findings.list_warnings(probe.fps))
+    return ScoredFile(ordered, count, probe, reader.condition, tuple(skipped), findings.broken, warnings)

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import copy
+import html
 from collections.abc import Iterable, Mapping
 from functools import cached_property
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
 from metrics.api import Metric, Score
+from metrics.content import KINDS
 from metrics.errors import SettingError, WeightsError
 
 if TYPE_CHECKING:
@@ -20,6 +22,11 @@ __all__ = ["VideoScores"]
 
 class VideoScores(dict[str, Score]):
     """The scores of one video: a dictionary by metric name that prints as a table and can plot a metric over time.
+
+    Attributes:
+        broken: "blank", "noise" or "unrelated" if the video is broken from its start, otherwise "". As in every table,
+            its `degradation` is then 3 and its `stable_time` is 0. Its other scores are as measured and may look good.
+        warnings: Findings that change no score, such as "is blank from 5.0 to 8.0 s".
 
     Example:
         >>> import numpy as np, metrics
@@ -38,8 +45,13 @@ class VideoScores(dict[str, Score]):
         metrics: Mapping[str, Metric | WeightsError] = MappingProxyType({}),
         num_frames: int = 0,
         fps: float = 1.0,
+        *,
+        broken: str = "",
+        warnings: Iterable[str] = (),
     ) -> None:
         super().__init__(scores)
+        self.broken = broken
+        self.warnings = tuple(warnings)
         self._metrics = {
             name: _copy_without_networks(metric)
             for name, metric in metrics.items()
@@ -52,8 +64,13 @@ class VideoScores(dict[str, Score]):
         """Return one row per metric, with the columns metric, value (NaN if undefined), unit, better and reason."""
         import pandas as pd
 
-        units = {name: (metric.info.unit, metric.info.better) for name, metric in self._metrics.items()}
-        rows = [(name, score.value, *units.get(name, ("", "")), score.reason) for name, score in self.items()]
+        rows = []
+        for name, score in self.items():
+            unit, better = "", ""
+            if name in self._metrics:
+                info = self._metrics[name].info
+                unit, better = info.unit, info.better
+            rows.append((name, score.value, unit, better, score.reason))
         return pd.DataFrame(rows, columns=["metric", "value", "unit", "better", "reason"]).astype({"value": float})
 
     def over_time(self, metric: str) -> pd.DataFrame:
@@ -79,10 +96,17 @@ class VideoScores(dict[str, Score]):
         return plot_curves({label: [self.over_time(metric)]}, self._metrics[metric].info, ax)
 
     def __repr__(self) -> str:
-        return str(self.to_dataframe().to_string(index=False, na_rep="-", float_format="{:.4g}".format))
+        table = self.to_dataframe().to_string(index=False, na_rep="-", float_format="{:.4g}".format)
+        return "\n".join([table, *self._describe_content()])
 
     def _repr_html_(self) -> str:
-        return str(self.to_dataframe().to_html(index=False, na_rep="-", float_format="{:.4g}".format))
+        table = self.to_dataframe().to_html(index=False, na_rep="-", float_format="{:.4g}".format)
+        return "".join([table, *(f"<p>{html.escape(sentence)}</p>" for sentence in self._describe_content())])
+
+    def _describe_content(self) -> list[str]:
+        if self.broken:
+            return [f"The video is broken from the start ({KINDS[self.broken]})."]
+        return [f"The video {warning}." for warning in self.warnings]
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle as a plain dictionary, because the class of a user's metric may not be importable."""

@@ -9,31 +9,23 @@ that wherever scores are aggregated. Stored records keep the measured values.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import PurePath
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import numpy as np
 
-from bench._system.console import join_words, to_one_line
+from bench._system.console import count_noun, join_words, pluralize, to_one_line
 from bench.analysis.inline_code import without_backticks
-from bench.store.records import Record, StoredScore
+from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS
-from metrics.api import MetricInfo, Part, Score
+from metrics.api import MetricInfo, Score
+from metrics.broken_scores import FAILED_VALUES, fail_at_start
 from metrics.content import KINDS
-from metrics.stability import DEGRADATION, STABLE_TIME, reports_onset
-from metrics.stability.severity import COLLAPSE
 
 if TYPE_CHECKING:
     import pandas as pd
-
-ScoreT = TypeVar("ScoreT", Score, StoredScore)
-
-FAILED_VALUES = {DEGRADATION: COLLAPSE, STABLE_TIME: 0.0}
-FAILED_PARTS: Mapping[str, Part] = {"onset_frame": 0, "onset_seconds": 0.0, "capped": False, "kinds": "", "notes": ""}
-FAILED_SAMPLES = {"severity": COLLAPSE, "degraded": 1.0}
-"""The values, parts and series values of a video that has collapsed at its first frame."""
 
 MEASURED_READINGS = ("sliding", "seam")
 """Readings that rank nothing and show the course of single videos. They keep the measured values."""
@@ -44,29 +36,24 @@ HOW_BROKEN_VIDEOS_COUNT = (
     "A broken video counts as failed at 0 s. In means, the score of the worst intact video replaces any better one."
 )
 
+HOW_SUSPECT_VIDEOS_COUNT = "That may be intended, so the scores are as measured. Watch these videos."
+
+OUTDATED_VERDICTS = (
+    "An earlier release found these videos, and it could mistake flicker, fast motion, stars or rain for a broken "
+    "video. Repeat the `score` or `run` command to check them again."
+)
+
 
 def fail_if_broken(record: Record) -> Record:
     """Return the record with the stability scores of a collapse at 0 s if its video is broken."""
-    return replace(record, scores=fail_at_start(record.scores)) if record.broken else record
-
-
-def fail_at_start(scores: Mapping[str, ScoreT]) -> dict[str, ScoreT]:
-    """Return a video's scores with the stability scores replaced by those of a collapse at 0 s."""
-    failed = {
-        name: _collapse_score(score, FAILED_VALUES[name])
-        for name, score in scores.items()
-        if name in FAILED_VALUES and reports_onset(score)
-    }
-    return {**scores, **failed}
-
-
-def _collapse_score(score: ScoreT, value: float) -> ScoreT:
-    parts = {name: FAILED_PARTS.get(name, part) for name, part in score.parts.items()}
-    series = {
-        name: [FAILED_SAMPLES[name]] * len(samples) if name in FAILED_SAMPLES else samples
-        for name, samples in score.series.items()
-    }
-    return replace(score, value=value, parts=parts, series=series)
+    if not record.broken:
+        return record
+    scores = dict(record.scores)
+    for name in FAILED_VALUES.keys() & scores.keys():
+        stored = scores[name]
+        measured = Score(stored.value, stored.parts, stored.series, stored.reason)
+        scores[name] = stored.with_score(fail_at_start(name, measured, record.broken))
+    return replace(record, scores=scores)
 
 
 def penalize_broken(scores: pd.DataFrame, records: Sequence[Record], metrics: Sequence[MetricInfo]) -> pd.DataFrame:
@@ -97,16 +84,20 @@ def _loss_signs(scores: pd.DataFrame, metrics: Sequence[MetricInfo]) -> pd.Serie
 
 
 def describe_broken_videos(records: Sequence[Record]) -> Iterator[str]:
-    """Yield a sentence per model that names its broken videos, and then a sentence on how they count."""
+    """Yield a sentence per model that names its broken videos, and then sentences on how they count."""
     methods = dict.fromkeys(record.method for record in records if record.broken)
     for method in methods:
         finished = [record for record in records if record.method == method and record.status == "ok"]
         broken = [record for record in finished if record.broken]
-        count = f"{len(broken)} of {len(finished)} videos {'is' if len(broken) == 1 else 'are'}"
-        subject = "its video is" if len(finished) == 1 else count
+        if len(finished) == 1:
+            subject = "its video is"
+        else:
+            subject = f"{len(broken)} of {len(finished)} videos {pluralize(len(broken), 'is', 'are')}"
         yield f"{without_backticks(broken[0].title)}: {subject} broken from the start: {list_broken_videos(broken)}."
     if methods:
         yield HOW_BROKEN_VIDEOS_COUNT
+    if any(record.has_outdated_verdict for record in records):
+        yield OUTDATED_VERDICTS
 
 
 def list_broken_videos(broken: Sequence[Record]) -> str:
@@ -114,13 +105,29 @@ def list_broken_videos(broken: Sequence[Record]) -> str:
     names_by_kind: dict[str, list[str]] = {}
     for record in broken:
         names_by_kind.setdefault(KINDS[str(record.broken)], []).append(_name_video(record))
-    clauses = []
-    for kind, names in names_by_kind.items():
-        omitted = [f"{len(names) - MAX_NAMED_VIDEOS} more"] if len(names) > MAX_NAMED_VIDEOS else []
-        clauses.append(f"{join_words([*names[:MAX_NAMED_VIDEOS], *omitted])} ({kind})")
-    return "; ".join(clauses)
+    return "; ".join(f"{join_words(names, most=MAX_NAMED_VIDEOS)} ({kind})" for kind, names in names_by_kind.items())
+
+
+def describe_suspect_videos(records: Sequence[Record]) -> Iterator[str]:
+    """Yield a sentence per model on its videos that may be broken or have a blank stretch, and then what to do."""
+    clauses_by_title: dict[str, list[str]] = {}
+    for record in records:
+        if warnings := record.list_content_warnings():
+            clauses_by_title.setdefault(record.title, []).append(f"{_name_video(record)} {join_words(warnings)}")
+    for title, clauses in clauses_by_title.items():
+        listed = clauses[:MAX_NAMED_VIDEOS]
+        if num_omitted := len(clauses) - len(listed):
+            listed.append(f"{count_noun(num_omitted, 'more video has', 'more videos have')} such a warning")
+        yield f"{without_backticks(title)}: {'; '.join(listed)}."
+    if clauses_by_title:
+        yield HOW_SUSPECT_VIDEOS_COUNT
 
 
 def _name_video(record: Record) -> str:
-    generated = f"{record.prompt.id} with seed {record.seed}" if record.seed else record.prompt.id
-    return without_backticks(to_one_line(PurePath(record.source).name or generated))
+    if record.source:
+        name = PurePath(record.source).name
+    elif record.seed:
+        name = f"{record.prompt.id} with seed {record.seed}"
+    else:
+        name = record.prompt.id
+    return without_backticks(to_one_line(name))

@@ -12,10 +12,17 @@ from bench.errors import MethodFailure, TransientStorageError, raise_if_transien
 from bench.execution.scorer import Scorer
 from bench.inputs.timing import Timing
 from bench.store.cell import Cell, ExternalVideo
-from bench.store.external_videos import ASSUMED_RATE_FLAG, hash_video, size_on_disk, stat_fingerprint, truncation_flag
+from bench.store.external_videos import (
+    ASSUMED_RATE_FLAG,
+    NONFINITE_MARK,
+    hash_video,
+    size_on_disk,
+    stat_fingerprint,
+    truncation_flag,
+)
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
-from metrics.content import ContentCheck
+from metrics.content import ContentCheck, ContentFindings
 from metrics.decoding import ColorConversion, VideoReader
 from metrics.decoding.revisions import READER_REVISION
 from metrics.errors import VideoError
@@ -113,8 +120,9 @@ def _read_and_score(
         flags.append(truncation_flag(count))
     if not properties.fps_known and not external.fps:
         flags.append(ASSUMED_RATE_FLAG)
+    findings = ContentFindings("nonfinite") if NONFINITE_MARK in external.extra else check.compute()
     return replace(
-        record,
+        record.with_findings(findings),
         status="ok",
         reason="",
         num_frames=count,
@@ -137,5 +145,4 @@ def _read_and_score(
         reader_revision=record.reader_revision if record.status == "ok" else READER_REVISION,
         source_size=(properties.width, properties.height) if target is not None and target.width else None,
         by_position=external.by_position,
-        broken=check.compute(),
     )

@@ -199,7 +199,7 @@ class Worker:
         seams = tuple(end for end in ends if 0 < end < video.num_frames)
         scores = video_scorer.scores(seams)
         return replace(
-            record,
+            record.with_findings(check.compute()),
             status="ok",
             num_frames=video.num_frames,
             height=video.height,
@@ -213,7 +213,6 @@ class Worker:
             chunks=meter.chunks,
             lossy=meter.lossy,
             follows_prompts=info.follows_prompts,
-            broken=check.compute(),
         )
 
     def _chunks(self, cell: Cell, start: InitialChunk, shared: Frames, meter: CostMeter) -> Iterator[Frames]:
@@ -257,7 +256,7 @@ class Worker:
                 return self._produce_video(cell)
             check = ContentCheck(record.fps)
             video.read(check.watch(read_verified_video(path, record.num_frames)))
-            record = replace(record, broken=check.compute())
+            record = record.with_findings(check.compute())
         scores = {**record.scores, **video.scores(record.seams)}
         seconds = (record.cost.get("metric_seconds") or 0.0) + sum(video.seconds.values())
         return replace(record, scores=scores, cost={**record.cost, "metric_seconds": seconds})

@@ -9,9 +9,9 @@ from __future__ import annotations
 import json
 import subprocess
 import sys
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from functools import cache
 from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
@@ -28,6 +28,7 @@ from bench.monitoring.request import Reply, Request, end_video, write_array
 
 if TYPE_CHECKING:
     from generators.api import Frames
+    from metrics.conversion import PixelConverter
 
 _BOOTSTRAP = f"""
 import sys
@@ -46,7 +47,15 @@ profile can be imported.
 """
 
 
-def score_in_child(request: Request, videos: Sequence[Iterable[Frames]]) -> dict[str, float]:
+@dataclass(frozen=True)
+class ConvertedVideo:
+    """A video as small uint8 chunks, so that no process copies all of it, and the converter that produces them."""
+
+    chunks: Iterator[Frames]
+    pixels: PixelConverter
+
+
+def score_in_child(request: Request, videos: Sequence[ConvertedVideo]) -> dict[str, float]:
     """Store and score videos in a child process, and return the mean scores of their step.
 
     Raises:
@@ -70,7 +79,8 @@ def score_in_child(request: Request, videos: Sequence[Iterable[Frames]]) -> dict
         finally:
             child.kill()
             child.communicate()
-        if printed := output_path.read_text(errors="replace").rstrip():
+        printed = output_path.read_text(errors="replace").rstrip()
+        if printed:
             log_message(printed)
         if not reply_path.exists():
             raise errors.BenchError(
@@ -83,27 +93,31 @@ def score_in_child(request: Request, videos: Sequence[Iterable[Frames]]) -> dict
     return reply.means
 
 
-def _send(stream: IO[bytes], request: Request, videos: Sequence[Iterable[Frames]]) -> None:
+def _send(stream: IO[bytes], request: Request, videos: Sequence[ConvertedVideo]) -> None:
     stream.write(json.dumps(asdict(request)).encode() + b"\n")
     for video in videos:
-        for chunk in video:
+        for chunk in video.chunks:
             write_array(stream, chunk)
-        end_video(stream)
+        end_video(stream, has_nonfinite=video.pixels.has_nonfinite)
     stream.flush()
 
 
-def convert_videos(frames: object, layout: str, value_range: tuple[float, float] | None) -> list[Iterator[Frames]]:
-    """Return each video in `frames` as an iterator of small uint8 chunks, so that no process copies a whole video."""
+def convert_videos(frames: object, layout: str, value_range: tuple[float, float] | None) -> list[ConvertedVideo]:
+    """Return each video in `frames`, to be converted while it is sent."""
     conversion = _load_conversion()
 
-    def convert(video: object) -> Iterator[Frames]:
+    def convert(video: object, pixels: PixelConverter) -> Iterator[Frames]:
         with _raising_video_errors():
-            yield from conversion.convert_video(video, layout, shared_range)
+            yield from conversion.convert_with(pixels, video, layout)
 
     with _raising_video_errors():
         videos = conversion.split_batch(frames)
         shared_range = conversion.detect_batch_range(frames) if value_range is None else value_range
-    return [convert(video) for video in videos]
+    converted = []
+    for video in videos:
+        pixels = conversion.PixelConverter(shared_range, allow_nonfinite=True)
+        converted.append(ConvertedVideo(convert(video, pixels), pixels))
+    return converted
 
 
 @cache

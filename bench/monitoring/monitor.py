@@ -60,8 +60,9 @@ class Monitor:
         prompt count once, so a padded sampler does not shift the mean. A resumed training run replaces the videos that
         an earlier, ended process of the same rank logged for the same step and prompt.
 
-        A metric that is undefined for all videos is left out of the result. If videos are blank, noise or unrelated
-        frames from their start, a warning names them, and the key "broken" holds their fraction.
+        A metric that is undefined for all videos is left out of the result. If videos have NaN or infinite values,
+        or are blank, noise or unrelated frames from their start, a warning names them, and the key "broken" holds their
+        fraction.
 
         Args:
             step: the training step, which becomes the model's name in the results.
@@ -89,8 +90,9 @@ class Monitor:
             frames = list(frames)  # Only the prompts show that the iterator yields videos, not the chunks of one.
         videos = convert_videos(frames, layout, value_range)
         prompts = [prompt] * len(videos) if isinstance(prompt, str) else list(prompt)
-        if others := [text for text in prompts if not isinstance(text, str)]:
-            raise ConfigError(f'step {step}: a prompt must be a string, got {others[0]!r:.60}. Pass "" for no prompt.')
+        for text in prompts:
+            if not isinstance(text, str):
+                raise ConfigError(f'step {step}: a prompt must be a string, got {text!r:.60}. Pass "" for no prompt.')
         if step < 0:
             raise ConfigError(f"step must be at least 0, got {step}")
         if len(videos) != len(prompts):

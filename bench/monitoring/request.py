@@ -1,8 +1,9 @@
 """The messages between the training process and the scoring process.
 
 The scoring process reads one JSON line with a `Request` from standard input, followed by the videos. Each video is a
-sequence of arrays and ends with an empty line. Each array is a JSON line with its dtype and shape, followed by its
-bytes. The `Reply` is written to a file, because libraries print to standard output.
+sequence of arrays and ends with an empty line and a line that says whether it had NaN or infinite values. Each array is
+a JSON line with its dtype and shape, followed by its bytes. The `Reply` is written to a file, because libraries print
+to standard output.
 """
 
 from __future__ import annotations
@@ -60,9 +61,9 @@ def write_array(stream: IO[bytes], array: NDArray[Any]) -> None:
     stream.write(array.tobytes())
 
 
-def end_video(stream: IO[bytes]) -> None:
+def end_video(stream: IO[bytes], *, has_nonfinite: bool) -> None:
     """Mark the end of the current video."""
-    stream.write(b"\n")
+    stream.write(b"\n" + msgspec.json.encode(has_nonfinite) + b"\n")
 
 
 def read_video(stream: IO[bytes]) -> Iterator[NDArray[Any]]:
@@ -78,6 +79,14 @@ def read_video(stream: IO[bytes]) -> Iterator[NDArray[Any]]:
         if len(content) < size:
             raise EOFError
         yield np.frombuffer(content, dtype).reshape(shape)
+
+
+def read_has_nonfinite(stream: IO[bytes]) -> bool:
+    """Return whether the video that `read_video` has just finished had NaN or infinite values."""
+    line = stream.readline()
+    if not line.endswith(b"\n"):
+        raise EOFError
+    return msgspec.json.decode(line, type=bool)
 
 
 def _headers(stream: IO[bytes]) -> Iterator[bytes]:

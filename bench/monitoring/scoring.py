@@ -12,14 +12,14 @@ from typing import IO
 import msgspec
 
 from bench._system.console import log_message
-from bench.analysis.broken import describe_broken_videos
+from bench.analysis.broken import describe_broken_videos, describe_suspect_videos
 from bench.analysis.dataframes.summary import summarize_records
 from bench.config.environment import stay_offline
 from bench.config.training_steps import format_step_name
 from bench.errors import BenchError
 from bench.execution.run import execute
 from bench.inputs.manifest import VideoEntry
-from bench.monitoring.request import Reply, Request, read_video
+from bench.monitoring.request import Reply, Request, read_has_nonfinite, read_video
 from bench.monitoring.step_log import NewVideo, StepLog
 from bench.planning.options import ScoreOptions
 from bench.planning.prepare import prepare_scoring
@@ -70,7 +70,7 @@ def _receive(stream: IO[bytes], path: Path, prompt: str, fps: float) -> NewVideo
     with VideoWriter(path, fps) as video:
         for chunk in frame_chunks(read_video(stream)):
             video.write(chunk)
-    return NewVideo(path, prompt, file_digest(path))
+    return NewVideo(path, prompt, file_digest(path), read_has_nonfinite(stream))
 
 
 def _score(request: Request, videos: Sequence[VideoEntry], *, explain: bool = False) -> dict[str, float]:
@@ -97,8 +97,10 @@ def _score(request: Request, videos: Sequence[VideoEntry], *, explain: bool = Fa
     metrics = [metric for metric in work.store.info().metrics if metric.name in work.grid.metrics]
     step_means = {name: summary.mean for (name, _), summary in summarize_records(records, metrics).items()}
     means = {name: step_means.get(name) for name in work.grid.metrics}
-    if num_broken := sum(bool(record.broken) for record in records):
+    num_broken = sum(bool(record.broken) for record in records)
+    if num_broken:
         means["broken"] = num_broken / len(records)
-        if explain:
-            log_message(f"warning: {' '.join(describe_broken_videos(records))}")
+    warnings = [*describe_broken_videos(records), *describe_suspect_videos(records)]
+    if explain and warnings:
+        log_message(f"warning: {' '.join(warnings)}")
     return {name: mean for name, mean in means.items() if mean is not None}

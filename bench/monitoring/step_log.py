@@ -18,6 +18,7 @@ from bench.config.prompt import Prompt
 from bench.errors import CorruptFileError
 from bench.inputs.manifest import VideoEntry
 from bench.monitoring.writer import Writer, is_running
+from bench.store.external_videos import NONFINITE_MARK
 from bench.store.files import check_format, read_json, write_json
 from bench.store.store import open_store
 
@@ -32,6 +33,7 @@ class NewVideo:
     path: Path
     prompt: str
     sha256: str
+    has_nonfinite: bool = False
 
 
 @dataclass(frozen=True)
@@ -42,6 +44,7 @@ class LogEntry:
         explicit_seed: whether the caller chose the seed.
         writer: the process that logged the video; None if a release without `log.json` stored it.
         logged: Unix time of the call.
+        has_nonfinite: whether the frames had NaN or infinite values, which the file cannot hold.
     """
 
     prompt: str
@@ -50,6 +53,7 @@ class LogEntry:
     explicit_seed: bool = False
     writer: Writer | None = None
     logged: float = 0.0
+    has_nonfinite: bool = False
 
     @property
     def file_name(self) -> str:
@@ -70,10 +74,11 @@ class StepLog:
     def videos(self) -> list[VideoEntry]:
         """Return the videos that count for the step, each once."""
         entries = {entry.file_name: entry for entry in self._read()}
-        return [
-            VideoEntry(str(self.folder / name), entry.prompt, self._step_name, str(entry.seed))
-            for name, entry in entries.items()
-        ]
+        videos = []
+        for name, entry in entries.items():
+            extra = (NONFINITE_MARK,) if entry.has_nonfinite else ()
+            videos.append(VideoEntry(str(self.folder / name), entry.prompt, self._step_name, str(entry.seed), extra))
+        return videos
 
     def add(self, videos: Sequence[NewVideo], first_seed: int | None, writer: Writer) -> None:
         """Move new videos into the step, and delete the videos that they replace. See `Monitor.log` for the rules."""
@@ -90,10 +95,11 @@ class StepLog:
             siblings = [entry for entry in entries if _prompt_hash(entry.prompt) == prompt]
             seed = _free_seed(siblings) if first_seed is None else first_seed + samples[prompt]
             samples[prompt] += 1
-            new = LogEntry(video.prompt, seed, video.sha256, first_seed is not None, writer, time.time())
+            explicit_seed = first_seed is not None
+            new = LogEntry(video.prompt, seed, video.sha256, explicit_seed, writer, time.time(), video.has_nonfinite)
             entries = [entry for entry in entries if entry.file_name != new.file_name or entry.sha256 == new.sha256]
             identical = next((entry for entry in siblings if entry.sha256 == new.sha256), None)
-            if identical is not None:
+            if identical is not None and not video.has_nonfinite:  # Different videos can fail to the same black frames.
                 new = replace(new, seed=identical.seed)
             video.path.replace(self.folder / new.file_name)
             entries.append(new)

@@ -124,7 +124,17 @@ class TaskPlanner:
         if cell.external is not None and (reason := outdated_reason(record, Path(cell.external.path))):
             return Task("video", cell, reread=reason)
         stale = self.stale(cell, record)
+        if not stale and record.has_outdated_verdict:
+            stale = self._select_for_recheck(record)
         return Task("scores", cell, stale) if stale else None
+
+    def _select_for_recheck(self, record: Record) -> dict[str, str]:
+        """Return the cheapest metric as stale. The check for broken videos runs whenever a video is scored."""
+        scored = [name for name in self._infos if record.scores[name].status == "ok"]
+        if not scored:
+            return {}
+        cheapest = min(scored, key=lambda name: record.cost.get(f"{name}_seconds") or 0.0)
+        return {cheapest: "an earlier release may have mistaken them for broken videos"}
 
     def stale(self, cell: Cell, record: Record) -> dict[str, str]:
         """Return the metrics that must be computed for a finished video, each with the reason."""

@@ -49,6 +49,9 @@ def truncation_flag(count: int) -> str:
     return f"first {count} frames"
 
 
+NONFINITE_MARK = ("nonfinite_frames", "true")
+"""The extra column and value that mark a video whose frames had NaN or infinite values before they were stored."""
+
 ASSUMED_RATE_FLAG = f"{DEFAULT_FPS:g} frames a second assumed"
 """The flag of a video without a frame rate. `stated_rate` looks for this text in stored records: do not reword it."""
 

@@ -30,6 +30,7 @@ from bench.store.cell import Positional
 from bench.store.files import check_format, nan_to_none, parse_as, parse_json, read_bytes, schema_error, write_text
 from generators.seeds import LARGEST_SEED
 from metrics.api import Score, check_switches
+from metrics.content import CHECK_VERSION, BrokenKind, ContentFindings, SuspectKind
 from metrics.decoding import FrameFormat
 from metrics.errors import SettingError
 
@@ -168,6 +169,8 @@ class Record:
         source_size: The width and height of an external video before `--size` resized it, or None.
         by_position: See `bench.store.cell.ExternalVideo`. None for generated videos and in earlier releases.
         broken: How the video is broken from its start (see `metrics.content`), "" if it is not, or None if unchecked.
+        suspect, blank_spans: The findings of that check that change no score. See `metrics.content.ContentFindings`.
+        check_version: The version of that check.
     """
 
     key: Key
@@ -206,7 +209,30 @@ class Record:
     reader_revision: Count = 0
     source_size: tuple[Count, Count] | None = None
     by_position: tuple[Positional, ...] | None = None
-    broken: Literal["", "blank", "noise", "unrelated"] | None = None
+    broken: BrokenKind | None = None
+    suspect: SuspectKind = ""
+    blank_spans: tuple[tuple[Count, Count], ...] = ()
+    check_version: Count = 1
+
+    def with_findings(self, findings: ContentFindings) -> Self:
+        """Return a copy with the result of the check for broken videos."""
+        return replace(
+            self,
+            broken=findings.broken,
+            suspect=findings.suspect,
+            blank_spans=findings.blank_spans,
+            check_version=CHECK_VERSION,
+        )
+
+    def list_content_warnings(self) -> list[str]:
+        """Return the warnings of the check for broken videos, as far as they concern the first `num_frames` frames."""
+        spans = tuple((start, stop) for start, stop in self.blank_spans if start < self.num_frames)
+        return ContentFindings(self.broken, self.suspect, spans).list_warnings(self.fps)
+
+    @property
+    def has_outdated_verdict(self) -> bool:
+        """True if an earlier check called the video broken for a reason that gave false alarms."""
+        return self.broken in ("noise", "unrelated") and self.check_version < CHECK_VERSION
 
     @property
     def lacks_weights(self) -> bool:

@@ -238,3 +238,17 @@ def test_a_training_repository_may_use_the_names_of_our_packages(tmp_path: Path,
         file.write_text("MINE = True")
     after = f"assert all(__import__(name).MINE for name in {OUR_PACKAGES})"
     assert train(tmp_path, 120, before, after, PYTHONPATH=f"{tmp_path}{os.pathsep}{PACKAGE_ROOT}")["exposure"] > 0
+
+
+@pytest.mark.usefixtures("in_process")
+@pytest.mark.parametrize("form", [np.asarray, list])
+def test_videos_with_nan_are_broken_and_the_others_are_scored(tmp_path: Path, form) -> None:
+    videos = np.stack([ToyModel().sample("", seed) / 127.5 - 1 for seed in range(5)])
+    videos[1:3] = np.nan  # These two are stored as identical files, and must both count.
+    videos[3, -2] = 1e30
+    videos[3, -1, 0, 0] = np.inf
+    means = Monitor(tmp_path, profile="mini", metrics="flickering").log(0, form(videos))
+    scores = load(tmp_path).sort_values("seed")
+    assert scores.broken.tolist() == ["", "nonfinite", "nonfinite", "nonfinite", ""]
+    assert means["broken"] == 3 / 5
+    assert means["flickering"] <= scores.value[scores.broken == ""].max()  # Black frames do not flicker.

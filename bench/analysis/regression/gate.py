@@ -16,7 +16,7 @@ import numpy as np
 import pandas as pd
 
 from bench._system.console import split_commas
-from bench.analysis.broken import describe_broken_videos
+from bench.analysis.broken import describe_broken_videos, describe_suspect_videos
 from bench.analysis.dataframes.comparisons import (
     censor_stable_times,
     paired_durations,
@@ -154,6 +154,7 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     no_gain_note = _explain_no_gain(results)
     comparisons = _compare_metrics(results, selected, options, no_gain=bool(no_gain_note))
     notes += describe_broken_videos(results.records)
+    notes += describe_suspect_videos(results.records)
     if no_gain_note:
         notes.append(no_gain_note)
     return assemble_comparison(results, comparisons, notes)

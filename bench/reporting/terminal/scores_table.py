@@ -16,7 +16,7 @@ from textwrap import shorten
 from typing import Any
 
 from bench._system.console import join_words
-from bench.analysis.broken import describe_broken_videos, fail_if_broken
+from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, fail_if_broken
 from bench.analysis.dataframes.summary import summarize_records
 from bench.analysis.metric_names import is_stable_time
 from bench.analysis.sentences.footnotes import LOWER_BOUND
@@ -193,14 +193,16 @@ def suggest_substitutes(skipped: Mapping[str, Mapping[str, Any]]) -> list[str]:
 
 
 def describe_corrupt_videos(records: Sequence[Record]) -> list[str]:
-    """Return a warning for each video that was scored despite corrupt frames, and one that names broken videos."""
+    """Return a warning for each video that was scored despite corrupt frames, and for broken and suspect videos."""
     corrupt = [record for record in records if record.damaged and record.status == "ok"]
     warnings = [
         f"{format_path(record.source)} was scored with {record.damaged} corrupt frames. "
         "Use --max-damaged 0 to reject such videos."
         for record in corrupt
     ]
-    return [*warnings, *filter(None, [" ".join(describe_broken_videos(records))])]
+    warnings.append(" ".join(describe_broken_videos(records)))
+    warnings.append(" ".join(describe_suspect_videos(records)))
+    return [warning for warning in warnings if warning]
 
 
 def has_any_score(records: Sequence[Record]) -> bool:
@@ -217,7 +219,10 @@ def _get_status(record: Record, metrics: Sequence[str]) -> str:
 
 
 def _describe_status(record: Record, metrics: Sequence[str]) -> str:
-    return f"broken ({KINDS[record.broken]})" if record.broken else _get_status(record, metrics)
+    if record.broken:
+        return f"broken ({KINDS[record.broken]})"
+    warnings = [warning.removeprefix("is ") for warning in record.list_content_warnings()]
+    return "; ".join([_get_status(record, metrics), *warnings])
 
 
 def _get_value(record: Record, metric: str) -> float | None:

@@ -4,8 +4,8 @@ import cv2
 import numpy as np
 import pytest
 
-from metrics import read_frames
-from metrics.content import ContentCheck, check_content
+from metrics import read_frames, score_frames
+from metrics.content import ContentCheck, ContentFindings, check_content
 from metrics.decoding import VideoReader
 from tests.conftest import shared_data
 from tests.support.synthetic_scenes import FPS, SIZE, draw_scene, make_pan, make_still
@@ -46,6 +46,45 @@ def moving_gravel(speed):
     return np.stack([np.roll(ground, round(speed * index), axis=1) for index in range(FRAMES)])
 
 
+def dense_stars(drift):
+    generator = np.random.default_rng(0)
+    sky = (generator.random((SIZE, SIZE, 1)) < 0.15) * generator.uniform(30, 200, (SIZE, SIZE, 1)) + [3, 4, 12]
+    return to_frames([np.roll(sky, round(drift * index), axis=1) for index in range(FRAMES)])
+
+
+def night_rain(drops):
+    frames = np.full((FRAMES, SIZE, SIZE, 3), 5, np.uint8)
+    for frame, starts in zip(frames, np.random.default_rng(0).integers(0, SIZE, (FRAMES, drops, 2)), strict=True):
+        for x, y in starts.tolist():
+            cv2.line(frame, (x, y), (x + 1, y + 8), (140, 150, 170))
+    return frames
+
+
+def mush(color=(110, 100, 70)):
+    """Return a gradient with faint blotches, as a generation leaves that does not converge."""
+    gradient = np.linspace(-25, 25, SIZE)[:, None, None] + color
+    return to_frames(gradient + noise(cells=32, mean=100, std=2, channels=1) - 100)
+
+
+def hopping_subject():
+    frames = to_frames(make_still(0, 3) * 0.1 + 80)
+    for frame, center in zip(frames, np.random.default_rng(0).integers(15, SIZE - 15, (FRAMES, 2)), strict=True):
+        cv2.circle(frame, center.tolist(), 12, (255, 255, 255), -1)
+    return frames
+
+
+def flickering_details():
+    """Return frames that keep their large shapes and colors, but draw new details every time."""
+    layout = cv2.GaussianBlur(draw_scene(0), (0, 0), 8)
+    return to_frames(2.0 * layout + noise(cells=32, mean=128, std=30, channels=1) - 250)
+
+
+def with_gap(frames, start, stop, color=0):
+    frames = frames.copy()
+    frames[round(start * FPS) : round(stop * FPS)] = color
+    return frames
+
+
 def with_flash(frames):
     frames = frames.copy()
     frames[6] = 255
@@ -69,7 +108,8 @@ BROKEN = {
     "very coarse noise": (noise(cells=8), "unrelated"),
     "coarse gray noise": (noise(cells=16, channels=1), "unrelated"),
     "a new picture in every frame": (stills(1), "unrelated"),
-    "a new picture in every latent frame": (stills(4), "unrelated"),
+    "a new picture in every second frame": (stills(2), "unrelated"),
+    "a gradient with faint noise": (mush(), "noise"),
     "stills between bars": (letterbox(stills(1)), "unrelated"),
 }
 
@@ -80,6 +120,13 @@ INTACT = {
     "night with grain": to_frames(make_pan(0, 3) * 0.08 + noise(mean=10, std=2) - 10),
     "fog with grain": to_frames(make_pan(0, 3) * 0.1 + noise(mean=190, std=3)),
     "stars": stars(),
+    "dense stars": dense_stars(0),
+    "dense drifting stars": dense_stars(0.2),
+    "light rain at night": night_rain(40),
+    "heavy rain at night": night_rain(300),
+    "a subject that hops through a fixed shot": hopping_subject(),
+    "flickering details": flickering_details(),
+    "whip pan": make_pan(0, 48)[::16],
     "red berries on a still hedge": freeze(np.where(noise(cells=16, channels=1) > 130, *RED_AND_GREEN)),
     "gravel under a slow camera": moving_gravel(0.5),
     "gravel under a fast camera": moving_gravel(12),
@@ -95,12 +142,50 @@ INTACT = {
 @pytest.mark.parametrize("name", BROKEN)
 def test_broken_videos_are_found_at_any_length(name):
     frames, kind = BROKEN[name]
-    assert check_content(frames, FPS) == check_content(frames[:16], FPS) == kind
+    assert check_content(frames, FPS) == check_content(frames[:16], FPS) == ContentFindings(kind)
 
 
 @pytest.mark.parametrize("name", INTACT)
 def test_difficult_content_is_not_flagged(name):
-    assert check_content(INTACT[name], FPS) == ""
+    findings = check_content(INTACT[name], FPS)
+    assert (findings.broken, findings.suspect) == ("", "")
+
+
+@pytest.mark.parametrize(
+    ("frames", "fps", "expected"),
+    [
+        (stills(4), 16, ContentFindings("unrelated")),  # a new picture in every latent frame
+        (stills(4), 8, ContentFindings("", suspect="unrelated")),  # a montage of half-second shots
+        (stills(1), 2, ContentFindings("", suspect="unrelated")),  # a time-lapse
+        (mush((215, 215, 215)), FPS, ContentFindings("", suspect="noise")),  # fog
+        (mush((90, 140, 210)), FPS, ContentFindings("", suspect="noise")),  # a hazy sky
+    ],
+)
+def test_weak_evidence_only_makes_a_video_suspect(frames, fps, expected):
+    assert check_content(frames, fps) == expected
+
+
+@pytest.mark.parametrize("color", [0, 255, (0, 135, 0)])
+@pytest.mark.parametrize("frame_in", [np.asarray, letterbox])
+def test_a_blank_stretch_is_named_with_its_time(color, frame_in):
+    findings = check_content(frame_in(with_gap(make_pan(0, 10), 5, 8, color)), FPS)
+    assert (findings.broken, findings.list_warnings(FPS)) == ("", ["is blank from 5.0 to 8.0 s"])
+
+
+@pytest.mark.parametrize(("start", "stop"), [(0, 0.5), (2, 2.125), (3.5, 4)])
+def test_fades_and_flashes_are_no_blank_stretches(start, stop):
+    assert check_content(with_gap(make_pan(0, 4), start, stop), FPS) == ContentFindings("")
+
+
+def test_the_result_of_score_frames_shows_what_the_check_found():
+    with pytest.warns(UserWarning, match=r"broken from the start \(noise\)"):
+        scores = score_frames(noise(), FPS, metrics="degradation,stable_time")
+    assert (scores.broken, scores["degradation"].value, scores["stable_time"].value) == ("noise", 3.0, 0.0)
+    assert scores["degradation"].parts["broken"] == "noise"
+    assert "broken from the start" in repr(scores)
+    assert score_frames(noise(), FPS, metrics="flickering").broken == "noise"
+    scores = score_frames(with_gap(make_pan(0, 4), 2, 3), FPS, metrics="flickering")
+    assert (scores.broken, scores.warnings) == ("", ("is blank from 2.0 to 3.0 s",))
 
 
 @pytest.mark.parametrize("chunk", [1, 5, 100])
@@ -109,13 +194,13 @@ def test_the_result_depends_neither_on_the_chunks_nor_on_the_end_of_the_video(ch
         frames = np.concatenate(parts)
         check = ContentCheck(FPS)
         passed_on = [*check.watch(frames[start : start + chunk] for start in range(0, len(frames), chunk))]
-        assert check.compute() == kind
+        assert check.compute().broken == kind
         assert np.array_equal(np.concatenate(passed_on), frames)
 
 
 def test_a_clip_of_two_frames_is_checked_but_thumbnails_are_not():
-    assert check_content(noise()[:2], FPS) == "noise"
-    assert check_content(noise()[:, :32], FPS) is None
+    assert check_content(noise()[:2], FPS).broken == "noise"
+    assert check_content(noise()[:, :32], FPS).broken is None
 
 
 @pytest.mark.slow
@@ -125,4 +210,10 @@ def test_no_real_opening_is_flagged():
     for path in paths:
         fps = VideoReader(path).probe().fps
         opening = np.concatenate([*read_frames(path, num_frames=round(fps) + 1)])
-        assert check_content(opening, fps) == "", path
+        assert check_content(opening, fps).broken == "", path
+
+
+@pytest.mark.slow
+def test_a_real_failed_generation_is_found():
+    frames = read_frames(shared_data("clips", "kandinsky5_failed_noise_121f.mp4"), num_frames=72)
+    assert check_content(np.concatenate([*frames]), 24).broken == "noise"

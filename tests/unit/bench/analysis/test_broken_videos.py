@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from bench import compare, load
-from bench.analysis.broken import fail_if_broken
+from bench.analysis.broken import OUTDATED_VERDICTS, describe_broken_videos, fail_if_broken
 from bench.analysis.dataframes.scores import build_scores_table
 from bench.config.prompt import Prompt
 from bench.store.records import StoredScore
@@ -127,3 +127,22 @@ def test_scored_videos_are_checked_and_compared_by_their_model_names(tmp_path, m
     assert "1.npy (blank)" in counts["failures"][0]
     assert [row["metric"] for row in rows if row["old_is_lower_bound"]] == ["stable_time"]
     assert call("compare", "old", "newer") == 4
+
+
+@pytest.mark.slow
+def test_a_blank_stretch_is_reported_and_an_old_false_alarm_is_corrected(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    frames = make_pan(0, 4)
+    frames[16:24] = 0
+    np.save("gap.npy", frames)
+    command = ("score", "gap.npy", "--metrics", "flickering", "--fps", "8", "--executor", "serial", "--out", "out")
+    assert call(*command) == 0
+    assert "gap.npy is blank from 2.0 to 3.0 s" in capsys.readouterr().err
+
+    store = Store(tmp_path / "out")
+    (video,) = store.records_without_series()
+    store.save(replace(video, broken="unrelated", blank_spans=(), check_version=1))
+    assert OUTDATED_VERDICTS in describe_broken_videos([*store.records_without_series()])
+    assert call(*command) == 0
+    (checked,) = store.records_without_series()
+    assert (checked.broken, checked.blank_spans) == ("", ((16, 24),))
