@@ -37,6 +37,7 @@ CLIP, ENCODER, RAFT = (str(resolve_weights(f"mini:{name}")) for name in ("clip_s
 TESTED_SEPARATELY = {
     "motion_smoothness",
     "motion_drift",
+    "motion_amplitude",
     "chunk_discontinuity",
     "color_drift",
     "mawe_fast",
