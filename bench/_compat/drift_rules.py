@@ -15,7 +15,6 @@ from bench.analysis.temporal.changepoint import SATURATING_RAMPS, fit_ramp
 from bench.analysis.temporal.findings import Finding, Kind, SeriesByMetric, read_series
 from bench.analysis.temporal.trends import (
     MIN_FRAMES,
-    PROMPT_DRIFT_RULE,
     DriftRule,
     find_trend,
     is_near_jump,
@@ -41,7 +40,7 @@ GAUGES = (
     DriftRule("sharpness", "exposure", "contrast", 8.0, 100, RANGE_UNIT, worse=-1, saturates=True),
     DriftRule("sharpness", "exposure", "contrast", 3.0, 100, RANGE_UNIT, worse=-1, unless="edge_width", saturates=True),
     DriftRule("noise", "exposure", "noise", 0.75, 1, "grey levels", worse=1, gradual=True),
-    PROMPT_DRIFT_RULE,
+    DriftRule("text", "clip", "cosine", 10.0, 100, "CLIP points", worse=-1),
     DriftRule(
         "identity", "subject_consistency", "first", 15.0, 100, "% cosine", -1, unless="one_way", within_scene=True
     ),

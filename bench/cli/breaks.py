@@ -21,7 +21,7 @@ from bench.cli.options import (
 )
 @click.argument("video", type=click.Path(path_type=Path))
 @click.option(
-    "--prompt", default="", help="The video's prompt. Enables detection of drift away from it. Needs CLIP's weights."
+    "--prompt", default="", help="The video's prompt. Also prints the CLIP score over time. Needs CLIP's weights."
 )
 @click.option("--seams", default="", metavar="FRAMES", help=SEAMS_HELP)
 @profile_option("", "The settings of the metrics. Default: each metric's own defaults.")
@@ -35,7 +35,12 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     from bench.analysis.temporal.single_video import has_cut_network, score_and_find_breaks
     from bench.analysis.temporal.stability import read_stability
     from bench.planning.scoring_settings import parse_seams
-    from bench.reporting.tables.breaks import describe_skipped_checks, describe_slight_degradation, format_breaks
+    from bench.reporting.tables.breaks import (
+        describe_clip_score,
+        describe_skipped_checks,
+        describe_slight_degradation,
+        format_breaks,
+    )
     from metrics.content import KINDS
 
     seam_frames = parse_seams(seams, None, None)
@@ -56,6 +61,8 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     print_output(format_breaks(events))
     if scored.scores["stillness"].value == 100:
         print_output("The video is frozen from its first frame to its last.")
+    if "clip" in scored.scores and (sentence := describe_clip_score(scored.scores["clip"])):
+        print_output(sentence)
     skipped = {name: scored.scores[name].reason for name in scored.lacking}
-    for sentence in describe_skipped_checks(skipped | ({} if prompt else {"clip": "pass the prompt with --prompt"})):
+    for sentence in describe_skipped_checks(skipped):
         log_message(sentence)

@@ -72,7 +72,8 @@ def _describe_weights(plugin: Plugin[MetricInfo]) -> str:
     optional = []
     if part := getattr(plugin.cls, "optional_part", None):
         defaults = resolve_settings(plugin.cls, {}, {}, f"metrics.{name}")
-        optional = [entry for setting, entry in list_named_weights(name, defaults) if setting == part.setting]
+        needed = [entry for setting, entry in list_named_weights(name, defaults) if setting != part.setting]
+        optional = [entry for entry in entries if entry not in needed]
     models = [_shorten_model_name(entry) + (" (optional)" if entry in optional else "") for entry in entries]
     return f"{sum(entry.size_gb for entry in entries):.2g} GB: {', '.join(models)}"
 

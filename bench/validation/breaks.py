@@ -38,7 +38,7 @@ EXPECTED_KINDS: Mapping[str, tuple[Kind, ...]] = {
     "seam": ("seam",),
     "loop": ("loop",),
     "freeze": ("freeze",),
-    "identity": ("text", "identity"),
+    "identity": ("identity",),
 }
 """The kinds of break that count as a correct detection of each corruption. `degradation` has its own validation."""
 

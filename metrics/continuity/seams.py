@@ -1,7 +1,7 @@
 """Seams: how much more a video changes at chunk boundaries than within chunks.
 
 Long videos are generated chunk by chunk. A cut detector misses a seam where the pose jumps but the colors stay the
-same. This metric compares each declared boundary with the frame pairs inside the two adjacent chunks, using six
+same. This metric compares each declared boundary with the frame pairs inside the two adjacent chunks, using five
 signals.
 
 Example: a boundary at frame 4 with a contrast of 3, and an invisible boundary at frame 8.
@@ -28,7 +28,7 @@ from metrics.alignment.clip import ZERO_NORM_REASON, l2_normalize
 from metrics.api import Part, Score, Series, mean_or_none, metric
 from metrics.continuity.seam_search import guess_boundaries
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
-from metrics.features.clip import ClipFeatures
+from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.features.flow_statistics import FlowSettings
 from metrics.features.frame_statistics import FrameStatistics, frame_columns
 from metrics.flow import NON_FINITE_FLOW_REASON
@@ -73,20 +73,21 @@ class Seams(FlowSettings, FeatureReader):
         flow_change: The difference between the flow at the boundary and the flows before and after it.
         difference: The mean absolute pixel difference.
         luminance, colour: The change of the frame's mean.
-        clip: The cosine distance between CLIP embeddings, if a CLIP model is configured and available.
+        clip: The cosine distance between CLIP embeddings, only if a CLIP model is configured and available. It
+            is off by default, because pretrained CLIP changes as much within chunks as at jumps.
 
     Series, one entry per boundary: `seam` (the first frame of the later chunk), `contrast`, and each signal's contrast
     under the signal's name. If no boundaries are declared, the score is None and `parts` contains an estimate of them.
 
     Attributes:
-        clip_model: See `ClipScore.model`. If this and `clip_weights` are both empty, the CLIP signal is omitted.
+        clip_model: See `ClipScore.model`. Setting this, `clip_pretrained` or `clip_weights` adds the CLIP signal.
         clip_pretrained: See `ClipScore.pretrained`.
         clip_weights: See `ClipScore.weights`.
         clip_preprocess: See `ClipScore.preprocess`.
         clip_dtype: See `ClipScore.dtype`.
     """
 
-    clip_model: str = "ViT-B-32-quickgelu"
+    clip_model: str = ""
     clip_pretrained: str = "openai"
     clip_weights: str = ""
     clip_preprocess: str = ""
@@ -108,10 +109,10 @@ class Seams(FlowSettings, FeatureReader):
         return (self.flow_feature(), *statistics, *([] if clip is None else [clip]))
 
     def _clip(self) -> ClipFeatures | None:
-        if not (self.clip_model or self.clip_weights):
+        if not (self.clip_model or self.clip_weights) and self.clip_pretrained == ClipSettings.pretrained:
             return None
         return ClipFeatures(
-            self.clip_model,
+            self.clip_model or ClipSettings.model,
             self.clip_pretrained,
             self.clip_weights,
             self.clip_dtype,

@@ -91,7 +91,7 @@ def test_default_metrics_are_scored_unless_they_need_torch(videos: Path) -> None
         ("run --methods still,freenoise --prompts 2", "4 videos"),
         ("run --methods still,freenoise --prompts 2 --dry-run", "4 videos"),
         ("score new --dry-run", "mawe, clip, seams and the motion floor of stillness"),
-        ("score new --flow dis --dry-run", "clip and the CLIP signal of seams"),
+        ("score new --flow dis --dry-run", "clip"),
     ],
 )
 def test_one_note_names_torch_as_the_cause(videos: Path, tmp_path: Path, line: str, skipped: str) -> None:

@@ -1,9 +1,8 @@
 """Find the moments at which a video gets worse, from its stored scores.
 
 Jumps (cuts, flashes, seams, loops) stand out from the differences between neighboring frames. Drifts of the image
-(color, exposure, sharpness, noise, structure) start at the onset that the `degradation` metric reports. Drift away from
-the prompt and a change of the subject are detected from the series of `clip` and `subject_consistency`. A change that
-a later prompt requests is not a break.
+(color, exposure, sharpness, noise, structure) start at the onset that the `degradation` metric reports. A change of the
+subject is detected from the series of `subject_consistency`. A change that a later prompt requests is not a break.
 
 Example: a video that freezes after its twentieth frame.
     >>> series = {"difference": [5.0] * 20 + [0.0] * 20, "frozen": [0.0] * 20 + [1.0] * 20}
@@ -15,7 +14,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import pairwise
 from types import MappingProxyType
 
 import numpy as np
@@ -35,7 +33,9 @@ from bench.analysis.temporal.findings import (
 from bench.analysis.temporal.onset_breaks import find_degradation, find_stagnation, has_degradation
 from bench.analysis.temporal.subject_change import find_subject_change
 from bench.analysis.temporal.switches import NO_SWITCHES, Switches
-from bench.analysis.temporal.trends import PROMPT_DRIFT_RULE, find_trend
+from metrics.api import Series
+from metrics.continuity.seams import NOISE_FLOORS
+from metrics.features.base import to_json_list
 from metrics.stability import DEGRADATION, STAGNATION
 from metrics.stability.variants import ScoreLike
 
@@ -62,7 +62,7 @@ KINDS: Mapping[Kind, str] = MappingProxyType(
         "broken": "the video is broken from the start",
     }
 )
-"""A description of each kind of break."""
+"""A description of each kind of break. Only the rules of `breaks_of` find the kind "text"."""
 
 
 @dataclass(frozen=True)
@@ -169,7 +169,6 @@ def find_breaks(
     findings = [*_drop_requested(jumps, switches, fps), *_find_freezes(series, fps)]
     if has_degradation(scores):
         findings += find_degradation(scores[DEGRADATION])
-    findings += _find_prompt_drift(series, fps, [jump.frame for jump in jumps], switches)
     findings += find_subject_change(_slice_first_prompt(series, switches))
     last_frozen = max((finding.frame + finding.size for finding in findings if finding.kind == "freeze"), default=0)
     is_frozen_at_end = last_frozen > len(series.get("stillness", {}).get("frozen", ()))
@@ -223,18 +222,6 @@ def _slice_first_prompt(series: SeriesByMetric, switches: Switches) -> SeriesByM
     return slice_series(series, 0, switches.frames[0] if switches.frames else None)
 
 
-def _find_prompt_drift(
-    series: SeriesByMetric, fps: float, jumps: Sequence[int], switches: Switches
-) -> Iterator[Finding]:
-    """Yield the first drift away from a prompt. Each prompt has its own similarity level, so it is tested alone."""
-    num_frames = len(series.get("clip", {}).get("cosine", ()))
-    for start, stop in pairwise([0, *switches.frames, num_frames]):
-        inside = sorted(jump - start for jump in jumps if start < jump < stop)
-        if drift := find_trend(PROMPT_DRIFT_RULE, slice_series(series, start, stop), fps, inside):
-            yield drift._replace(frame=start + drift.frame)
-            return
-
-
 def _find_jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[Finding]:
     """Yield every jump between adjacent frames, classified as a loop, seam, flash or cut.
 
@@ -254,8 +241,7 @@ def _find_jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[Findin
     is_tonal = _find_tonal_changes(series, len(difference))
     flashes = _find_flashes(difference, around, is_tonal)
     returns = _find_returns(read_series(series, "collapse", "distance"))
-    declared = series.get("seams", {})
-    contrasts = dict(zip(declared.get("seam", ()), declared.get("contrast", ()), strict=True))
+    contrasts = _read_seam_contrasts(series.get("seams", {}))
     visible = sum((contrast or 0.0) >= SEAM_CONTRAST for contrast in contrasts.values())
     min_contrast = SEAM_CONTRAST if 2 * visible >= len(contrasts) else ISOLATED_SEAM_CONTRAST
     for frame, ratio in enumerate(ratios.tolist(), start=1):
@@ -278,6 +264,18 @@ def _find_jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[Findin
         elif ratio >= MIN_JUMP_RATIO and (is_isolated[frame - 1] or _is_detected_cut(frame, cuts, ratios)):
             kind: Kind = "seam" if frame in seams else "flash" if is_tonal[frame - 1] else "cut"
             yield Finding(frame, kind, ratio / MIN_JUMP_RATIO, "stillness", ratio, JUMP_UNIT)
+
+
+def _read_seam_contrasts(seams: Series) -> dict[float | None, float | None]:
+    """Return the contrast of each declared seam by frame, without the CLIP signal.
+
+    Pretrained CLIP does not tell a jump from ordinary motion, and the thresholds were chosen without it.
+    """
+    contrasts = seams.get("contrast", ())
+    if "clip" in seams:
+        signals = np.array([seams[name] for name in NOISE_FLOORS if name != "clip"], np.float64)
+        contrasts = to_json_list(np.exp(np.log(signals).mean(axis=0)))
+    return dict(zip(seams.get("seam", ()), contrasts, strict=True))
 
 
 def _find_tonal_changes(series: SeriesByMetric, num_pairs: int) -> NDArray[np.bool_]:

@@ -70,10 +70,6 @@ class DriftRule:
     within_scene: bool = False
 
 
-PROMPT_DRIFT_RULE = DriftRule("text", "clip", "cosine", 10.0, 100, "CLIP points", worse=-1)
-"""The similarity of each frame to the prompt."""
-
-
 def find_trend(rule: DriftRule, series: SeriesByMetric, fps: float, jumps: Sequence[int]) -> Finding | None:
     """Return where the series of a rule starts to drift, or None if it does not."""
     stored = read_series(series, rule.metric, rule.series)

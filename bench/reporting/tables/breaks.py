@@ -14,6 +14,7 @@ from bench.analysis.temporal.breaks import DRIFTS, JUMP_UNIT, KINDS, Break
 from bench.analysis.temporal.stability import VideoStability
 from bench.analysis.temporal.subject_change import SUBJECT
 from bench.reporting.terminal.text_table import format_text_table
+from metrics.api import Score, mean_or_none
 from metrics.stability import DEGRADATION
 from metrics.stability.severity import CLEAR
 
@@ -44,6 +45,21 @@ def format_breaks(breaks: Sequence[Break]) -> str:
     return format_text_table(rows)
 
 
+def describe_clip_score(score: Score) -> str:
+    """Return the CLIP score at both ends of a video, or "" if it has none. A drop is no evidence of a break.
+
+    Example:
+        >>> describe_clip_score(Score(30.0, {}, {"cosine": [0.32, 0.31, 0.29, 0.28]}))
+        'The CLIP score is 32.0 in the first quarter of the video and 28.0 in the last.'
+    """
+    cosine = score.series.get("cosine", ())
+    quarter = math.ceil(len(cosine) / 4)
+    first, last = mean_or_none(cosine[:quarter]), mean_or_none(cosine[-quarter:])
+    if first is None or last is None:
+        return ""
+    return f"The CLIP score is {100 * first:.1f} in the first quarter of the video and {100 * last:.1f} in the last."
+
+
 def describe_skipped_checks(reasons: Mapping[str, str]) -> list[str]:
     """Return a sentence for every check that was skipped, given the reason by metric name.
 
@@ -51,7 +67,7 @@ def describe_skipped_checks(reasons: Mapping[str, str]) -> list[str]:
         >>> describe_skipped_checks({"scuts": "the video has one frame"})
         ['Not checked: scuts (the video has one frame).']
     """
-    checks = {"clip": f"whether {KINDS['text']}", SUBJECT: f"whether {KINDS['identity']}"}
+    checks = {"clip": "the CLIP score", SUBJECT: f"whether {KINDS['identity']}"}
     return [f"Not checked: {checks.get(name, name)} ({reason})." for name, reason in reasons.items()]
 
 

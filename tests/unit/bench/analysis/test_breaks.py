@@ -195,6 +195,13 @@ def test_a_weak_seam_counts_only_if_it_is_typical_of_the_video(contrasts: list[f
     assert sorted(event.frame for event in breaks_of(series, 10.0, (16, 32, 48))) == frames
 
 
+def test_the_clip_signal_does_not_decide_whether_a_seam_is_listed() -> None:
+    signals = dict.fromkeys(("warp_error", "flow_change", "difference", "luminance", "colour"), (1.4, 2.1, 1.0, None))
+    seams = {"seam": [16.0, 32.0, 48.0, 49.0], **signals, "clip": [20.0, 0.1, 1.0, None]}
+    series = {"stillness": {"difference": [5.0] * 60}, "seams": {**seams, "contrast": [2.18, 1.26, 1.0, None]}}
+    assert kinds(breaks_of(series, 10.0, (16, 32, 48, 49))) == {"seam": 32}
+
+
 @pytest.mark.parametrize("series", [{}, {"stillness": {}}, {"stillness": {"difference": [], "frozen": []}}])
 def test_scores_without_series_have_no_breaks(series: dict[str, dict[str, list[float | None]]]) -> None:
     assert breaks_of(series, 10.0) == []
@@ -241,5 +248,4 @@ def test_the_command_prints_the_breaks_of_a_file(
     assert ["4.0", "s", "40", "cut"] in [line.split()[:4] for line in captured.out.splitlines()]
     assert "Not checked: whether the subject changes" in captured.err
     assert "fetch breaks" in captured.err
-    assert "--prompt" in captured.err
     assert call("breaks", str(tmp_path / "none.mkv")) == 2

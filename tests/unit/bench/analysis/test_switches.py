@@ -104,11 +104,10 @@ def test_a_new_subject_or_similarity_level_after_a_switch_is_no_break():
         "clip": StoredScore(20.0, series={"cosine": steps.tolist()}),
         "subject_consistency": StoredScore(0.5, series={"first": [0.9] * 35 + [0.1] * 60}),
     }
-    assert {found.kind for found in find_breaks(scores, FPS, legacy=False)} == {"text", "identity"}
+    assert {found.kind for found in find_breaks(scores, FPS, legacy=False)} == {"identity"}
     assert find_breaks(scores, FPS, switches=switches, legacy=False) == []
     drifting = {"clip": StoredScore(20.0, series={"cosine": [0.3] * 60 + falling.tolist()})}
-    (found,) = find_breaks(drifting, FPS, switches=Switches((40,)), legacy=False)
-    assert (found.kind, found.frame) == ("text", pytest.approx(60, abs=3))
+    assert find_breaks(drifting, FPS, legacy=False) == []
 
 
 @pytest.mark.parametrize(

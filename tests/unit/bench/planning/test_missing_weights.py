@@ -63,8 +63,8 @@ def test_stillness_has_its_value_without_raft():
 
 def test_seams_without_clip_is_marked_in_its_settings():
     settings = settings_of("metrics.seams.flow=dis", "metrics.seams.size=0")["seams"]
-    fallback = score_with_harness({"seams": settings})["seams"]
-    explicit = score_with_harness({"seams": {**settings, "clip_model": ""}})["seams"]
+    fallback = score_with_harness({"seams": {**settings, "clip_model": "ViT-B-32-quickgelu"}})["seams"]
+    explicit = score_with_harness({"seams": settings})["seams"]
     assert fallback.value == explicit.value > 1
     assert fallback.settings["omitted"] == "CLIP signal"
     assert "omitted" not in explicit.settings
@@ -89,7 +89,8 @@ def test_a_wrong_path_is_an_error_and_not_an_omission(metric):
     ],
 )
 def test_an_incomplete_score_is_recomputed_only_once_the_weights_are_there(tmp_path, metric, file):
-    metrics = {metric: settings_of("metrics.seams.flow=dis", "metrics.seams.size=0")[metric]}
+    with_clip = "metrics.seams.clip_model=ViT-B-32-quickgelu"
+    metrics = {metric: settings_of("metrics.seams.flow=dis", "metrics.seams.size=0", with_clip)[metric]}
     prompt = Prompt("p1", "")
     record = Record("a", "ours", "Ours", prompt, 0, "ok", num_frames=len(FRAMES), scores=score_with_harness(metrics))
     cell = Cell(key="a", method="ours", prompt=prompt, seed=0, start_key="")
