@@ -52,9 +52,11 @@ class Results:
         self.info = sources.info
         self.classes = classes
         self.method_infos = {**method_infos, **self.info.method_infos}
+        records = [fail_if_broken(record) for record in sources.records]
         # With a reference model, videos that have no prompt are paired by name.
-        named = [*map(use_name_as_prompt, sources.records)] if self.info.reference else sources.records
-        self.records, self._seed_notes = with_paired_seeds([*map(fail_if_broken, named)])
+        if self.info.reference:
+            records = [use_name_as_prompt(record) for record in records]
+        self.records, self._seed_notes = with_paired_seeds(records)
 
     @cached_property
     def videos(self) -> pd.DataFrame:
@@ -108,4 +110,6 @@ class Results:
     def shared_frames(self, record: Record) -> int:
         """Return the length of a video's shared first chunk, which ends at the first seam, or 0 if it has none."""
         info = self.method_infos.get(record.method)
-        return record.seams[0] if info is not None and info.continues_start and record.start and record.seams else 0
+        if info is None or not info.continues_start or not record.start or not record.seams:
+            return 0
+        return record.seams[0]

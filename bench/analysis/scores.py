@@ -102,12 +102,10 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
             StoreError: A record has become unreadable.
         """
         selected = self._select_metric(metric)
-        rows = [
-            (*names, series, index, value)
-            for path, *names in selected[["record", "method", "title", "prompt_id", "seed"]].itertuples(index=False)
-            for series, values in _read_stored_series(Path(path), metric)
-            for index, value in enumerate(values)
-        ]
+        rows = []
+        for path, *video in selected[["record", "method", "title", "prompt_id", "seed"]].itertuples(index=False):
+            for series, values in _read_stored_series(Path(path), metric):
+                rows += [(*video, series, index, value) for index, value in enumerate(values)]
         columns = ["method", "title", "prompt_id", "seed", "series", "index", "value"]
         table = pd.DataFrame(rows, columns=columns)
         return table.astype({"value": "float64", "seed": seed_type(table["seed"]), "index": "int64"})
@@ -153,11 +151,15 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         Raises:
             ConfigError: A model is not in this table.
         """
-        methods = dict(zip(self["title"], self["method"], strict=True)) | {name: name for name in self["method"]}
-        chosen = {name: methods.get(name) or methods.get(make_method_name(name)) for name in names}
-        if unknown := [name for name, method in chosen.items() if method is None]:
-            raise ConfigError(f"unknown model {unknown[0]!r}. Available: {', '.join(self['title'].unique())}")
-        selected: Scores = self[self["method"].isin(chosen.values())]
+        methods = dict(zip(self["title"], self["method"], strict=True))
+        methods |= {method: method for method in self["method"]}
+        chosen = []
+        for name in names:
+            method = methods.get(name) or methods.get(make_method_name(name))
+            if method is None:
+                raise ConfigError(f"unknown model {name!r}. Available: {', '.join(self['title'].unique())}")
+            chosen.append(method)
+        selected: Scores = self[self["method"].isin(chosen)]
         return selected
 
     def _select_metric(self, metric: str) -> pd.DataFrame:
@@ -208,22 +210,21 @@ def load_scores(folders: Sequence[str | Path], methods: str = "") -> Scores:
 def build_tidy_scores(sources: Sources) -> Scores:
     """Build the tidy table of the videos in `sources`."""
     reads = {metric.name: metric.inputs for metric in sources.info.metrics}
-    reference = sources.info.reference
-    rows = [
-        (index, *score)
-        for index, r in enumerate(sources.records)
-        for score in _score_rows(fail_if_broken(r), reads, r.method == reference)
-    ]
+    rows = []
+    for index, record in enumerate(sources.records):
+        is_reference = record.method == sources.info.reference
+        rows += [(index, *score) for score in _score_rows(fail_if_broken(record), reads, is_reference)]
     parts = ["metric", "value", "status", "reason", "settings_hash"]
     scores = pd.DataFrame(rows, columns=["at", *parts]).astype({**dict.fromkeys(parts, "str"), "value": "float64"})
     videos = build_videos_table(sources)
     video_columns = videos.drop(columns=["key", "status", "reason"]).iloc[scores["at"]].reset_index(drop=True)
     extra = [name for name in videos if name.startswith(EXTRA_PREFIX)]
     table = Scores(pd.concat([video_columns, scores], axis=1)[[*COLUMNS, *extra]])
-    steps = {method: step for method in table["method"].unique() if (step := parse_step_name(method)) is not None}
-    if steps:
+    steps = {method: parse_step_name(method) for method in table["method"].unique()}
+    if any(step is not None for step in steps.values()):
         table["step"] = table["method"].map(steps).astype("Int64")
-    table._stores = tuple({store.location: store for store, _ in sources.places.values()}.values())
+    stores = {store.location: store for store, _ in sources.places.values()}
+    table._stores = tuple(stores.values())
     return table
 
 

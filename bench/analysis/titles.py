@@ -21,6 +21,9 @@ def display_title(column: MetricInfo) -> str:
     """
     title, comma, reading = column.title.partition(", ")
     card = CARDS.get(column_metric(column.name))
-    if card is None or title not in (card.stored_title, *(f"{card.stored_title} ({v})" for v in LABELS.values())):
+    if card is None:
+        return column.title
+    titles_with_variant = [f"{card.stored_title} ({label})" for label in LABELS.values()]
+    if title != card.stored_title and title not in titles_with_variant:
         return column.title
     return (card.column_title or card.stored_title) + comma + reading

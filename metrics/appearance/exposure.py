@@ -122,3 +122,16 @@ def start_to_end_changes(columns: Columns) -> dict[str, NDArray[np.float64]]:
     width = edge_length(columns["luma"].shape[1])
     change = {name: row_means(v[:, -width:]) - row_means(v[:, :width]) for name, v in columns.items()}
     return change | {"clipped": change["clipped_high"] + change["clipped_low"]}
+
+
+def restore_mean_rgb(
+    luma: NDArray[np.float64], warmth: NDArray[np.float64], tint: NDArray[np.float64]
+) -> NDArray[np.float64]:
+    """Return the mean color of each frame, [frames, 3] in 0..1, from the series `luma`, `mean_warmth` and `mean_tint`.
+
+    This inverts `LUMA_WEIGHTS`, `WARMTH_WEIGHTS` and `TINT_WEIGHTS`.
+    """
+    hue = np.stack([warmth / 2, tint, -warmth / 2], axis=1)  # the color up to a shade of gray
+    gray = luma - hue @ LUMA_WEIGHTS
+    color: NDArray[np.float64] = hue + gray[:, None]
+    return color

@@ -31,12 +31,11 @@ CUT_TOLERANCE_FRAMES = 2
 
 def build_breaks_table(records: Sequence[Record], shared: Callable[[Record], int]) -> pd.DataFrame:
     """Return the breaks of all finished videos. `shared` gives the length of a video's shared first chunk."""
-    rows = [
-        (video, record.method, *astuple(event))
-        for video, record in enumerate(records)
-        if record.status == "ok"
-        for event in _breaks_after_first_chunk(record, shared(record))
-    ]
+    rows = []
+    for video, record in enumerate(records):
+        if record.status == "ok":
+            for event in _breaks_after_first_chunk(record, shared(record)):
+                rows.append((video, record.method, *astuple(event)))
     return pd.DataFrame(rows, columns=["video", "method", *FIELDS, "label"]).astype({"video": int, "seconds": float})
 
 
@@ -55,11 +54,12 @@ def _breaks_after_first_chunk(record: Record, shared: int) -> list[Break]:
         # The report also counts videos as stagnating that are static from the start, or that end in a freeze.
         found += to_breaks([*find_stagnation(record.scores.get(STAGNATION), from_start=True)], fps)
         found.sort(key=lambda event: (-event.certainty, event.frame))
-    breaks = [
-        event if event.frame >= shared else replace(event, frame=shared, seconds=shared / fps if fps else None)
-        for event in found
-        if event.frame >= shared or event.kind in DRIFTS or event.kind == "stagnation"
-    ]
+    breaks = []
+    for event in found:
+        if event.frame >= shared:
+            breaks.append(event)
+        elif event.kind in DRIFTS or event.kind == "stagnation":
+            breaks.append(replace(event, frame=shared, seconds=shared / fps if fps else None))
     return [*breaks, *_find_repetition(record, breaks)]
 
 
@@ -68,7 +68,8 @@ def _find_repetition(record: Record, breaks: Sequence[Break]) -> Iterator[Break]
     score = record.scores.get(STILLNESS)
     if score is None or score.parts.get("flag") != "loop" or any(event.kind == "loop" for event in breaks):
         return
-    period, fraction = (float(score.parts.get(name) or 0) for name in ("period", "repeated_share"))
+    period = float(score.parts.get("period") or 0)
+    fraction = float(score.parts.get("repeated_share") or 0)
     fps = stated_rate(record)
     certainty = max(0.5, min(1.0, fraction))
     seconds = period / fps if fps else None
@@ -93,31 +94,41 @@ def summarize_break_kinds(breaks: pd.DataFrame) -> pd.DataFrame:
 
 def merge_cuts(record: Record) -> list[tuple[int, str]]:
     """Return each cut of a video as (first frame after the cut, detector): "scuts", "tcuts" or "both"."""
-    first, second = (_read_cuts(record, name) for name in CUT_DETECTORS)
+    first_detector, second_detector = CUT_DETECTORS
+    unmatched = _read_cuts(record, second_detector)
     cuts = []
-    for cut in first:
-        near = [other for other in second if abs(other - cut) <= CUT_TOLERANCE_FRAMES]
-        if near:
-            second.remove(min(near, key=lambda other: abs(other - cut)))
-        cuts.append((cut, "both" if near else CUT_DETECTORS[0]))
-    return sorted([*cuts, *((cut, CUT_DETECTORS[1]) for cut in second)])
+    for cut in _read_cuts(record, first_detector):
+        nearest = min(unmatched, key=lambda other: abs(other - cut), default=None)
+        if nearest is not None and abs(nearest - cut) <= CUT_TOLERANCE_FRAMES:
+            unmatched.remove(nearest)
+            cuts.append((cut, "both"))
+        else:
+            cuts.append((cut, first_detector))
+    cuts += [(cut, second_detector) for cut in unmatched]
+    return sorted(cuts)
 
 
 def _read_cuts(record: Record, detector: str) -> list[int]:
-    score = record.scores.get(detector)
-    cuts = () if score is None or score.value is None else score.series["cuts"]
-    return [int(cut) for cut in cuts if cut is not None]
+    if not _has_value(record, detector):
+        return []
+    return [int(cut) for cut in record.scores[detector].series["cuts"] if cut is not None]
+
+
+def _has_value(record: Record, metric: str) -> bool:
+    return metric in record.scores and record.scores[metric].value is not None
 
 
 def describe_detector_agreement(records: Sequence[Record]) -> tuple[str, ...]:
     """Return a note on how well the two cut detectors agree. Empty if no video was scored by both."""
-    scored_by_both = [
-        r for r in records if all(name in r.scores and r.scores[name].value is not None for name in CUT_DETECTORS)
-    ]
-    if not scored_by_both:
+    num_videos = 0
+    counts: Counter[str] = Counter()
+    for record in records:
+        if all(_has_value(record, detector) for detector in CUT_DETECTORS):
+            num_videos += 1
+            counts.update(detector for _, detector in merge_cuts(record))
+    if not num_videos:
         return ()
-    counts = Counter(detector for record in scored_by_both for _, detector in merge_cuts(record))
     return (
-        f"Of the cuts in {len(scored_by_both)} videos that SCuts and TCuts both scored, both see {counts['both']}, "
+        f"Of the cuts in {num_videos} videos that SCuts and TCuts both scored, both see {counts['both']}, "
         f"SCuts alone {counts['scuts']}, TCuts alone {counts['tcuts']}: `cuts.csv` names them.",
     )

@@ -90,10 +90,15 @@ def paired_values(scores: pd.DataFrame, column: str, methods: Sequence[str]) -> 
     """Return a column's values aligned by prompt and seed, with shape [methods, videos] and NaN where missing."""
     selected = scores[(scores["metric"] == column_metric(column)) & (scores["reading"] == column_reading(column))]
     rows = pd.Index(methods).get_indexer(selected["method"])
-    table = np.full((len(methods), scores["place"].max() + 1 if len(scores) else 0), np.nan)
+    table = np.full((len(methods), _count_places(scores)), np.nan)
     is_requested = rows >= 0
     table[rows[is_requested], selected["place"].to_numpy()[is_requested]] = selected["value"].to_numpy()[is_requested]
     return table
+
+
+def _count_places(scores: pd.DataFrame) -> int:
+    """Return the number of distinct pairs of a prompt and a seed."""
+    return int(scores["place"].max()) + 1 if len(scores) else 0
 
 
 def paired_durations(scores: pd.DataFrame, methods: Sequence[str], durations: Array) -> Array:
@@ -121,7 +126,7 @@ def censor_stable_times(stable_times: Array, durations: Array) -> Array:
 
 def prompt_codes(scores: pd.DataFrame) -> list[int]:
     """Return the prompt index of each column of `paired_values`."""
-    prompts = np.zeros(scores["place"].max() + 1 if len(scores) else 0, dtype=int)
+    prompts = np.zeros(_count_places(scores), dtype=int)
     prompts[scores["place"]] = scores["prompt"]
     numbers: list[int] = prompts.tolist()
     return numbers
@@ -141,4 +146,5 @@ def holm_family_size(comparisons: pd.DataFrame) -> tuple[int, str]:
     tested = comparisons[comparisons["prompts"] > 0]
     if len(tested[["first", "second"]].drop_duplicates()) == 1:
         return len(tested), "metrics"
-    return int(tested.groupby("metric").size().max()) if len(tested) else 0, "pairs of a metric"
+    pairs_per_metric = tested.groupby("metric").size()
+    return int(max(pairs_per_metric, default=0)), "pairs of a metric"

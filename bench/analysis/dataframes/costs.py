@@ -97,8 +97,8 @@ def timed_records_by_hardware(records: Sequence[Record]) -> dict[str, list[Recor
     for record in sorted(records, key=lambda record: bool(record.cost.get("cold"))):
         if record.status == "ok" and record.chunks:
             by_hardware.setdefault(hardware_name(record), {}).setdefault(record.method, record)
-    order = list(dict.fromkeys(record.method for record in records))
-    return {
-        hardware: sorted(by_method.values(), key=lambda r: order.index(r.method))
-        for hardware, by_method in sorted(by_hardware.items())
-    }
+    methods = dict.fromkeys(record.method for record in records)
+    ordered = {}
+    for hardware, by_method in sorted(by_hardware.items()):
+        ordered[hardware] = [by_method[method] for method in methods if method in by_method]
+    return ordered

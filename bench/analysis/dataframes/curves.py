@@ -45,8 +45,11 @@ def plot_model_curves(rows: pd.DataFrame, stores: Sequence[Store], ax: Axes | No
 
 def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]:
     name = rows["metric"].iloc[0]
-    plugins = [file for store in stores for file in store.info().plugins if is_trusted_plugin(file)]
-    if (plugin := find_plugins([*dict.fromkeys(plugins)]).metrics.get(name)) is None:
+    files: list[str] = []
+    for store in stores:
+        files.extend(filter(is_trusted_plugin, store.info().plugins))
+    plugin = find_plugins(list(dict.fromkeys(files))).metrics.get(name)
+    if plugin is None:
         raise ConfigError(f"the metric {name!r} is not installed. `series({name!r})` returns its stored series.")
     return plugin.cls
 

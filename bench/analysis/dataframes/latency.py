@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import accumulate, pairwise
+from itertools import accumulate
 from statistics import fmean
 
 from bench.store.records import ChunkTime
@@ -60,12 +60,17 @@ def simulate_playback(chunks: Sequence[ChunkTime], fps: float) -> Playback:
     start = first.seconds
     stalls = 0
     for earliest_start in earliest_starts:
-        if (
-            earliest_start > start + STALL_TOLERANCE_SECONDS
-        ):  # playback waits for this chunk, and all that follows is shown later
+        if earliest_start > start + STALL_TOLERANCE_SECONDS:
+            # Playback waits for this chunk, and all that follows is shown later.
             start = earliest_start
-            stalls = stalls + 1
-    return Playback(steady, steady / fps if steady else None, stalls, start - first.seconds, max(earliest_starts))
+            stalls += 1
+    return Playback(
+        steady_fps=steady,
+        real_time_factor=steady / fps if steady else None,
+        stalls=stalls,
+        stall_seconds=start - first.seconds,
+        start_delay=max(earliest_starts),
+    )
 
 
 def prompt_latency(chunks: Sequence[ChunkTime], changes: Sequence[int], given: int) -> float | None:
@@ -84,17 +89,23 @@ def prompt_latency(chunks: Sequence[ChunkTime], changes: Sequence[int], given: i
         >>> prompt_latency(chunks, [24], given=16), prompt_latency(chunks, [30], given=16)
         (1.5, 2.0)
     """
-    edges = pairwise(accumulate((chunk.frames for chunk in chunks), initial=given))
-    spans = [(start, stop, chunk.seconds) for (start, stop), chunk in zip(edges, chunks, strict=True)]
     waits = []
     for change in changes:
-        issued_at = max((seconds for _, stop, seconds in spans if stop <= change), default=0.0)
-        ready_times = [seconds for start, _, seconds in spans if start >= change]
-        if ready_times and change > given:
-            waits.append(ready_times[0] - issued_at)
+        if change <= given:
+            continue
+        issued_at = 0.0
+        chunk_start = given
+        for chunk in chunks:
+            if chunk_start >= change:
+                waits.append(chunk.seconds - issued_at)
+                break
+            chunk_start += chunk.frames
+            if chunk_start <= change:  # The chunk ends before the change.
+                issued_at = max(issued_at, chunk.seconds)
     return fmean(waits) if waits else None
 
 
 def _chunk_start_times(chunks: Sequence[ChunkTime], fps: float) -> list[float]:
     """Return the playback position at which each chunk starts, in seconds."""
-    return [frames / fps for frames in accumulate((chunk.frames for chunk in chunks[:-1]), initial=0)]
+    start_frames = accumulate((chunk.frames for chunk in chunks[:-1]), initial=0)
+    return [frame / fps for frame in start_frames]

@@ -14,7 +14,6 @@ Columns:
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -30,6 +29,7 @@ from bench.analysis.temporal.windows import (
     VBENCH,
     VIDEO,
     Layout,
+    Reading,
     Window,
     WindowReader,
     can_read_series,
@@ -60,6 +60,16 @@ class _Block(NamedTuple):
     values: Array
 
 
+class _Batch(NamedTuple):
+    """What the videos have in common whose series one `WindowReader` reads together."""
+
+    settings: str
+    layout: Layout
+    fps: float
+    series_lengths: tuple[int, ...]
+    is_complete: bool
+
+
 def build_scores_table(
     records: Sequence[Record],
     metrics: Sequence[MetricInfo],
@@ -74,30 +84,38 @@ def build_scores_table(
         classes: Metric classes by name, needed to compute scores over time. Empty for whole-video scores only.
         shared: A function that returns the length of a video's shared first chunk.
     """
-    records = [*map(fail_if_broken, records)]
+    records = [fail_if_broken(record) for record in records]
     names = [metric.name for metric in metrics]
     notes = []
     blocks = [_whole_video_block(records, name, VIDEO, _stored_value) for name in names]
     blocks += [_whole_video_block(records, name, VBENCH, _vbench_scaled_value) for name in names if name in RANGES]
     blocks += _seam_blocks(records)
-    for name in (metric.name for metric in metrics if metric.better != "neither" and metric.name in classes):
+    for metric in metrics:
+        cls = classes.get(metric.name)
+        if cls is None or metric.better == "neither":
+            continue
+        notes += _describe_unreadable_series(records, cls.info)
         try:
-            notes += _describe_unreadable_series(records, classes[name].info)
-            with wrap_errors(PluginError, f"metric {name} on its own series"):
-                blocks += list(_window_blocks(records, name, classes[name], shared))
+            with wrap_errors(PluginError, f"metric {metric.name} on its own series"):
+                blocks += list(_window_blocks(records, metric.name, cls, shared))
         except PluginError as error:
-            notes.append(f"No scores over time for {without_backticks(classes[name].info.title)}: {error}.")
-    return penalize_broken(_blocks_to_dataframe(blocks, records, [*names, SEAMS]), records, metrics), tuple(notes)
+            notes.append(f"No scores over time for {without_backticks(cls.info.title)}: {error}.")
+    scores = _blocks_to_dataframe(blocks, records, [*names, SEAMS])
+    return penalize_broken(scores, records, metrics), tuple(notes)
 
 
 def _whole_video_block(
     records: Sequence[Record], metric: str, reading: str, read: Callable[[str, StoredScore], float | None]
 ) -> _Block:
     """Return the stored score of every finished video, with NaN if it is undefined or not scored yet."""
-    videos = [number for number, record in enumerate(records) if record.status == "ok"]
-    scores = [records[number].scores.get(metric) for number in videos]
-    values = np.array([[None if score is None else read(metric, score) for score in scores]], dtype=np.float64)
-    return _Block(metric, reading, videos, [Window(0, 0, 0)], values)
+    videos = []
+    values = []
+    for number, record in enumerate(records):
+        if record.status == "ok":
+            score = record.scores.get(metric)
+            videos.append(number)
+            values.append(None if score is None else read(metric, score))
+    return _Block(metric, reading, videos, [Window(0, 0, 0)], np.array([values], dtype=np.float64))
 
 
 def _stored_value(metric: str, score: StoredScore) -> float | None:
@@ -108,7 +126,10 @@ def _vbench_scaled_value(metric: str, score: StoredScore) -> float | None:
     """Normalize a score to 0..1 with VBench's constants. The dynamic degree becomes VBench's binary decision."""
     if score.value is None:
         return None
-    return final_scale(metric, float(bool(score.parts.get("dynamic"))) if metric == "dynamic_degree" else score.value)
+    if metric == "dynamic_degree":
+        is_dynamic = bool(score.parts.get("dynamic"))
+        return final_scale(metric, float(is_dynamic))
+    return final_scale(metric, score.value)
 
 
 def _seam_blocks(records: Sequence[Record]) -> Iterator[_Block]:
@@ -117,7 +138,8 @@ def _seam_blocks(records: Sequence[Record]) -> Iterator[_Block]:
     for number, record in enumerate(records):
         score = record.scores.get(SEAMS)
         if record.status == "ok" and score is not None and score.value is not None and score.series:
-            groups.setdefault(tuple(int(seam or 0) for seam in score.series["seam"]), []).append(number)
+            seams = tuple(int(seam or 0) for seam in score.series["seam"])
+            groups.setdefault(seams, []).append(number)
     for seams, videos in groups.items():
         contrasts = np.array([records[number].scores[SEAMS].series["contrast"] for number in videos], dtype=np.float64)
         windows = [Window(seam, seam, seam + 1) for seam in seams]
@@ -128,40 +150,58 @@ def _window_blocks(
     records: Sequence[Record], metric: str, cls: type[Any], shared: Callable[[Record], int]
 ) -> Iterator[_Block]:
     """Yield the scores on all windows, for the videos whose series are compatible with the current metric version."""
-    groups: dict[tuple[str, Layout, float, tuple[int, ...], bool], list[int]] = {}
+    videos_by_batch: dict[_Batch, list[int]] = {}
     for number, record in enumerate(records):
         score = record.scores.get(metric)
-        if record.status == "ok" and score is not None and score.series and can_read_series(cls.info, score):
-            lengths = tuple(map(len, score.series.values()))
-            layout = video_layout(record, shared(record))
-            key = (repr(score.settings), layout, record.fps, lengths, is_complete(score.series))
-            groups.setdefault(key, []).append(number)
+        if record.status != "ok" or score is None or not score.series or not can_read_series(cls.info, score):
+            continue
+        batch = _Batch(
+            settings=repr(score.settings),
+            layout=video_layout(record, shared(record)),
+            fps=record.fps,
+            series_lengths=tuple(map(len, score.series.values())),
+            is_complete=is_complete(score.series),
+        )
+        videos_by_batch.setdefault(batch, []).append(number)
+
     frames = [record.num_frames for record in records if record.status == "ok"]
     prefixes = prefix_lengths(min(frames, default=0), max(frames, default=0))
-    for (_, layout, fps, _, complete), videos in groups.items():
+    for batch, videos in videos_by_batch.items():
         scores = [records[number].scores[metric] for number in videos]
-        reader = partial(WindowReader, restore_metric(scores[0], cls), [s.series for s in scores], together=complete)
-        readings = [*read_windows(reader(), len(videos), layout, prefixes)]
-        if cls.info.unit == DECIBELS:  # identical frames have infinite PSNR, so differences skip them
-            levels = read_windows(reader(below=IDENTICAL_PSNR), len(videos), layout, prefixes)
-            readings = [
-                reading_of_finite if reading_of_all[0] in DIFFERENCES else reading_of_all
-                for reading_of_all, reading_of_finite in zip(readings, levels, strict=True)
-            ]
-        if cls.info.needs_reference:
-            readings += first_seconds(reader(), layout.num_frames, fps)
-        for reading, windows, values in readings:
+        for reading, windows, values in _read_batch(batch, scores, cls, prefixes):
             yield _Block(metric, reading, videos, windows, values)
+
+
+def _read_batch(batch: _Batch, scores: Sequence[StoredScore], cls: type[Any], prefixes: Sequence[int]) -> list[Reading]:
+    """Return every reading of one metric's scores on a batch of videos."""
+    metric = restore_metric(scores[0], cls)
+    series = [score.series for score in scores]
+    reader = WindowReader(metric, series, together=batch.is_complete)
+    readings = list(read_windows(reader, len(scores), batch.layout, prefixes))
+    if cls.info.unit == DECIBELS:  # Identical frames have infinite PSNR, so differences skip them.
+        finite_reader = WindowReader(metric, series, together=batch.is_complete, below=IDENTICAL_PSNR)
+        finite_readings = read_windows(finite_reader, len(scores), batch.layout, prefixes)
+        for index, (name, windows, values) in enumerate(finite_readings):
+            if name in DIFFERENCES:
+                readings[index] = (name, windows, values)
+    if cls.info.needs_reference:
+        readings += first_seconds(reader, batch.layout.num_frames, batch.fps)
+    return readings
 
 
 def _describe_unreadable_series(records: Sequence[Record], info: MetricInfo) -> list[str]:
     """Return a note that names the models whose series come from an incompatible version, if there are any."""
-    scores = [(record.title, record.scores[info.name]) for record in records if info.name in record.scores]
-    unread = [(title, score.version) for title, score in scores if score.series and not can_read_series(info, score)]
-    if not unread:
+    titles = []
+    unreadable_versions = set()
+    for record in records:
+        score = record.scores.get(info.name)
+        if score is not None and score.series and not can_read_series(info, score):
+            titles.append(without_backticks(record.title))
+            unreadable_versions.add(score.version)
+    if not titles:
         return []
-    models = ", ".join(dict.fromkeys(without_backticks(title) for title, _ in unread))
-    versions = " and ".join(sorted({version for _, version in unread}))
+    models = ", ".join(dict.fromkeys(titles))
+    versions = " and ".join(sorted(unreadable_versions))
     return [
         f"No scores over time for {without_backticks(info.title)} of {models}: version {versions} computed them, and "
         f"version {info.version} cannot read their series. Rerun the original command to score them again."
@@ -175,37 +215,44 @@ def _blocks_to_dataframe(blocks: Sequence[_Block], records: Sequence[Record], me
     """
     metrics = list(dict.fromkeys(metrics))
     methods = list(dict.fromkeys(record.method for record in records))
-    sizes = [block.values.size for block in blocks]
+    num_rows = sum(block.values.size for block in blocks)
+    videos = np.empty(num_rows, np.int32)
+    metric_codes = np.empty(num_rows, np.int16)
+    reading_codes = np.empty(num_rows, np.int8)
+    windows = np.empty((num_rows, len(Window._fields)), np.int32)
+    values = np.empty(num_rows, np.float64)
+    first_row = 0
+    for block in blocks:
+        if not block.values.size:
+            continue
+        rows = slice(first_row, first_row + block.values.size)
+        videos[rows] = np.tile(block.videos, len(block.windows))
+        metric_codes[rows] = metrics.index(block.metric)
+        reading_codes[rows] = READINGS.index(block.reading)
+        windows[rows] = np.repeat(block.windows, len(block.videos), axis=0)
+        values[rows] = block.values.ravel()
+        first_row = rows.stop
 
-    def repeat_per_block(values: Sequence[int], dtype: type[np.integer[Any]]) -> NDArray[Any]:
-        return np.repeat(np.array(values, dtype=dtype), sizes)
-
-    def concatenate(parts: Iterator[Any], dtype: type[np.generic]) -> NDArray[Any]:
-        return np.concatenate([np.empty(0, dtype=dtype), *(np.asarray(part, dtype=dtype) for part in parts)])
-
-    def window_column(field: int) -> NDArray[Any]:
-        return concatenate((np.repeat([w[field] for w in b.windows], len(b.videos)) for b in blocks), np.int32)
-
-    videos = concatenate((np.tile(b.videos, len(b.windows)) for b in blocks), np.int32)
-    pairing_keys = [(record.prompt_key, record.seed) for record in records]
-    key_codes = {key: number for number, key in enumerate(sorted(set(pairing_keys)))}
-    prompts = {prompt: number for number, prompt in enumerate(dict.fromkeys(prompt for prompt, _ in key_codes))}
     method_codes = np.array([methods.index(record.method) for record in records], dtype=np.int16)
+    prompt_codes = _number_in_order([record.prompt_key for record in records])
+    place_codes = _number_in_order([(record.prompt_key, record.seed) for record in records])
     return pd.DataFrame(
         {
             "video": videos,
-            "prompt": np.array([prompts[prompt] for prompt, _ in pairing_keys], dtype=np.int32)[videos],
-            "place": np.array([key_codes[key] for key in pairing_keys], dtype=np.int32)[videos],
+            "prompt": prompt_codes[videos],
+            "place": place_codes[videos],
             "method": pd.Categorical.from_codes(method_codes[videos], methods),
-            "metric": pd.Categorical.from_codes(
-                repeat_per_block([metrics.index(b.metric) for b in blocks], np.int16), metrics
-            ),
-            "reading": pd.Categorical.from_codes(
-                repeat_per_block([READINGS.index(b.reading) for b in blocks], np.int8), READINGS
-            ),
-            "window": window_column(0),
-            "start": window_column(1),
-            "stop": window_column(2),
-            "value": concatenate((b.values.ravel() for b in blocks), np.float64),
+            "metric": pd.Categorical.from_codes(metric_codes, metrics),
+            "reading": pd.Categorical.from_codes(reading_codes, READINGS),
+            "window": windows[:, 0],
+            "start": windows[:, 1],
+            "stop": windows[:, 2],
+            "value": values,
         }
     )
+
+
+def _number_in_order(keys: Sequence[Any]) -> NDArray[np.int32]:
+    """Number the distinct keys in ascending order, and return the number of each key."""
+    numbers = {key: number for number, key in enumerate(sorted(set(keys)))}
+    return np.array([numbers[key] for key in keys], dtype=np.int32)

@@ -17,6 +17,7 @@ Columns:
 from __future__ import annotations
 
 from collections.abc import Iterable
+from itertools import chain
 from typing import Any, Literal
 
 import pandas as pd
@@ -47,12 +48,24 @@ TYPES = {
 
 def build_videos_table(sources: Sources) -> pd.DataFrame:
     """Return the `videos` DataFrame, in the order of the records."""
-    present = {name for record in sources.records for name in record.extra}
-    order = column_order([sources.info.columns, *(tuple(record.extra) for record in sources.records)])
-    extra = [EXTRA_PREFIX + name for name in order if name in present]
-    rows = [_video_row(record, *sources.places[record.key]) for record in sources.records]
-    types = {**TYPES, "seed": seed_type(row["seed"] for row in rows), **dict.fromkeys(extra, "str")}
-    return pd.DataFrame({name: pd.Series([row.get(name) for row in rows], dtype=types[name]) for name in types})
+    rows = []
+    for record in sources.records:
+        store, stored = sources.places[record.key]
+        rows.append(_video_row(record, store, stored))
+    types = {**TYPES, "seed": seed_type(record.seed for record in sources.records)}
+    types |= dict.fromkeys(_list_extra_columns(sources), "str")
+    columns = {}
+    for name, dtype in types.items():
+        columns[name] = pd.Series([row.get(name) for row in rows], dtype=dtype)
+    return pd.DataFrame(columns)
+
+
+def _list_extra_columns(sources: Sources) -> list[str]:
+    """Return the columns copied from manifests that some video has, in the order of the manifests."""
+    names_per_video = [tuple(record.extra) for record in sources.records]
+    present = set(chain.from_iterable(names_per_video))
+    order = column_order([sources.info.columns, *names_per_video])
+    return [EXTRA_PREFIX + name for name in order if name in present]
 
 
 def seed_type(seeds: Iterable[int]) -> Literal["int64", "uint64"]:
@@ -63,9 +76,10 @@ def seed_type(seeds: Iterable[int]) -> Literal["int64", "uint64"]:
 def _video_row(record: Record, store: Store, stored: Record) -> dict[str, Any]:
     """Return the row of one video. `stored` is its record as found in `store`, before any renaming."""
     costs = video_costs(record)
-    path = store.video_path(stored) if record.status == "ok" else None
-    is_remote = "://" in store.location and not record.source
-    file = "" if path is None else escape_text(str(path)) if record.source else path.relative_to(store.path).as_posix()
+    hardware = video = file = ""
+    if record.status == "ok":
+        hardware = hardware_name(record)
+        video, file = _locate_video(store, stored)
     return {
         "key": record.key,
         "method": record.method,
@@ -80,12 +94,24 @@ def _video_row(record: Record, store: Store, stored: Record) -> dict[str, Any]:
         **{name: costs.get(name) for name in COSTS},
         "cold": bool(record.cost.get("cold")),
         "with_loading": includes_loading(record),
-        "hardware": hardware_name(record) if path is not None else "",
+        "hardware": hardware,
         "release": record.release,
-        "video": f"{store.location.rstrip('/')}/{file}" if is_remote and file else escape_text(str(path or "")),
+        "video": video,
         "file": file,
         "record": str(store.record_path(stored).absolute()),
         "score_prompt": record.prompt.score_prompt,
         "broken": record.broken or "",
         **{EXTRA_PREFIX + name: text for name, text in record.extra.items()},
     }
+
+
+def _locate_video(store: Store, stored: Record) -> tuple[str, str]:
+    """Return the columns `video` and `file` of a finished video."""
+    path = store.video_path(stored)
+    full_path = escape_text(str(path))
+    if stored.source:
+        return full_path, full_path
+    relative_path = path.relative_to(store.path).as_posix()
+    if "://" in store.location:
+        return f"{store.location.rstrip('/')}/{relative_path}", relative_path
+    return full_path, relative_path

@@ -43,12 +43,15 @@ def summarize_judgements(report: Report) -> HumanEvaluation | None:
     human_scores = {method: strength.value for method, strength in strengths.items()}
     agreements = {}
     for column in report.columns:
-        if column.better != "neither":
-            sign = 1.0 if column.better == "higher" else -1.0
-            compared = [row for row in report.rows if row.is_compared_on(column.name)]
-            means = {row.method: row.scores[column.name].mean for row in compared}
-            metric_scores = {method: sign * mean for method, mean in means.items() if mean is not None}
-            agreements[column.name] = pairwise_accuracy(human_scores, metric_scores)
+        if column.better == "neither":
+            continue
+        sign = 1.0 if column.better == "higher" else -1.0
+        metric_scores = {}
+        for row in report.rows:
+            mean = row.scores[column.name].mean
+            if mean is not None and row.is_compared_on(column.name):
+                metric_scores[row.method] = sign * mean
+        agreements[column.name] = pairwise_accuracy(human_scores, metric_scores)
     return HumanEvaluation(strengths, agreements, len(judgements), others)
 
 
@@ -57,9 +60,8 @@ def format_human_evaluation(evaluation: HumanEvaluation, titles: Mapping[str, st
     lines = []
     for method, strength in evaluation.strengths.items():
         interval = "" if strength.low is None else f" [{strength.low:.2f}, {strength.high:.2f}]"
-        lines.append(
-            f"{titles[method]}: {round(strength.value, 2) + 0.0:+.2f}{interval}, {strength.judgements} judgements"
-        )
+        value = round(strength.value, 2) + 0.0  # Adding 0.0 turns -0.0 into 0.0.
+        lines.append(f"{titles[method]}: {value:+.2f}{interval}, {strength.judgements} judgements")
     for metric, accuracy in evaluation.agreements.items():
         if accuracy is not None:
             lines.append(f"{titles[metric]} orders {100 * accuracy:.0f} % of the pairs as the judges do")

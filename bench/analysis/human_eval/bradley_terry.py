@@ -83,8 +83,7 @@ def estimate_strengths(by_prompt: Mapping[str, Wins], *, seed: int = 0) -> dict[
         by_prompt: The wins for each prompt. Whole prompts are resampled, because their judgements are correlated.
         seed: The random seed of the bootstrap.
     """
-    models = sorted({model for wins in by_prompt.values() for pair in wins for model in pair})
-    won = np.array([[[wins.get((a, b), 0.0) for b in models] for a in models] for wins in by_prompt.values()])
+    models, won = _tabulate_wins(by_prompt)
     resamples = np.random.default_rng(seed).integers(0, len(won), size=(STRENGTH_RESAMPLES, len(won)))
     replicates = fit_strengths(np.array([won[resample].sum(axis=0) for resample in resamples]))
     lows, highs = np.quantile(replicates, [(1 - LEVEL) / 2, (1 + LEVEL) / 2], axis=0).tolist()
@@ -92,9 +91,25 @@ def estimate_strengths(by_prompt: Mapping[str, Wins], *, seed: int = 0) -> dict[
     games = won.sum(axis=(0, 1)) + won.sum(axis=(0, 2))
     strengths = {}
     for model, value, low, high, count in zip(models, values, lows, highs, games, strict=True):
-        has_interval = len(won) >= MIN_CLUSTERS and high - low > MIN_INTERVAL_WIDTH
-        strengths[model] = Strength(value, low if has_interval else None, high if has_interval else None, round(count))
+        if len(won) >= MIN_CLUSTERS and high - low > MIN_INTERVAL_WIDTH:
+            strengths[model] = Strength(value, low, high, round(count))
+        else:
+            strengths[model] = Strength(value, None, None, round(count))
     return dict(sorted(strengths.items(), key=lambda item: -item[1].value))
+
+
+def _tabulate_wins(by_prompt: Mapping[str, Wins]) -> tuple[list[str], Array]:
+    """Return the models in alphabetical order, and their wins as an array [prompts, winners, losers]."""
+    names: set[str] = set()
+    for wins in by_prompt.values():
+        for pair in wins:
+            names.update(pair)
+    models = sorted(names)
+    won = np.zeros((len(by_prompt), len(models), len(models)))
+    for prompt, wins in enumerate(by_prompt.values()):
+        for (winner, loser), count in wins.items():
+            won[prompt, models.index(winner), models.index(loser)] = count
+    return models, won
 
 
 def pairwise_accuracy(first: Mapping[str, float], second: Mapping[str, float]) -> float | None:

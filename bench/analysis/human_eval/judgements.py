@@ -119,7 +119,9 @@ def remove_judgements(path: Path, run: Path) -> int:
     for saved in list(list_visible(run / FOLDER, "*.json")):
         export = _read_export(saved)
         answers = export["answers"]
-        remaining = [] if saved == copy else [answer for answer in answers if str(answer.get("id")) not in unwanted]
+        remaining = []
+        if saved != copy:
+            remaining = [answer for answer in answers if str(answer.get("id")) not in unwanted]
         removed += len(answers) - len(remaining)
         if not remaining:
             saved.unlink()
@@ -151,8 +153,10 @@ def load_saved_judgements(runs: Iterable[Path], records: Sequence[Record]) -> tu
         export = _read_export(path)
         taken_back.update(str(export.get(TAKEN_BACK, "")).split())
         for number, answer in enumerate(export["answers"], start=1):
-            answers.setdefault(str(answer.get("id") or f"{path.name} {number}"), (path, number, answer))
-    return _parse_answers((answer for answer_id, answer in answers.items() if answer_id not in taken_back), records)
+            answer_id = str(answer.get("id") or f"{path.name} {number}")
+            answers.setdefault(answer_id, (path, number, answer))
+    valid = [answer for answer_id, answer in answers.items() if answer_id not in taken_back]
+    return _parse_answers(valid, records)
 
 
 def fit_judgements(judgements: Sequence[Judgement]) -> dict[str, Strength]:
@@ -162,8 +166,9 @@ def fit_judgements(judgements: Sequence[Judgement]) -> dict[str, Strength]:
         a = judgement.first.method
         b = judgement.second.method
         wins = by_prompt.setdefault(judgement.first.prompt_key, {})
-        for pair, won in zip(((a, b), (b, a)), _WINS[judgement.answer], strict=True):
-            wins[pair] = wins.get(pair, 0.0) + won
+        wins_of_a, wins_of_b = _WINS[judgement.answer]
+        wins[a, b] = wins.get((a, b), 0.0) + wins_of_a
+        wins[b, a] = wins.get((b, a), 0.0) + wins_of_b
     all_wins: Mapping[str, Wins] = by_prompt
     return estimate_strengths(all_wins) if all_wins else {}
 
@@ -177,14 +182,15 @@ def _parse_answers(answers: Iterable[tuple[Path, int, Any]], records: Sequence[R
 
 def _parse_answer(path: Path, number: int, answer: Any, known: Mapping[str, Record]) -> Judgement | None:
     """Convert an answer to a judgement, or return None if one of its videos is not in `known`."""
-    fields = [str(answer.get(name)) for name in ("a", "b", "answer")] if isinstance(answer, dict) else []
-    preference = _ANSWERS.get(fields[2].lower()) if fields else None
+    preference = None
+    if isinstance(answer, dict):
+        preference = _ANSWERS.get(str(answer.get("answer")).lower())
     if preference is None:
         raise ConfigError(f"{path}: answer {number} is invalid: the field 'answer' must be a, b or tie")
-    if not set(fields[:2]) <= known.keys():
+    first = known.get(str(answer.get("a")))
+    second = known.get(str(answer.get("b")))
+    if first is None or second is None:
         return None
-    first = known[fields[0]]
-    second = known[fields[1]]
     if first.prompt_key != second.prompt_key or first.method == second.method:
         raise ConfigError(f"{path}: answer {number} does not compare two different models on the same prompt")
     return Judgement(first, second, preference)

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 import pandas as pd
 
 from bench.analysis.results import Results
+from bench.analysis.sentences.names import format_range
 from bench.analysis.temporal.windows import SPANS
 from bench.execution.reference_scoring import describe_uncompared
 from metrics.reference.fidelity import IDENTICAL_PSNR
@@ -23,10 +24,10 @@ def fidelity_table(results: Results) -> pd.DataFrame:
     """Return each model's mean scores in the time windows `SPANS`, with one row per model, metric and window."""
     spans = results.summary[(results.summary["reading"] == "span") & (results.summary["n"] > 0)]
     longest = max((record.num_frames / record.fps for record in results.records if record.num_frames), default=0.0)
-    rows = [
-        (row.method, row.metric, SPANS[row.window][0], round(min(SPANS[row.window][1], longest), 1), row.mean, row.n)
-        for row in spans.sort_values(["method", "metric", "window"]).itertuples()
-    ]
+    rows = []
+    for row in spans.sort_values(["method", "metric", "window"]).itertuples():
+        start, stop = SPANS[row.window]
+        rows.append((row.method, row.metric, start, round(min(stop, longest), 1), row.mean, row.n))
     return pd.DataFrame(rows, columns=["method", "metric", "start_seconds", "stop_seconds", "value", "videos"])
 
 
@@ -44,13 +45,16 @@ def describe_fidelity(results: Results) -> Iterator[str]:
 
 def _describe_divergence(results: Results, method: str, seconds: pd.DataFrame, reference_title: str) -> str:
     """Return a clause that states when a model's PSNR to the reference first drops below `MIN_MATCHING_PSNR`."""
-    records = [r for r in results.finished(method) if "psnr" in r.scores and r.scores["psnr"].value is not None]
+    scored = [record for record in results.finished(method) if "psnr" in record.scores]
+    records = [record for record in scored if record.scores["psnr"].value is not None]
     if all(record.scores["psnr"].value == IDENTICAL_PSNR for record in records):
         return f"is identical to {reference_title}"
     diverged_at = min(seconds["window"][seconds["mean"] < MIN_MATCHING_PSNR], default=None)
     if diverged_at == 0:
         return f"diverges from {reference_title} in the first second (PSNR below {MIN_MATCHING_PSNR:g} dB)"
-    lengths = [record.num_frames / record.fps for record in records]
-    duration = " to ".join(dict.fromkeys(f"{round(length, 1):g}" for length in (min(lengths), max(lengths))))
-    extent = f"all {duration}" if diverged_at is None else diverged_at
+    if diverged_at is None:
+        lengths = [round(record.num_frames / record.fps, 1) for record in records]
+        extent = "all " + format_range(f"{min(lengths):g}", f"{max(lengths):g}")
+    else:
+        extent = str(diverged_at)
     return f"follows {reference_title} for {extent} s (PSNR above {MIN_MATCHING_PSNR:g} dB)"

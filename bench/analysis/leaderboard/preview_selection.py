@@ -17,6 +17,7 @@ from bench.analysis.inline_code import without_backticks
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.stats.intervals import is_defined
 from bench.store.records import Record
+from metrics.api import MetricInfo
 
 MAX_PREVIEWS = 24
 """If a model has more videos than this, the report shows only a sample of them."""
@@ -39,24 +40,45 @@ def sample_videos(report: Report, *, every: bool = False) -> tuple[frozenset[str
     counts = Counter(record.method for record in records)
     if every or max(counts.values(), default=0) <= MAX_PREVIEWS:
         return frozenset(record.key for record in records), ""
-    if viewable := report.results.sources.viewable_keys:
-        records = [record for record in records if record.key in viewable or counts[record.method] <= MAX_PREVIEWS]
+    shown_in_full = {method for method, count in counts.items() if count <= MAX_PREVIEWS}
+    viewable = report.results.sources.viewable_keys
+    if viewable:
+        records = [record for record in records if record.key in viewable or record.method in shown_in_full]
+
     first_seeds: dict[str, int] = {}
     for record in records:
         first_seeds.setdefault(record.prompt_key, record.seed)
-    shared = dict(islice(first_seeds.items(), SHARED_PROMPTS))
-    keys = {r.key for r in records if counts[r.method] <= MAX_PREVIEWS or shared.get(r.prompt_key) == r.seed}
-    parts = [f"those of the first {len(shared)} prompts"]
-    if ranking := next((column for column in report.columns if column.better != "neither"), None):
+    shared = set(islice(first_seeds.items(), SHARED_PROMPTS))
+    keys = set()
+    for record in records:
+        if record.method in shown_in_full or (record.prompt_key, record.seed) in shared:
+            keys.add(record.key)
+
+    parts = []
+    column = next((column for column in report.columns if column.better != "neither"), None)
+    if column is not None:
         for method in counts:
-            finished = [record.key for record in records if record.method == method and record.status == "ok"]
-            scored = [(value, key) for key in finished if is_defined(value := report.values[key].get(ranking.name))]
-            ordered = [key for _, key in sorted(scored, reverse=ranking.better == "higher")]
-            keys.update(pick_best_middle_worst(ordered, PREVIEWS_PER_RANK))
-        parts = [*(f"the {PREVIEWS_PER_RANK} {rank}" for rank in ("best", "middle", "worst")), *parts]
-        parts[2] += f" by {without_backticks(ranking.title)}"
+            model_records = [record for record in records if record.method == method]
+            keys.update(pick_best_middle_worst(_sort_best_first(report, model_records, column), PREVIEWS_PER_RANK))
+        parts = [
+            f"the {PREVIEWS_PER_RANK} best",
+            f"the {PREVIEWS_PER_RANK} middle",
+            f"the {PREVIEWS_PER_RANK} worst by {without_backticks(column.title)}",
+        ]
+    parts.append(f"those of the first {len(shared)} prompts")
     rule = f"For a model with more than {MAX_PREVIEWS} videos, the page shows {join_words(parts)}."
     return frozenset(keys), f"{rule} `python -m bench report --all-videos` shows all videos."
+
+
+def _sort_best_first(report: Report, records: Sequence[Record], column: MetricInfo) -> list[str]:
+    """Return the keys of the finished videos that have a value in a column, the best first."""
+    scored = []
+    for record in records:
+        value = report.values[record.key].get(column.name)
+        if record.status == "ok" and is_defined(value):
+            scored.append((value, record.key))
+    scored.sort(reverse=column.better == "higher")
+    return [key for _, key in scored]
 
 
 def pick_best_middle_worst(ordered: Sequence[T], each: int) -> list[T]:

@@ -46,6 +46,7 @@ from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
 from bench.config.catalog import Catalog, find_plugins, is_from_plugin_file, is_trusted_plugin
 from bench.config.training_steps import parse_step_name
 from bench.errors import ConfigError, PluginError
+from bench.store.records import Record
 from bench.store.run_info import RunInfo
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
@@ -152,14 +153,15 @@ class Report:
     def unscored_notes(self) -> list[str]:
         """A sentence on the columns in which no model has a value, for each reason that their scores give."""
         columns_by_reason: dict[str, list[MetricInfo]] = {}
-        for column in (c for c in self.columns if not any(row.scores[c.name].n for row in self.rows)):
-            scores = (record.scores.get(column.name) for record in self.results.records)
-            reasons = {score.reason for score in scores if score and score.status == "ok"}
-            columns_by_reason.setdefault(reasons.pop() if len(reasons) == 1 else "", []).append(column)
-        return [
-            f"No model has a score for {format_metric_list(columns)}{f': {reason}' if reason else ''}."
-            for reason, columns in columns_by_reason.items()
-        ]
+        for column in self.columns:
+            if not any(row.scores[column.name].n for row in self.rows):
+                reason = _find_common_reason(self.results.records, column.name)
+                columns_by_reason.setdefault(reason, []).append(column)
+        notes = []
+        for reason, columns in columns_by_reason.items():
+            note = f"No model has a score for {format_metric_list(columns)}"
+            notes.append(f"{note}: {reason}." if reason else f"{note}.")
+        return notes
 
     @property
     def info(self) -> RunInfo:
@@ -186,8 +188,14 @@ class Report:
     @property
     def steps(self) -> dict[int, TableRow]:
         """The rows of training checkpoints with videos, by ascending step. Empty if there are fewer than two."""
-        steps = {step: row for row in self.rows if row.ok and (step := parse_step_name(row.method)) is not None}
-        return dict(sorted(steps.items())) if len(steps) > 1 else {}
+        rows_by_step = {}
+        for row in self.rows:
+            step = parse_step_name(row.method)
+            if row.ok and step is not None:
+                rows_by_step[step] = row
+        if len(rows_by_step) < 2:
+            return {}
+        return dict(sorted(rows_by_step.items()))
 
     @cached_property
     def summary(self) -> pd.DataFrame:
@@ -196,21 +204,29 @@ class Report:
 
     def sort_like_table(self, frame: pd.DataFrame, names: list[str]) -> pd.DataFrame:
         """Sort a DataFrame by the columns `names`, with metrics and models in the order of the table."""
-        metrics = dict.fromkeys((*self.by_name, *frame["metric"].cat.categories))
-        orders = {"metric": [*metrics], "method": [row.method for row in self.rows]}
-        ordered = {name: frame[name].cat.set_categories(order, ordered=True) for name, order in orders.items()}
-        return frame.assign(**ordered).sort_values(names, ignore_index=True)
+        metrics = list(dict.fromkeys((*self.by_name, *frame["metric"].cat.categories)))
+        methods = [row.method for row in self.rows]
+        ordered = frame.assign(
+            metric=frame["metric"].cat.set_categories(metrics, ordered=True),
+            method=frame["method"].cat.set_categories(methods, ordered=True),
+        )
+        return ordered.sort_values(names, ignore_index=True)
 
     @cached_property
     def values(self) -> dict[str, dict[str, float | None]]:
         """The scores of every video, by record key and column. Includes the drift or scaled values that are shown."""
         records = self.results.records
+        values = {}
+        for record in records:
+            values[record.key] = {name: score.value for name, score in record.scores.items()}
+        if self.reading == VIDEO:
+            return values
         scores = self.results.scores
-        values = {record.key: {name: score.value for name, score in record.scores.items()} for record in records}
-        shown = scores[(scores["reading"] == self.reading) & (self.reading != VIDEO)]
-        for video, metric, value in shown[["video", "metric", "value"]].itertuples(index=False):
-            if metric in records[video].scores:
-                values[records[video].key][column_name(metric, self.reading)] = None if pd.isna(value) else value
+        shown = scores.loc[scores["reading"] == self.reading, ["video", "metric", "value"]]
+        for video, metric, value in shown.itertuples(index=False):
+            record = records[video]
+            if metric in record.scores:
+                values[record.key][column_name(metric, self.reading)] = None if pd.isna(value) else value
         return values
 
     @cached_property
@@ -219,6 +235,16 @@ class Report:
         metrics = [metric for metric in self.by_name.values() if metric in self.info.metrics]
         drifts = [replace(metric, name=column_name(metric.name, drift)) for metric in metrics for drift in DRIFTS]
         return compare_pairs(ranked_methods(self.rows, drifts), drifts, self.results.scores, over_metrics=False)
+
+
+def _find_common_reason(records: Sequence[Record], metric: str) -> str:
+    """Return why a metric has no value, if all of its scores give the same reason, and otherwise ""."""
+    reasons = set()
+    for record in records:
+        score = record.scores.get(metric)
+        if score is not None and score.status == "ok":
+            reasons.add(score.reason)
+    return reasons.pop() if len(reasons) == 1 else ""
 
 
 @gc_disabled()
@@ -236,32 +262,33 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
     columns = table_columns(results, reading)
     rows = table_rows(results, columns)
     if sort:
-        named = {column_metric(column.name): column for column in columns}
-        if column_metric(sort) not in named:
-            raise ConfigError(f"--sort {sort}: not a column of the table. Available: {', '.join(named) or 'none'}")
-        rows = sort_rows(rows, named[column_metric(sort)])
+        rows = sort_rows(rows, _find_sort_column(columns, sort))
     comparisons = compare_pairs(ranked_methods(rows, columns), columns, results.scores, durations=results.durations)
     rows = mark_best(rows, columns, comparisons)
     stability = summarize_stability(results, rows) if reading == VIDEO else ()
     if sort == STABLE_TIME:  # A model that never degrades comes first, even if its videos are shorter.
         flawless = {model.row.method for model in stability if not model.onsets and not model.has_other_detector}
         rows.sort(key=lambda row: (BLOCKS.index(row.block), row.method not in flawless))
-    has_models = any(model.row.block == "systems" for model in stability)
-    leads_with_stability = has_models and not _has_own_main_table(results, rows)
-    stability_summary = write_headline(rows, stability, columns, comparisons) if has_models else ()
+
+    stability_summary: tuple[str, ...] = ()
+    leads_with_stability = False
+    described_metrics: Sequence[str] = ()  # The sentences on stability cover these, so the ranking leaves them out.
+    if any(model.row.block == "systems" for model in stability):
+        stability_summary = write_headline(rows, stability, columns, comparisons)
+        leads_with_stability = not _has_own_main_table(results, rows)
+        described_metrics = ONSET_METRICS if leads_with_stability else STABILITY_METRICS
+    other_columns = [column for column in columns if column.name not in described_metrics]
     if leads_with_stability:
-        main = [column for column in columns if column.name not in ONSET_METRICS]
         lines = list(stability_summary)
     else:
-        main = [column for column in columns if not has_models or column.name not in STABILITY_METRICS]
-        lines = list(describe_ranking(rows, main, comparisons))
+        lines = list(describe_ranking(rows, other_columns, comparisons))
         lines.insert(1, describe_failures(rows, stability))
-    details = (
-        *describe_each_metric(rows, main, comparisons),
-        *plan_prompts(rows, columns, comparisons),
-    )
+    details = [*describe_each_metric(rows, other_columns, comparisons), *plan_prompts(rows, columns, comparisons)]
     headline, findings = _split_headline(lines, details)
-    remarks = (*filter(None, [describe_detector(results.records) if stability else ""]), *results.notes)
+
+    detector = describe_detector(results.records) if stability else ""
+    footnotes = (*write_footnotes(rows, columns, comparisons, results.records), *_as_notes([detector, *results.notes]))
+    num_checkpoints = sum(parse_step_name(row.method) is not None for row in rows)
     return Report(
         results=results,
         reading=reading,
@@ -270,21 +297,32 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
         comparisons=comparisons,
         caveats=tuple(write_caveats(rows, columns, results.records)),
         headline=headline,
-        footnotes=(*write_footnotes(rows, columns, comparisons, results.records), *_as_notes(remarks)),
+        footnotes=footnotes,
         findings=findings,
         stability=stability,
         stability_summary=stability_summary,
         leads_with_stability=leads_with_stability,
-        has_row_order=bool(sort) or sum(parse_step_name(row.method) is not None for row in rows) > 1,
+        has_row_order=bool(sort) or num_checkpoints > 1,
     )
+
+
+def _find_sort_column(columns: Sequence[MetricInfo], sort: str) -> MetricInfo:
+    by_metric = {column_metric(column.name): column for column in columns}
+    if column_metric(sort) not in by_metric:
+        raise ConfigError(f"--sort {sort}: not a column of the table. Available: {', '.join(by_metric) or 'none'}")
+    return by_metric[column_metric(sort)]
 
 
 def _split_headline(lines: Iterable[str], findings: Iterable[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return the first lines as the headline, and the other lines with those findings that the headline lacks."""
-    lines = tuple(filter(None, lines))
+    lines = [line for line in lines if line]
     headline = lines[:MAX_HEADLINE_LINES]
-    rest = dict.fromkeys((*lines[MAX_HEADLINE_LINES:], *findings))
-    return headline, tuple(sentence for sentence in rest if not any(sentence in line for line in headline))
+    rest = []
+    for sentence in (*lines[MAX_HEADLINE_LINES:], *findings):
+        is_in_headline = any(sentence in line for line in headline)
+        if not is_in_headline and sentence not in rest:
+            rest.append(sentence)
+    return tuple(headline), tuple(rest)
 
 
 def _has_own_main_table(results: Results, rows: Sequence[TableRow]) -> bool:
@@ -299,7 +337,7 @@ def _has_own_main_table(results: Results, rows: Sequence[TableRow]) -> bool:
 
 
 def _as_notes(sentences: Sequence[str]) -> tuple[Note, ...]:
-    return tuple(Note(NoteKind.OTHER, sentence) for sentence in sentences)
+    return tuple(Note(NoteKind.OTHER, sentence) for sentence in sentences if sentence)
 
 
 def select_frames(sources: Sources, options: ReportOptions) -> Sources:
@@ -331,35 +369,33 @@ def build_full_report(sources: Sources, options: ReportOptions) -> Report:
         log_message(f"note: {note}")
     classes = {name: plugin.cls for name, plugin in catalog.metrics.items()}
     method_infos = {name: plugin.info for name, plugin in catalog.methods.items()}
-    results = all_results = Results(sources, classes, method_infos)
+    all_results = Results(sources, classes, method_infos)
     protocol = find_protocol(sources)
-    column_titles = dict[str, str]()
+    results = all_results
+    column_titles: dict[str, str] = {}
     if options.metrics:
         info, column_titles = select_metrics(sources.info, protocol, options.metrics)
         results = Results(replace(sources, info=info), classes, method_infos)
-    report = _apply_user_order(
-        build_short_report(results, options.drift or options.scale or VIDEO, options.sort), options
-    )
-    published = protocol_table(protocol, all_results, report.rows, column_titles) if protocol else None
+    reading = options.drift or options.scale or VIDEO
+    report = _apply_user_order(build_short_report(results, reading, options.sort), options)
+
     break_sentences = describe_breaks(results, report.rows)
     lines = report.headline
     if not report.leads_with_stability:
         lines = (" ".join(fidelity.describe_fidelity(results)), *lines, *break_sentences[:1])
-    headline, findings = _split_headline(
-        lines, (*report.findings, *describe_context(results.records), *break_sentences)
-    )
+    details = (*report.findings, *describe_context(results.records), *break_sentences)
+    headline, findings = _split_headline(lines, details)
+
     outdated = tuple(describe_outdated_scores(results.records))
+    caveats = (*report.caveats, *(note.full_text for note in outdated))
+    published = None
+    if protocol is not None:
+        published = protocol_table(protocol, all_results, report.rows, column_titles)
+        caveats = (*published.caveats, *caveats)
+    remarks = (*sources.notes, *missing, *describe_detector_agreement(results.records))
+    footnotes = (*report.footnotes, *outdated, *_as_notes(remarks))
     return replace(
-        report,
-        protocol=published,
-        caveats=(*(published.caveats if published else ()), *report.caveats, *(note.full_text for note in outdated)),
-        headline=headline,
-        findings=findings,
-        footnotes=(
-            *report.footnotes,
-            *outdated,
-            *_as_notes((*sources.notes, *missing, *describe_detector_agreement(results.records))),
-        ),
+        report, protocol=published, caveats=caveats, headline=headline, findings=findings, footnotes=footnotes
     )
 
 
@@ -395,13 +431,7 @@ def _load_catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, tuple[s
         if named:
             raise
         return find_plugins(), (f"No curves for the metrics of a plugin file: {error}.",)
-    # A built-in metric does not replace a plugin file's metric of the same name.
-    absent = [
-        metric.title
-        for metric in info.metrics
-        if metric.name not in catalog.metrics
-        or (is_from_plugin_file(metric) and not is_from_plugin_file(catalog.metrics[metric.name].info))
-    ]
+    absent = [metric.title for metric in info.metrics if not _is_available(metric, catalog)]
     untrusted = [PurePath(file).name for file in others if file not in trusted]
     if not absent or not untrusted:
         return catalog, ()
@@ -409,3 +439,11 @@ def _load_catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, tuple[s
         f"No curves for {join_words(absent)}: plugin files listed in run.json are not imported automatically. "
         f"If you trust {join_words(untrusted, 'or')}, pass it with --plugin.",
     )
+
+
+def _is_available(metric: MetricInfo, catalog: Catalog) -> bool:
+    """Return whether a catalog has a metric of a run. A built-in metric does not replace a plugin of the same name."""
+    plugin = catalog.metrics.get(metric.name)
+    if plugin is None:
+        return False
+    return is_from_plugin_file(plugin.info) or not is_from_plugin_file(metric)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from itertools import pairwise, zip_longest
+from itertools import pairwise
 from statistics import median_low
 
 from bench.analysis.dataframes.summary import index_summaries
@@ -45,21 +45,25 @@ def build_segment_tables(results: Results) -> list[SegmentTable]:
     scored = {column for (column, _, _), summary in means.items() if summary.n}
     metrics = {metric.name: metric for metric in results.info.metrics if column_name(metric.name, "segment") in scored}
     headers = _name_segments(finished)
+    names = [name for name in SEGMENT_METRICS if name in metrics]
+    if not names:
+        names = list(metrics)[:1]
     tables = []
-    for name in [name for name in SEGMENT_METRICS if name in metrics] or [*metrics][:1]:
+    for name in names:
         column = column_name(name, "segment")
-        by_method = {
-            method: tuple(means.get((column, method, number), NO_SUMMARY) for number in range(len(headers)))
-            for method in results.info.methods
-        }
+        by_method = {}
+        for method in results.info.methods:
+            by_method[method] = tuple(means.get((column, method, number), NO_SUMMARY) for number in range(len(headers)))
         tables.append(SegmentTable(metrics[name], headers, by_method))
     return tables
 
 
 def _name_segments(records: Sequence[Record]) -> tuple[str, ...]:
     edges = {_list_segment_seconds(record) for record in records}
-    if len({seconds[:-1] for seconds in edges}) > 1 or not all(map(stated_rate, records)):
-        return tuple(f"Segment {number}" for number in range(1, max(map(len, edges))))
+    starts = {seconds[:-1] for seconds in edges}
+    if len(starts) > 1 or not all(map(stated_rate, records)):
+        num_segments = max(map(len, starts))
+        return tuple(f"Segment {number + 1}" for number in range(num_segments))
     longest = max(edges)
     return tuple(f"{start:g}–{stop:g} s" for start, stop in pairwise(longest))
 
@@ -75,11 +79,14 @@ def find_common_switches(records: Sequence[Record]) -> list[float]:
     Generators round the same schedule to different frames, so nearby switches count as one, at their median time.
     """
     finished = [record for record in records if record.status == "ok"]
-    times = [[frame / record.fps for frame in Switches.of(record).frames] for record in finished]
+    times_by_number: dict[int, list[float]] = {}  # the times of all first switches, of all second ones, and so on
+    for record in finished:
+        for number, frame in enumerate(Switches.of(record).frames):
+            times_by_number.setdefault(number, []).append(frame / record.fps)
     common = []
-    for nth_switches in zip_longest(*times):
-        seconds = [time for time in nth_switches if time is not None]
-        middle = median_low(seconds)
-        if 2 * sum(abs(time - middle) <= CUT_TOLERANCE_SECONDS for time in seconds) > len(finished):
+    for times in times_by_number.values():
+        middle = median_low(times)
+        num_nearby = sum(abs(time - middle) <= CUT_TOLERANCE_SECONDS for time in times)
+        if 2 * num_nearby > len(finished):
             common.append(middle)
     return common

@@ -38,7 +38,9 @@ def choose_axis_end(lengths: Iterable[float]) -> float:
     if len(ordered) < MIN_VIDEOS_TO_CUT:
         return ordered[-1]
     usual = ordered[-1 - max(1, len(ordered) // 10)]
-    return 1.2 * usual if ordered[-1] > 2 * usual else ordered[-1]  # The margin shows where the other videos end.
+    if ordered[-1] > 2 * usual:
+        return 1.2 * usual  # The margin shows where the other videos end.
+    return ordered[-1]
 
 
 def list_durations(results: Results) -> list[float]:
@@ -54,7 +56,10 @@ def choose_window_seconds(length: float) -> float:
         (0.5, 2.0, 120.0)
     """
     shortest = length / MAX_WINDOWS
-    return next((seconds for seconds in WINDOW_SECONDS if seconds >= shortest), 60.0 * math.ceil(shortest / 60))
+    for seconds in WINDOW_SECONDS:
+        if seconds >= shortest:
+            return seconds
+    return 60.0 * math.ceil(shortest / 60)
 
 
 def summarize_time_windows(results: Results) -> pd.DataFrame:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 
 from bench.analysis.protocols.table_1 import TABLE_1
@@ -25,26 +26,39 @@ def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:
         ConfigError: The run has no values for this reading.
     """
     excused = find_excused_metrics(results.info.metrics, results.records)
-    metrics = [
-        replace(metric, better="neither") if metric.name in excused else metric for metric in results.info.metrics
-    ]
+    metrics = []
+    for metric in results.info.metrics:
+        metrics.append(replace(metric, better="neither") if metric.name in excused else metric)
     if reading == VIDEO:
-        return tuple(sorted(metrics, key=lambda m: TABLE_1.index(m.name) if m.name in TABLE_1 else len(TABLE_1)))
+        return tuple(sorted(metrics, key=_position_in_table_1))
     if reading == VBENCH:
-        if scaled := [_vbench_scaled_column(metric) for metric in metrics if metric.name in RANGES]:
-            return tuple(scaled)
+        return _vbench_scaled_columns(metrics)
+    if reading not in DRIFTS:
+        raise ConfigError(f"--drift {reading!r}: unknown drift definition. Available: {', '.join(DRIFTS)}")
+
+    scores = results.scores
+    available = set(scores.loc[scores["reading"] == reading, "metric"])
+    columns = []
+    for metric in metrics:
+        if metric.name not in available:
+            continue
+        better = "neither" if metric.name in excused else DRIFTS[reading].better
+        title = f"{metric.title}, {reading}"
+        columns.append(MetricInfo(column_name(metric.name, reading), title, metric.unit, better, metric.version))
+    return tuple(columns)
+
+
+def _position_in_table_1(metric: MetricInfo) -> int:
+    return TABLE_1.index(metric.name) if metric.name in TABLE_1 else len(TABLE_1)
+
+
+def _vbench_scaled_columns(metrics: Sequence[MetricInfo]) -> tuple[MetricInfo, ...]:
+    columns = tuple(_vbench_scaled_column(metric) for metric in metrics if metric.name in RANGES)
+    if not columns:
         raise ConfigError(
             f"--scale vbench: the run has no VBench metric ({', '.join(RANGES)}). Score it with --metrics vbench"
         )
-    if reading not in DRIFTS:
-        raise ConfigError(f"--drift {reading!r}: unknown drift definition. Available: {', '.join(DRIFTS)}")
-    available = {*results.scores["metric"][results.scores["reading"] == reading]}
-    better = {metric.name: metric.better if metric.name in excused else DRIFTS[reading].better for metric in metrics}
-    return tuple(
-        MetricInfo(column_name(m.name, reading), f"{m.title}, {reading}", m.unit, better[m.name], m.version)
-        for m in metrics
-        if m.name in available
-    )
+    return columns
 
 
 def _vbench_scaled_column(metric: MetricInfo) -> MetricInfo:

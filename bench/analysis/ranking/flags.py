@@ -16,11 +16,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from operator import eq
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
-from bench._system.console import join_words
+from bench._system.console import join_words, pluralize
 from bench.analysis.metric_names import DURATION_METRICS, EXPOSURE, PROMPT_TRUNCATED_KEY, STILLNESS
 from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_reading
 from bench.config.settings import COLOR_CONVERSION, UNRECORDED_VERSIONS, get_color_conversion
@@ -47,6 +47,10 @@ FLOW = "flow"
 
 ADJACENT_FRAME_METRICS = frozenset(metrics_with_trait("adjacent_frames"))
 """Metrics that compare adjacent frames without optical flow. They improve with the frame rate."""
+
+
+PairingKey = tuple[str, int]
+"""The prompt key and seed by which the videos of different models are paired."""
 
 
 class FlagKind(Enum):
@@ -80,42 +84,52 @@ class FlagKind(Enum):
 # -- Differences between videos of one prompt and seed -----------------------------------------------------------------
 
 
-def _is_same_length(first: tuple[int, float], second: tuple[int, float]) -> bool:
-    """Return whether two videos, each given as (number of frames, frame rate), have the same length.
+class _Length(NamedTuple):
+    """The length of a video. Its frame rate is 0 if it is unknown."""
 
-    They do if they have the same number of frames, or if their frame rates differ and their durations agree to one
-    frame.
-    """
-    frames, rate = first
-    other_frames, other_rate = second
-    if frames == other_frames:
+    frames: int
+    rate: float
+
+
+def _is_same_length(first: _Length, second: _Length) -> bool:
+    """Return whether two videos have the same number of frames, or the same duration."""
+    if first.frames == second.frames:
         return True
-    return bool(rate and other_rate) and _is_same_duration(first, second)
+    if not first.rate or not second.rate:
+        return False
+    return _is_same_duration(first, second)
 
 
-def _is_same_duration(first: tuple[int, float], second: tuple[int, float]) -> bool:
-    """Return whether two videos, each given as (number of frames, known frame rate), last equally long to one frame."""
-    frames, rate = first
-    other_frames, other_rate = second
-    if nearly_equal(rate, other_rate):
-        return frames == other_frames
-    seconds = frames / rate
-    other_seconds = other_frames / other_rate
-    return nearly_equal(seconds, other_seconds) or abs(seconds - other_seconds) <= 1 / min(rate, other_rate)
+def _is_same_duration(first: _Length, second: _Length) -> bool:
+    """Return whether two videos with known frame rates last equally long. Different rates allow one frame of error."""
+    if nearly_equal(first.rate, second.rate):
+        return first.frames == second.frames
+    seconds = first.frames / first.rate
+    other_seconds = second.frames / second.rate
+    frame_seconds = 1 / min(first.rate, second.rate)
+    return nearly_equal(seconds, other_seconds) or abs(seconds - other_seconds) <= frame_seconds
 
 
-def _get_duration(record: Record) -> tuple[int, float] | None:
-    rate = stated_rate(record)
-    return (record.num_frames, rate) if rate else None
+def _get_length(record: Record) -> _Length:
+    return _Length(record.num_frames, stated_rate(record))
+
+
+def _get_duration(record: Record) -> _Length | None:
+    return _get_length(record) if stated_rate(record) else None
+
+
+def _is_lossy(record: Record) -> bool | None:
+    """Return whether a video is compressed lossily. That is unknown for external videos of early releases."""
+    return record.lossy if record.source else bool(record.lossy)
 
 
 VIDEO_PROPERTIES: Mapping[str, tuple[Callable[[Record], Any], Callable[[Any, Any], bool]]] = {
     "start": (lambda record: record.start or None, eq),
-    "length": (lambda record: (record.num_frames, stated_rate(record)), _is_same_length),
+    "length": (_get_length, _is_same_length),
     "duration": (_get_duration, _is_same_duration),
     "size": (lambda record: (record.height, record.width), eq),
     "rate": (lambda record: stated_rate(record) or None, nearly_equal),
-    "coding": (lambda record: record.lossy if record.source else bool(record.lossy), eq),
+    "coding": (_is_lossy, eq),
 }
 """Properties in which videos may differ, each with a getter (None if unknown) and an equality test."""
 
@@ -123,28 +137,29 @@ VIDEO_PROPERTIES: Mapping[str, tuple[Callable[[Record], Any], Callable[[Any, Any
 def find_mismatched_models(records: Sequence[Record], property_name: str) -> frozenset[str]:
     """Return the models that differ from the majority in one of `VIDEO_PROPERTIES`, for some prompt and seed."""
     get_value, is_equal = VIDEO_PROPERTIES[property_name]
-    entries = [(r.method, r.prompt_key, r.seed, get_value(r)) for r in records if r.status == "ok"]
-    return _find_minority([entry for entry in entries if entry[-1] is not None], is_equal)
+    values_by_video: dict[PairingKey, dict[str, Any]] = {}
+    for record in records:
+        value = get_value(record) if record.status == "ok" else None
+        if value is not None:
+            values_by_video.setdefault((record.prompt_key, record.seed), {})[record.method] = value
+    return _find_minority(list(values_by_video.values()), is_equal)
 
 
-def _find_minority(
-    entries: Sequence[tuple[str, str, int, Any]], is_equal: Callable[[Any, Any], bool]
-) -> frozenset[str]:
-    """Return the models whose value differs from the majority's. Each entry is (method, prompt, seed, value)."""
+def _find_minority(groups: Sequence[Mapping[str, Any]], is_equal: Callable[[Any, Any], bool]) -> frozenset[str]:
+    """Return the models whose value differs from the majority's in some group. A group has one value per method."""
 
     def count(value: Any, counts: Mapping[Any, int]) -> int:
         return sum(number for other, number in counts.items() if is_equal(value, other))
 
-    groups: dict[tuple[str, int], dict[str, Any]] = {}
-    for method, prompt, seed, value in entries:
-        groups.setdefault((prompt, seed), {})[method] = value
-    overall_counts = Counter(value for *_, value in entries)
+    overall_counts: Counter[Any] = Counter()
+    for group in groups:
+        overall_counts.update(group.values())
     minority = set()
-    for by_method in groups.values():
-        group_counts = Counter(by_method.values())
+    for group in filter(None, groups):
+        group_counts = Counter(group.values())
         # The whole run decides a tie, so that the model with mixed videos is the one that gets flagged.
         majority = max(group_counts, key=lambda value: (count(value, group_counts), count(value, overall_counts)))
-        minority |= {method for method, value in by_method.items() if not is_equal(value, majority)}
+        minority |= {method for method, value in group.items() if not is_equal(value, majority)}
     return frozenset(minority)
 
 
@@ -162,9 +177,10 @@ def uses_optical_flow(records: Sequence[Record], metric: str) -> bool:
 
 def depends_on_rate(records: Sequence[Record], metric: str) -> bool:
     """Return whether a metric scores the same motion differently at another frame rate."""
+    if metric in ADJACENT_FRAME_METRICS:
+        return True
     # A metric with the setting `flow` compares adjacent frames even if its optical flow is turned off.
-    settings = (record.scores[metric].settings for record in records if metric in record.scores)
-    return metric in ADJACENT_FRAME_METRICS or any(FLOW in entry for entry in settings)
+    return any(FLOW in record.scores[metric].settings for record in records if metric in record.scores)
 
 
 def depends_on_duration(column: str) -> bool:
@@ -177,14 +193,26 @@ def settings_label(score: StoredScore) -> str:
 
     The device is omitted. So are empty strings, which stand for default weights or a disabled option.
     """
-    settings = sorted((name, value) for name, value in score.settings.items() if name != "device" and value != "")
-    return ", ".join([f"version {score.version}", *(f"{name} = {value}" for name, value in settings)])
+    parts = [f"version {score.version}"]
+    for name, value in sorted(score.settings.items()):
+        if name != "device" and value != "":
+            parts.append(f"{name} = {value}")
+    return ", ".join(parts)
 
 
 def settings_labels(records: Sequence[Record], metric: str) -> list[str]:
     """Return the distinct `settings_label` values of a metric's scores."""
-    scores = (record.scores.get(metric) for record in records if record.status == "ok")
-    return sorted({settings_label(score) for score in scores if score is not None and score.status == "ok"})
+    return sorted({settings_label(score) for _, score in _list_scores(records, metric)})
+
+
+def _list_scores(records: Sequence[Record], metric: str) -> list[tuple[Record, StoredScore]]:
+    """Return the finished videos on which a metric ran successfully, each with its score."""
+    scored = []
+    for record in records:
+        score = record.scores.get(metric)
+        if record.status == "ok" and score is not None and score.status == "ok":
+            scored.append((record, score))
+    return scored
 
 
 def find_other_settings(records: Sequence[Record], metric: str) -> frozenset[str]:
@@ -193,13 +221,13 @@ def find_other_settings(records: Sequence[Record], metric: str) -> frozenset[str
     The device is ignored. A model whose own scores have mixed settings is always included. The color conversion is
     compared only among external videos, because generated videos are stored as RGB.
     """
-    scores = ((record, record.scores.get(metric)) for record in records if record.status == "ok")
-    scored = [(record, score) for record, score in scores if score is not None and score.status == "ok"]
-    # Ignore settings that earlier releases did not record.
-    unrecorded = {name for name in UNRECORDED_VERSIONS if any(name not in score.settings for _, score in scored)}
+    scored = _list_scores(records, metric)
+    ignored = {COLOR_CONVERSION}
+    for name in UNRECORDED_VERSIONS:  # Earlier releases did not record these settings.
+        if any(name not in score.settings for _, score in scored):
+            ignored.add(name)
     labels_by_method: dict[str, set[str]] = {}
     conversions_by_method: dict[str, set[str]] = {}
-    ignored = {*unrecorded, COLOR_CONVERSION}
     for record, score in scored:
         settings = {name: value for name, value in score.settings.items() if name not in ignored}
         labels_by_method.setdefault(record.method, set()).add(settings_label(replace(score, settings=settings)))
@@ -210,10 +238,14 @@ def find_other_settings(records: Sequence[Record], metric: str) -> frozenset[str
 
 def _find_other_labels(labels_by_method: Mapping[str, Set[str]]) -> frozenset[str]:
     """Return the models that have several labels, or another label than the majority."""
-    mixed = frozenset(method for method, labels in labels_by_method.items() if len(labels) > 1)
-    return mixed | _find_minority(
-        [(method, "", 0, min(labels)) for method, labels in labels_by_method.items() if len(labels) == 1], eq
-    )
+    mixed = set()
+    single_labels = {}
+    for method, labels in labels_by_method.items():
+        if len(labels) > 1:
+            mixed.add(method)
+        else:
+            (single_labels[method],) = labels
+    return _find_minority([single_labels], eq) | mixed
 
 
 def find_incomparable_metrics(records: Sequence[Record], metrics: Sequence[str]) -> dict[str, set[str]]:
@@ -330,70 +362,79 @@ MISMATCH_FLAGS: Mapping[str, FlagKind] = {
 Another duration has no flag of its own, because it comes with another length or another frame rate.
 """
 
+
+def _find_record_flag(record: Record, prefix: str) -> str:
+    """Return the stored flag of a video that starts with `prefix`, or ""."""
+    return next((flag for flag in record.flags if flag.startswith(prefix)), "")
+
+
+def _get_unnamed_release(record: Record) -> str:
+    """Return the first release if it generated the video, and otherwise ""."""
+    if not record.source and record.release == UNNAMED_RELEASES[0]:
+        return record.release
+    return ""
+
+
+def _list_truncating_metrics(record: Record) -> str:
+    """Name the metrics that read only part of a video's prompt."""
+    return join_words([f"`{name}`" for name, score in record.scores.items() if score.parts.get(PROMPT_TRUNCATED_KEY)])
+
+
 DETAILS: Mapping[FlagKind, Callable[[Record], object]] = {
-    FlagKind.CONVERTED: lambda record: record.wanted or "",
-    FlagKind.TRUNCATED: lambda record: (
-        truncation_flag(record.num_frames) if truncation_flag(record.num_frames) in record.flags else ""
-    ),
+    FlagKind.CONVERTED: lambda record: record.wanted,
+    FlagKind.TRUNCATED: lambda record: _find_record_flag(record, truncation_flag(record.num_frames)),
     FlagKind.CORRUPT_FRAMES: lambda record: record.damaged,
     FlagKind.UNKNOWN_END: lambda record: END_UNKNOWN in record.flags,
     FlagKind.ASSUMED_FRAME_RATE: lambda record: ASSUMED_RATE_FLAG in record.flags,
-    FlagKind.VARIABLE_FRAME_RATE: lambda record: next(
-        (flag for flag in record.flags if flag.startswith(f"{UNEVEN_FPS_PREFIX} ")), ""
-    ),
-    FlagKind.IRREGULAR_STEPS: lambda record: next(
-        (flag for flag in record.flags if flag.startswith(IRREGULAR_STEPS)), ""
-    ),
+    FlagKind.VARIABLE_FRAME_RATE: lambda record: _find_record_flag(record, f"{UNEVEN_FPS_PREFIX} "),
+    FlagKind.IRREGULAR_STEPS: lambda record: _find_record_flag(record, IRREGULAR_STEPS),
     FlagKind.OFFLOADED: lambda record: record.memory,
-    FlagKind.OLD_RELEASE: lambda r: r.release if not r.source and r.release == UNNAMED_RELEASES[0] else "",
-    FlagKind.PROMPT_TRUNCATED: lambda record: join_words(
-        [f"`{name}`" for name, s in record.scores.items() if s.parts.get(PROMPT_TRUNCATED_KEY)]
-    ),
+    FlagKind.OLD_RELEASE: _get_unnamed_release,
+    FlagKind.PROMPT_TRUNCATED: _list_truncating_metrics,
 }
 """Flags that apply to single videos, each with a function that returns its detail, or a false value if it is absent."""
-
-PairingKey = tuple[str, int]
-"""The prompt key and seed by which the videos of different models are paired."""
 
 
 def collect_flags(
     methods: Sequence[str], records: Sequence[Record], infos: Mapping[str, MethodInfo]
 ) -> dict[str, tuple[Flag, ...]]:
     """Return the flags of every model, by method name. `infos` describes the methods that are known."""
-    mismatched = {name: find_mismatched_models(records, name) for name in MISMATCH_FLAGS}
+    mismatched = {kind: find_mismatched_models(records, name) for name, kind in MISMATCH_FLAGS.items()}
     records_by_method: dict[str, list[Record]] = {method: [] for method in methods}
     for record in records:
         records_by_method.setdefault(record.method, []).append(record)
-    keys_by_method = {
-        method: {(r.prompt_key, r.seed) for r in items if r.status == "ok"}
-        for method, items in records_by_method.items()
-    }
-    models_per_key = Counter(key for keys in keys_by_method.values() for key in keys)
-    num_models = sum(map(bool, keys_by_method.values()))
-    majority_keys = {key for key, count in models_per_key.items() if 2 * count > num_models}
-    shared_keys = {key for key, count in models_per_key.items() if count > 1 or num_models == 1}
+    coverage = _measure_coverage(records)
+
     flags = {}
-    for method, items in records_by_method.items():
-        finished = [record for record in items if record.status == "ok"]
-        fields = dict(_video_flags(finished))
-        fields |= dict(_coverage_flags(keys_by_method[method], majority_keys, shared_keys))
-        fields |= {
-            MISMATCH_FLAGS[name]: _describe_formats(finished) for name, models in mismatched.items() if method in models
-        }
-        fields |= dict(_method_flags(infos.get(method), any(record.prompt.changes for record in items)))
-        flags[method] = tuple(_fill_flag(kind, fields[kind]) for kind in FLAGS if kind in fields)
+    for method, model_records in records_by_method.items():
+        finished = [record for record in model_records if record.status == "ok"]
+        has_prompt_changes = any(record.prompt.changes for record in model_records)
+        fields_by_kind = dict(_video_flags(finished))
+        fields_by_kind.update(_coverage_flags(finished, coverage))
+        fields_by_kind.update(_method_flags(infos.get(method), has_prompt_changes))
+        for kind, mismatched_methods in mismatched.items():
+            if method in mismatched_methods:
+                fields_by_kind[kind] = _describe_formats(finished)
+        flags[method] = tuple(_fill_flag(kind, fields_by_kind[kind]) for kind in FLAGS if kind in fields_by_kind)
     return flags
 
 
 def find_static_flag(finished: Sequence[Record]) -> Flag | None:
     """Return the flag for a model's finished videos if some of them are frozen or loop."""
-    return next((_fill_flag(kind, fields) for kind, fields in _static_flags(finished)), None)
+    for kind, fields in _static_flags(finished):
+        return _fill_flag(kind, fields)
+    return None
 
 
 def _fill_flag(kind: FlagKind, fields: Mapping[str, object]) -> Flag:
     template = FLAGS[kind]
-    word, sentence, unranked = (text.format(**fields) for text in (template.word, template.sentence, template.unranked))
-    return Flag(word, sentence, unranked, template.compared, kind)
+    return Flag(
+        word=template.word.format(**fields),
+        sentence=template.sentence.format(**fields),
+        unranked=template.unranked.format(**fields),
+        compared=template.compared,
+        kind=kind,
+    )
 
 
 FlagFields = Iterator[tuple[FlagKind, Mapping[str, object]]]
@@ -402,22 +443,32 @@ FlagFields = Iterator[tuple[FlagKind, Mapping[str, object]]]
 
 def _describe_formats(finished: Sequence[Record]) -> Mapping[str, object]:
     """Return the resolutions and frame rates of a model's videos as template fields."""
-    sizes = " and ".join(f"{height} x {width}" for height, width in sorted({(r.height, r.width) for r in finished}))
-    rates = " and ".join(f"{rate:g}" for rate in sorted({stated_rate(r) for r in finished} - {0.0}))
-    return {"sizes": sizes, "rates": rates}
+    sizes = sorted({(record.height, record.width) for record in finished})
+    rates = sorted({stated_rate(record) for record in finished} - {0.0})
+    return {
+        "sizes": " and ".join(f"{height} x {width}" for height, width in sizes),
+        "rates": " and ".join(f"{rate:g}" for rate in rates),
+    }
 
 
 def _video_flags(finished: Sequence[Record]) -> FlagFields:
     """Yield the flags that follow from a model's finished videos alone."""
-    if broken := sum(bool(record.broken) for record in finished):
-        yield FlagKind.BROKEN, _count_failed_videos(broken, len(finished), "is broken" if broken == 1 else "are broken")
+    total = len(finished)
+    broken = sum(bool(record.broken) for record in finished)
+    if broken:
+        yield FlagKind.BROKEN, _count_failed_videos(broken, total, pluralize(broken, "is broken", "are broken"))
     yield from _static_flags(finished)
-    if len(lengths := sorted({record.num_frames for record in finished})) > 1:
+
+    lengths = sorted({record.num_frames for record in finished})
+    if len(lengths) > 1:
         yield FlagKind.MIXED_LENGTHS, {"lengths": ", ".join(map(str, lengths))}
-    for kind, detail in DETAILS.items():
-        if details := [str(value) for record in finished if (value := detail(record))]:
-            videos = "its videos" if len(details) == len(finished) else f"{len(details)} of its {len(finished)} videos"
-            yield kind, {"count": f"{len(details)}/{len(finished)}", "detail": details[-1], "videos": videos}
+
+    for kind, get_detail in DETAILS.items():
+        details = [detail for detail in map(get_detail, finished) if detail]
+        if not details:
+            continue
+        videos = "its videos" if len(details) == total else f"{len(details)} of its {total} videos"
+        yield kind, {"count": f"{len(details)}/{total}", "detail": str(details[-1]), "videos": videos}
 
 
 def detect_static(record: Record) -> str | None:
@@ -434,51 +485,77 @@ def detect_static(record: Record) -> str | None:
         return None
     appearance = np.array([exposure.series[name] for name in APPEARANCE_SERIES], dtype=np.float64)
     is_unchanged = np.abs(np.diff(appearance)).max(axis=0) <= FROZEN_TOLERANCE
-    return "frozen" if len(is_unchanged) and is_unchanged.mean() >= MIN_STATIC_FRACTION else ""
+    if len(is_unchanged) and is_unchanged.mean() >= MIN_STATIC_FRACTION:
+        return "frozen"
+    return ""
 
 
 def _static_flags(finished: Sequence[Record]) -> FlagFields:
     """Yield the `STATIC` flag if any video is frozen or loops."""
-    # A blank video is also frozen, but it is reported as broken.
-    flags = ["" if record.broken else flag for record in finished if (flag := detect_static(record)) is not None]
-    counts = Counter(filter(None, flags))
-    if counts:
-        number = counts.total()
-        verbs = {"loop": "loops" if number == 1 else "loop", "frozen": "is frozen" if number == 1 else "are frozen"}
-        predicate = " or ".join(verbs.get(kind, kind) for kind in sorted(counts, reverse=True))
-        yield (
-            FlagKind.STATIC,
-            {"what": counts.most_common(1)[0][0], **_count_failed_videos(number, len(flags), predicate)},
-        )
+    checked = 0
+    counts: Counter[str] = Counter()
+    for record in finished:
+        kind = detect_static(record)
+        if kind is None:
+            continue
+        checked += 1
+        if kind and not record.broken:  # A blank video is also frozen, but it is reported as broken.
+            counts[kind] += 1
+    if not counts:
+        return
+    static = counts.total()
+    verbs = {"loop": pluralize(static, "loops", "loop"), "frozen": pluralize(static, "is frozen", "are frozen")}
+    predicate = " or ".join(verbs.get(kind, kind) for kind in sorted(counts, reverse=True))
+    most_common_kind, _ = counts.most_common(1)[0]
+    yield FlagKind.STATIC, {"what": most_common_kind, **_count_failed_videos(static, checked, predicate)}
 
 
 def _count_failed_videos(number: int, videos: int, predicate: str) -> dict[str, object]:
     """Return the template fields of a flag that excludes a model from the ranking if it applies to many videos."""
-    subject = f"{number} of {videos} videos"
-    if number == videos:
-        subject = "its video" if videos == 1 else f"all {videos} videos"
-    clause = f"{subject} {predicate}"
-    return {
-        "count": f"{number}/{videos}",
-        "clause": clause,
-        "why": clause if number >= MIN_STATIC_FRACTION * videos else "",
-    }
+    if number < videos:
+        clause = f"{number} of {videos} videos {predicate}"
+    elif videos == 1:
+        clause = f"its video {predicate}"
+    else:
+        clause = f"all {videos} videos {predicate}"
+    is_unranked = number >= MIN_STATIC_FRACTION * videos
+    return {"count": f"{number}/{videos}", "clause": clause, "why": clause if is_unranked else ""}
 
 
-def _coverage_flags(keys: Set[PairingKey], majority: Set[PairingKey], shared: Set[PairingKey]) -> FlagFields:
-    """Yield flags for a model whose prompts and seeds differ from those of the other models.
+class _Coverage(NamedTuple):
+    """The prompts and seeds that more than half of the models have, and those that at least two models have."""
 
-    Args:
-        keys: The prompts and seeds of the model's videos.
-        majority: The prompts and seeds that more than half of the models have.
-        shared: The prompts and seeds that at least two models have.
-    """
-    if keys and not keys & shared:
+    majority: set[PairingKey]
+    shared: set[PairingKey]
+
+
+def _measure_coverage(records: Sequence[Record]) -> _Coverage:
+    finished = [record for record in records if record.status == "ok"]
+    num_models = len({record.method for record in finished})
+    methods_by_key: dict[PairingKey, set[str]] = {}
+    for record in finished:
+        methods_by_key.setdefault((record.prompt_key, record.seed), set()).add(record.method)
+    coverage = _Coverage(majority=set(), shared=set())
+    for key, methods in methods_by_key.items():
+        if 2 * len(methods) > num_models:
+            coverage.majority.add(key)
+        if len(methods) > 1 or num_models == 1:
+            coverage.shared.add(key)
+    return coverage
+
+
+def _coverage_flags(finished: Sequence[Record], coverage: _Coverage) -> FlagFields:
+    """Yield flags for a model whose prompts and seeds differ from those of the other models."""
+    keys = {(record.prompt_key, record.seed) for record in finished}
+    if not keys:
+        return
+    if keys.isdisjoint(coverage.shared):
         yield FlagKind.NO_SHARED_PROMPTS, {}
-    if keys and len(keys & majority) < len(majority):
-        yield FlagKind.FEWER_VIDEOS, {"made": len(keys & majority), "usual": len(majority)}
-    if majority and (more := len(keys - majority)):
-        yield FlagKind.MORE_VIDEOS, {"more": more, "videos": f"video{'s' * (more != 1)}"}
+    if coverage.majority - keys:
+        yield FlagKind.FEWER_VIDEOS, {"made": len(keys & coverage.majority), "usual": len(coverage.majority)}
+    extra = len(keys - coverage.majority)
+    if coverage.majority and extra:
+        yield FlagKind.MORE_VIDEOS, {"more": extra, "videos": pluralize(extra, "video")}
 
 
 def _method_flags(info: MethodInfo | None, has_prompt_changes: bool) -> FlagFields:
@@ -487,7 +564,9 @@ def _method_flags(info: MethodInfo | None, has_prompt_changes: bool) -> FlagFiel
     Trivial baselines use no prompt, and it is unknown how external videos were generated. Neither is flagged for
     ignoring prompt changes.
     """
-    if info is not None and has_prompt_changes and not info.follows_prompts and info.group not in ("floor", EXTERNAL):
+    if info is None:
+        return
+    if has_prompt_changes and not info.follows_prompts and info.group not in ("floor", EXTERNAL):
         yield FlagKind.FIRST_PROMPT_ONLY, {}
-    if info is not None and info.note:
+    if info.note:
         yield FlagKind.REMARK, {"note": info.note}

@@ -8,14 +8,16 @@ Example:
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import product
 
 import pandas as pd
 
+from bench.analysis.dataframes.comparisons import significant_pairs
 from bench.analysis.metric_names import GUARD_METRICS, is_stable_time
 from bench.analysis.ranking.rows import BLOCKS, TableRow
-from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from metrics.api import MetricInfo
 
 MAX_TIED_FRACTION = 0.5
@@ -38,6 +40,11 @@ class Ranking:
     beats: Mapping[str, Sequence[str]]
 
     @property
+    def methods(self) -> list[str]:
+        """The ranked methods, best first."""
+        return [method for method, _ in self.order]
+
+    @property
     def stands_out(self) -> bool:
         """True if the best mean is shared by few enough models to name them."""
         return 0 < len(self.best) <= MAX_TIED_FRACTION * len(self.order)
@@ -53,32 +60,61 @@ class Ranking:
     @property
     def unbeaten(self) -> set[str]:
         """The methods that no other method beats significantly."""
-        return {method for method, _ in self.order}.difference(*self.beats.values())
+        methods = set(self.methods)
+        for losers in self.beats.values():
+            methods.difference_update(losers)
+        return methods
 
 
 def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame) -> Ranking:
     """Rank the models on one column. The ranking is empty for a diagnostic metric."""
-    sign = {"higher": 1.0, "lower": -1.0}.get(column.better, 0.0)
-    ranked = [row for row in rows if sign and row.ranked and row.is_comparable(column.name)]
-    means = [(row.method, mean) for row in ranked if (mean := row.scores[column.name].mean) is not None]
-    order = sorted(means, key=lambda pair: -sign * pair[1])
-    leads: dict[tuple[str, str], float] = {}
-    beats: dict[str, list[str]] = {}
-    tests = (comparisons[name].tolist() for name in ("metric", "first", "second", "difference", "p_holm"))
-    for metric, first, second, difference, p_holm in zip(*tests, strict=True):
-        if metric != column.name:
-            continue
-        lead = sign * difference
-        leads |= {(first, second): lead, (second, first): -lead}
-        if p_holm < SIGNIFICANCE_LEVEL:
-            winner, loser = (first, second) if lead > 0 else (second, first)
-            beats.setdefault(winner, []).append(loser)
+    if column.better == "neither":
+        return Ranking([], [], {})
+    order = []
+    for row in rows:
+        mean = row.scores[column.name].mean
+        if mean is not None and row.ranked and row.is_comparable(column.name):
+            order.append((row.method, mean))
+    order.sort(key=lambda pair: pair[1], reverse=column.better == "higher")
+
+    tests = comparisons[comparisons["metric"] == column.name]
     best = [method for method, mean in order if is_same_mean(mean, order[0][1])]
     others = [method for method, _ in order[len(best) :]]
-    margins = [leads.get((winner, other), math.nan) for winner in best for other in others]
-    # A higher mean stable time may only reflect longer videos, so the model must also lead in the paired comparison.
-    is_sure = all(margin > 0 if is_stable_time(column) else margin >= 0 for margin in margins)
-    return Ranking(order, best if len(order) > 1 and is_sure else [], beats)
+    if len(order) < 2 or not _leads_on_shared_prompts(best, others, column, tests):
+        best = []
+    return Ranking(order, best, list_wins(column, tests))
+
+
+def list_wins(column: MetricInfo, tests: pd.DataFrame) -> dict[str, list[str]]:
+    """Return the methods that each method beats significantly, given the comparisons on one column."""
+    wins: dict[str, list[str]] = {}
+    for first, second, lead in _list_leads(column, significant_pairs(tests)):
+        if lead > 0:
+            wins.setdefault(first, []).append(second)
+        else:
+            wins.setdefault(second, []).append(first)
+    return wins
+
+
+def _list_leads(column: MetricInfo, tests: pd.DataFrame) -> Iterator[tuple[str, str, float]]:
+    """Yield the two methods of each comparison, and by how much the first is better on their shared prompts."""
+    sign = 1.0 if column.better == "higher" else -1.0
+    for first, second, difference in zip(tests["first"], tests["second"], tests["difference"], strict=True):
+        yield first, second, sign * difference
+
+
+def _leads_on_shared_prompts(
+    best: Sequence[str], others: Sequence[str], column: MetricInfo, tests: pd.DataFrame
+) -> bool:
+    """Return whether the models with the best mean share prompts with all others, and are no worse on them."""
+    leads = {}
+    for first, second, lead in _list_leads(column, tests):
+        leads[first, second] = lead
+        leads[second, first] = -lead
+    margins = [leads.get(pair, math.nan) for pair in product(best, others)]
+    if is_stable_time(column):  # A higher mean may only reflect longer videos, so a tie is not enough.
+        return all(margin > 0 for margin in margins)
+    return all(margin >= 0 for margin in margins)
 
 
 def mark_best(rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame) -> list[TableRow]:
@@ -86,20 +122,22 @@ def mark_best(rows: Sequence[TableRow], columns: Sequence[MetricInfo], compariso
 
     Equal means share a mark. A column in which no model stands out gets no marks.
     """
-    marks: dict[str, dict[str, str]] = {row.method: {} for row in rows}
-    tied: dict[str, set[str]] = {row.method: set() for row in rows}
-    beaten: dict[str, set[str]] = {row.method: set() for row in rows}
+    marks: dict[str, dict[str, str]] = defaultdict(dict)
+    tied: dict[str, set[str]] = defaultdict(set)
+    beaten: dict[str, set[str]] = defaultdict(set)
     for column in columns:
         ranking = rank_models(rows, column, comparisons)
         if not ranking.stands_out:
             continue
-        rest = ranking.order[len(ranking.best) :]
         for method in ranking.best:
             marks[method][column.name] = "best"
+        rest = ranking.order[len(ranking.best) :]
+        _, second_best_mean = rest[0]
         for method, mean in rest:
-            if is_same_mean(mean, rest[0][1]):
+            if is_same_mean(mean, second_best_mean):
                 marks[method][column.name] = "second"
-            if not all(method in ranking.beats.get(winner, ()) for winner in ranking.best):
+            loses_to_every_best = all(method in ranking.beats.get(winner, ()) for winner in ranking.best)
+            if not loses_to_every_best:
                 tied[method].add(column.name)
             elif column.name not in GUARD_METRICS:
                 beaten[method].add(column.name)

@@ -101,8 +101,9 @@ class TableRow:
     @property
     def unranked(self) -> str:
         """A clause that explains why the model is not ranked. Empty for ranked models and for baselines."""
-        reasons = [flag.unranked for flag in self.flags if flag.unranked]
-        return reasons[0] if reasons and self.block == "systems" else ""
+        if self.block != "systems":
+            return ""
+        return next((flag.unranked for flag in self.flags if flag.unranked), "")
 
     @property
     def is_incomparable(self) -> bool:
@@ -142,15 +143,17 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
     for name in info.methods:
         videos = results.videos[results.videos["method"] == name]
         finished = videos[videos["status"] == "ok"]
+        finished_records = results.finished(name)
         statuses = videos["status"].tolist()
         method = results.method_infos.get(name)
         paper = find_published_row(name)
         block = BLOCK_BY_GROUP.get(method.group, "systems") if method else "systems"
+        method_title = method.title if method else name
         hardware, cost = summarize_costs(finished)
         rows.append(
             TableRow(
                 method=name,
-                title=next(iter(videos["title"]), method.title if method else name),
+                title=videos["title"].iloc[0] if len(videos) else method_title,
                 group=paper.group,
                 block=block,
                 own_start=has_shared_start and method is not None and not method.continues_start,
@@ -163,13 +166,13 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
                 skipped=statuses.count("skipped"),
                 flags=flags[name],
                 published=paper.values,
-                profile=_scoring_profiles(results.finished(name)),
+                profile=_scoring_profiles(finished_records),
                 hardware=hardware,
                 with_loading=len(finished) > 0 and bool(finished["with_loading"].all()),
                 is_toy=block == "systems" and _uses_toy_weights(info, name),
-                broken=tuple(record.broken for record in results.finished(name) if record.broken),
+                broken=tuple(record.broken for record in finished_records if record.broken),
                 has_other_duration=name in other_duration,
-                lower_bounds=frozenset(c.name for c in columns if is_lower_bound(c, results.finished(name))),
+                lower_bounds=frozenset(column.name for column in columns if is_lower_bound(column, finished_records)),
             )
         )
     return sorted(rows, key=lambda row: (BLOCKS.index(row.block), find_published_row(row.method).position))
@@ -177,15 +180,24 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
 
 def ranked_methods(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> dict[str, list[str]]:
     """Return the methods that are tested against each other, by column."""
-    return {c.name: [row.method for row in rows if row.ranked and row.is_comparable(c.name)] for c in columns}
+    ranked = [row for row in rows if row.ranked]
+    methods = {}
+    for column in columns:
+        methods[column.name] = [row.method for row in ranked if row.is_comparable(column.name)]
+    return methods
 
 
 def _scoring_profiles(finished: Sequence[Record]) -> str:
     """Return the names of the profiles that the videos were scored with, joined by " + "."""
-    scores = (score for record in finished for score in record.scores.values() if score.status == "ok")
-    return " + ".join(dict.fromkeys(score.profile for score in scores if score.profile))
+    profiles = []
+    for record in finished:
+        profiles += [score.profile for score in record.scores.values() if score.status == "ok" and score.profile]
+    return " + ".join(dict.fromkeys(profiles))
 
 
 def _uses_toy_weights(info: RunInfo, method: str) -> bool:
-    settings = (run.get("methods", {}).get(method, {}) for run in settings_of_runs(info))
-    return any(str(value).startswith(TOY_WEIGHTS_PREFIX) for section in settings for value in section.values())
+    for run in settings_of_runs(info):
+        settings = run.get("methods", {}).get(method, {})
+        if any(str(value).startswith(TOY_WEIGHTS_PREFIX) for value in settings.values()):
+            return True
+    return False

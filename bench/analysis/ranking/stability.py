@@ -11,6 +11,7 @@ from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.temporal.stability import StabilityStatistics, read_model_stability
 from bench.analysis.temporal.switch_scores import CUTS_MADE, RESPONSE
+from metrics.api import MetricInfo
 from metrics.stability import ONSET_METRICS
 
 
@@ -38,12 +39,12 @@ def summarize_stability(results: Results, rows: Sequence[TableRow]) -> tuple[Mod
     """
     if not any(metric.name in ONSET_METRICS for metric in results.info.metrics):
         return ()
-    return tuple(sorted(filter(None, (_read_model(row, results) for row in rows)), key=_rank_key))
-
-
-def _read_model(row: TableRow, results: Results) -> ModelStability | None:
-    statistics = read_model_stability(results.finished(row.method))
-    return None if statistics is None else ModelStability(statistics.videos, row)
+    models = []
+    for row in rows:
+        statistics = read_model_stability(results.finished(row.method))
+        if statistics is not None:
+            models.append(ModelStability(statistics.videos, row))
+    return tuple(sorted(models, key=_rank_key))
 
 
 def is_comparable(row: TableRow) -> bool:
@@ -60,6 +61,18 @@ def _rank_key(model: ModelStability) -> tuple[float, ...]:
     """
     row = model.row
     is_ranked = row.ranked and is_comparable(row)
-    group = BLOCKS.index(row.block), model.is_static, model.has_other_detector, bool(model.onsets), not is_ranked
-    obedience = (row.scores.get(column.name, NO_SUMMARY).mean or 0.0 for column in (CUTS_MADE, RESPONSE))
-    return *group, -round(model.restricted_mean.seconds, 6), *(-mean for mean in obedience), model.mean_severity
+    return (
+        BLOCKS.index(row.block),
+        model.is_static,  # False sorts first.
+        model.has_other_detector,
+        bool(model.onsets),
+        not is_ranked,
+        -round(model.restricted_mean.seconds, 6),
+        -_mean_or_zero(row, CUTS_MADE),
+        -_mean_or_zero(row, RESPONSE),
+        model.mean_severity,
+    )
+
+
+def _mean_or_zero(row: TableRow, column: MetricInfo) -> float:
+    return row.scores.get(column.name, NO_SUMMARY).mean or 0.0

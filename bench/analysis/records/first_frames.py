@@ -25,7 +25,7 @@ from bench.planning.common_format import nearly_equal
 from bench.store.external_videos import stated_rate, truncation_flag
 from bench.store.records import Number, Record, StoredScore
 from metrics.aggregation.drift import window_value
-from metrics.api import Series
+from metrics.api import Part, Series
 from metrics.stability import DEGRADATION, STABLE_TIME, STAGNATION, stagnation
 from metrics.stability.severity import find_onset
 from metrics.vbench.dynamic_degree import is_dynamic
@@ -181,15 +181,14 @@ def _shorten_score(score: StoredScore, cls: type[Any] | None, record: Record, fr
         value = window_value(metric, score.series, 0, frames)
         if value is None:
             return replace(undefined, reason=score.reason or undefined.reason)
-        if (
-            window_value(metric, series, 0, frames) != value
-        ):  # The series have a layout that `_cut_series` does not know.
+        if window_value(metric, series, 0, frames) != value:
+            # The series have a layout that `_cut_series` does not know.
             series = {}
     shortened = replace(score, value=value, series=series, reason="")
-    update = UPDATES.get(cls.info.name) if series and cls.__module__.startswith("metrics.") else None
-    if update is None:
+    is_built_in = cls.__module__.startswith("metrics.")
+    if not series or not is_built_in or cls.info.name not in UPDATES:
         return replace(shortened, parts=parts)
-    updated = update(shortened, record, frames)
+    updated = UPDATES[cls.info.name](shortened, record, frames)
     return replace(updated, parts={**parts, **updated.parts})
 
 
@@ -200,23 +199,26 @@ def _cut_series(series: Series, length: int, frames: int) -> Series:
         >>> _cut_series({"cuts": [1, 3], "per_frame": [5, 6, 7, 8], "per_pair": [1, 1, 1], "fps": [8]}, 4, 2)
         {'cuts': [1], 'per_frame': [5, 6], 'per_pair': [1], 'fps': [8]}
     """
-    kept = {length: frames, length - 1: frames - 1}  # by the length of a series
-    for name in (name for name in POSITION_SERIES if name in series):
-        kept.setdefault(len(series[name]), sum(frame is not None and frame < frames for frame in series[name]))
-    return {name: values[: kept.get(len(values))] for name, values in series.items()}
+    kept_by_length = {length: frames, length - 1: frames - 1}  # series with one value per frame, or per frame pair
+    for name in POSITION_SERIES:
+        if name in series:
+            kept = sum(frame is not None and frame < frames for frame in series[name])
+            kept_by_length.setdefault(len(series[name]), kept)
+    return {name: values[: kept_by_length.get(len(values))] for name, values in series.items()}
 
 
 def _describe_onset(onset: int | None, record: Record) -> dict[str, Number]:
     fps = stated_rate(record)
-    return {"onset_frame": onset, "onset_seconds": onset / fps if onset is not None and fps else None}
+    if onset is None or not fps:
+        return {"onset_frame": onset, "onset_seconds": None}
+    return {"onset_frame": onset, "onset_seconds": onset / fps}
 
 
 def _update_onset(score: StoredScore, record: Record, frames: int) -> StoredScore:
     onset = find_onset(score.series, 0, frames)
     has_kinds = onset is not None and frames >= MIN_FRACTION_FOR_KINDS * record.num_frames
-    return replace(
-        score, parts={**_describe_onset(onset, record), "kinds": score.parts.get("kinds") if has_kinds else ""}
-    )
+    kinds = score.parts.get("kinds") if has_kinds else ""
+    return replace(score, parts={**_describe_onset(onset, record), "kinds": kinds})
 
 
 def _update_stagnation(score: StoredScore, record: Record, frames: int) -> StoredScore:
@@ -229,17 +231,26 @@ def _update_stagnation(score: StoredScore, record: Record, frames: int) -> Store
 
 def _update_stillness(score: StoredScore, record: Record, frames: int) -> StoredScore:
     """Decide again whether the video is frozen. It still counts as a loop if the period fits twice."""
+    parts: dict[str, Part] = {}
+    flag = ""
     period = int(score.parts.get("period") or 0)
-    loop = {name: score.parts.get(name) for name in ("period", "repeated_share") if 0 < 2 * period <= frames}
-    is_frozen = (score.value or 0.0) >= 50
-    return replace(score, parts={**loop, "flag": "frozen" if is_frozen else "loop" if loop else ""})
+    if 0 < 2 * period <= frames:
+        parts = {name: score.parts.get(name) for name in ("period", "repeated_share")}
+        flag = "loop"
+    if (score.value or 0.0) >= 50:
+        flag = "frozen"
+    return replace(score, parts={**parts, "flag": flag})
 
 
 def _update_dynamic(score: StoredScore, record: Record, frames: int) -> StoredScore:
-    step, limit = (score.series[name][0] or 0.0 for name in ("step", "threshold"))
-    pairs = zip(score.series["frame"], score.series["top5"], strict=True)
-    tops = [top or 0.0 for frame, top in pairs if (frame or 0) + step < frames]
-    return replace(score, parts={"dynamic": is_dynamic(tops, len(tops) + 1, limit)})
+    step = score.series["step"][0] or 0.0
+    threshold = score.series["threshold"][0] or 0.0
+    motions = []
+    for frame, motion in zip(score.series["frame"], score.series["top5"], strict=True):
+        second_frame = (frame or 0) + step
+        if second_frame < frames:
+            motions.append(motion or 0.0)
+    return replace(score, parts={"dynamic": is_dynamic(motions, len(motions) + 1, threshold)})
 
 
 UPDATES: Mapping[str, Callable[[StoredScore, Record, int], StoredScore]] = {

@@ -17,12 +17,16 @@ from bench.store.records import Record
 
 def use_name_as_prompt(record: Record) -> Record:
     """Use the video's name as its prompt if the prompt is unknown, so that videos are paired by name."""
-    return record if record.prompt.text else replace(record, prompt=replace(record.prompt, text=record.prompt.id))
+    if record.prompt.text:
+        return record
+    return replace(record, prompt=replace(record.prompt, text=record.prompt.id))
 
 
 def match_seeds(seeds: Collection[int], reference: Collection[int]) -> dict[int, int]:
     """Map seeds to the reference seeds in ascending order. The mapping is empty if the two share any seed."""
-    return {} if set(seeds) & set(reference) else dict(zip(sorted(seeds), sorted(reference), strict=False))
+    if not set(seeds).isdisjoint(reference):
+        return {}
+    return dict(zip(sorted(seeds), sorted(reference), strict=False))
 
 
 def with_paired_seeds(records: Sequence[Record]) -> tuple[tuple[Record, ...], tuple[str, ...]]:
@@ -31,31 +35,42 @@ def with_paired_seeds(records: Sequence[Record]) -> tuple[tuple[Record, ...], tu
     Many programs pick a new seed for every video, so each prompt is matched separately. The reference seeds are those
     of a generated model if there is one, and otherwise those of the first model that has the prompt.
     """
-    seeds: dict[str, dict[str, set[int]]] = {}
+    seeds: dict[str, dict[str, set[int]]] = {}  # by prompt and method, with the generated models first
     for record in sorted(records, key=lambda record: bool(record.source)):
         seeds.setdefault(record.prompt_key, {}).setdefault(record.method, set()).add(record.seed)
+
     external = {record.method for record in records if record.source}
-    mappings: dict[str, dict[str, dict[int, int]]] = {}
-    for prompt, by_method in seeds.items():
-        reference = next(iter(by_method.values()))
-        for method in by_method:
-            if method in external and (pairs := match_seeds(by_method[method], reference)):
-                mappings.setdefault(method, {})[prompt] = pairs
+    mappings: dict[str, dict[str, dict[int, int]]] = {}  # from stored to paired seeds, by method and prompt
+    for prompt, seeds_by_method in seeds.items():
+        reference = next(iter(seeds_by_method.values()))
+        for method, model_seeds in seeds_by_method.items():
+            mapping = match_seeds(model_seeds, reference)
+            if mapping and method in external:
+                mappings.setdefault(method, {})[prompt] = mapping
+
+    paired = []
+    for record in records:
+        mapping = mappings.get(record.method, {}).get(record.prompt_key, {})
+        paired.append(replace(record, seed=mapping.get(record.seed, record.seed)))
+
+    notes = []
     titles = {record.method: without_backticks(record.title) for record in records}
-    notes = [
-        _describe_pairing(title, [*mappings[method].values()]) for method, title in titles.items() if method in mappings
-    ]
+    for method, title in titles.items():
+        if method in mappings:
+            notes.append(_describe_pairing(title, list(mappings[method].values())))
     if any(len(seeds[record.prompt_key]) > 1 for record in records if not record.prompt.text):
         notes.append("Videos without a prompt are paired by file name.")
-    paired = (replace(r, seed=mappings.get(r.method, {}).get(r.prompt_key, {}).get(r.seed, r.seed)) for r in records)
     return tuple(paired), tuple(notes)
 
 
-def _describe_pairing(title: str, prompts: Sequence[Mapping[int, int]]) -> str:
-    pairs = sorted({pair for prompt in prompts for pair in prompt.items()})
-    if len(pairs) > max(map(len, prompts)):
+def _describe_pairing(title: str, mappings: Sequence[Mapping[int, int]]) -> str:
+    """Describe how a model's seeds were renumbered, given the mapping of each prompt."""
+    pairs = sorted({pair for mapping in mappings for pair in mapping.items()})
+    differs_between_prompts = len(pairs) > max(map(len, mappings))
+    if differs_between_prompts:
         return f"{title}: its seeds differ from prompt to prompt, and are paired with the other models' in order."
-    original, paired = (join_words(list(map(str, seeds))) for seeds in zip(*pairs, strict=True))
+    original = join_words([str(seed) for seed, _ in pairs])
+    paired = join_words([str(seed) for _, seed in pairs])
     if len(pairs) == 1:
         return f"{title}: seed {original} is paired with seed {paired}."
     return f"{title}: seeds {original} are paired with seeds {paired}."

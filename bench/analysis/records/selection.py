@@ -8,7 +8,7 @@ Example:
 from __future__ import annotations
 
 import csv
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -29,40 +29,59 @@ def parse_selection(text: str, known: Mapping[str, str], option: str) -> dict[st
         known: The canonical name for every accepted name or title.
         option: The command-line option, for error messages.
     """
+    one_line = " ".join(text.split())
+    entries = next(csv.reader([one_line], skipinitialspace=True), [])
     titles = {}
-    for entry in filter(None, next(csv.reader([" ".join(text.split())], skipinitialspace=True), [])):
+    for entry in filter(None, entries):
         name = normalize_nfc(entry.strip())
         title = ""
+        if name not in known:  # A known title may itself contain "=".
+            name, _, title = name.partition("=")
+            name = name.strip()
         if name not in known:
-            name, title = (part.strip() for part in name.partition("=")[::2])
-        if name not in known:
-            raise ConfigError(
-                f"{option} {entry}: unknown name. Available: {', '.join(dict.fromkeys(known.values())) or 'none'}"
-            )
-        titles[known[name]] = title
+            available = ", ".join(dict.fromkeys(known.values())) or "none"
+            raise ConfigError(f"{option} {entry}: unknown name. Available: {available}")
+        titles[known[name]] = title.strip()
     return titles
 
 
 def select_models(info: RunInfo, records: Sequence[Record], text: str) -> tuple[RunInfo, tuple[Record, ...]]:
     """Keep the models named by `--methods`. Published models are filtered only if it names some of them, too."""
-    published = [table for run in settings_of_runs(info) for table in run.get("published", ())]
-    published_models = {row[0]: row[0] for table in published for row in table["rows"]}
-    known = (
-        published_models | {record.title: record.method for record in records} | {name: name for name in info.methods}
-    )
-    chosen = parse_selection(text, known, "--methods")
-    titles = {name: title for name, title in chosen.items() if name in info.methods}
+    known = {name: name for name in _list_published_models(info)}
+    known |= {record.title: record.method for record in records}
+    known |= {name: name for name in info.methods}
+    titles = {}
+    published_titles = {}
+    for name, title in parse_selection(text, known, "--methods").items():
+        if name in info.methods:
+            titles[name] = title
+        else:
+            published_titles[name] = title or name
     if not titles:
         raise ConfigError(f"--methods {text}: selects no model of this run. Available: {', '.join(info.methods)}")
-    published_titles = {name: title or name for name, title in chosen.items() if name not in titles}
-    settings = _filter_published_models(info.settings, published_titles) if published_titles else info.settings
-    cells = tuple(cell for cell in info.cells if cell.partition("/")[0] in titles)
-    shown = tuple(replace(r, title=titles[r.method] or r.title) for r in records if r.method in titles)
-    unused = {_prompt_identity(record.prompt) for record in records} - {
-        _prompt_identity(record.prompt) for record in shown
-    }
-    prompts = tuple(prompt for prompt in info.prompts if _prompt_identity(prompt) not in unused)
-    return replace(info, methods=tuple(titles), cells=cells, settings=settings, prompts=prompts), shown
+
+    shown = []
+    for record in records:
+        if record.method in titles:
+            shown.append(replace(record, title=titles[record.method] or record.title))
+    all_prompts = {_prompt_identity(record.prompt) for record in records}
+    hidden_prompts = all_prompts - {_prompt_identity(record.prompt) for record in shown}
+    info = replace(
+        info,
+        methods=tuple(titles),
+        cells=tuple(cell for cell in info.cells if cell.partition("/")[0] in titles),
+        prompts=tuple(prompt for prompt in info.prompts if _prompt_identity(prompt) not in hidden_prompts),
+    )
+    if published_titles:
+        info = replace(info, settings=_filter_published_models(info.settings, published_titles))
+    return info, tuple(shown)
+
+
+def _list_published_models(info: RunInfo) -> Iterator[str]:
+    for run in settings_of_runs(info):
+        for table in run.get("published", ()):
+            for name, *_ in table["rows"]:
+                yield name
 
 
 def _prompt_identity(prompt: Prompt) -> str:
@@ -72,16 +91,16 @@ def _prompt_identity(prompt: Prompt) -> str:
 
 def _filter_published_models(settings: Mapping[str, Any], titles: Mapping[str, str]) -> dict[str, Any]:
     """Return the settings with only the models in `titles` left in the published tables, under their new titles."""
-    filtered = {
-        name: _filter_published_models(run, titles) if isinstance(run, Mapping) else run
-        for name, run in settings.items()
-    }
+    filtered = dict(settings)
+    for name, section in settings.items():
+        if isinstance(section, Mapping):  # The settings of merged runs are nested under the names of the runs.
+            filtered[name] = _filter_published_models(section, titles)
     if "published" in settings:
-        tables = [
-            {**table, "rows": [[titles[row[0]], *row[1:]] for row in table["rows"] if row[0] in titles]}
-            for table in settings["published"]
-        ]
-        filtered["published"] = [table for table in tables if table["rows"]]
+        filtered["published"] = []
+        for table in settings["published"]:
+            rows = [[titles[name], *values] for name, *values in table["rows"] if name in titles]
+            if rows:
+                filtered["published"].append({**table, "rows": rows})
     return filtered
 
 
@@ -93,13 +112,23 @@ def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple
     """
     columns = protocol.columns if protocol is not None else {}
     metrics = {metric.name: metric for metric in info.metrics}
-    named = [*((name, column.title) for name, column in columns.items()), *((m.name, m.title) for m in info.metrics)]
-    known = {title: name for name, title in named} | {name: name for name, _ in named}
-    selected = dict[str, MetricInfo]()
-    column_titles = dict[str, str]()
+    known = {column.title: name for name, column in columns.items()}
+    known |= {metric.title: metric.name for metric in info.metrics}
+    known |= {name: name for name in (*columns, *metrics)}
+
+    selected: dict[str, MetricInfo] = {}
+    column_titles = {}
     for name, title in parse_selection(text, known, "--metrics").items():
-        if metric := metrics.get(name if name in metrics else columns[name].metric):
-            selected.setdefault(metric.name, replace(metric, title=title or metric.title))
-        for key in [name] if name in columns else [key for key, column in columns.items() if column.metric == name]:
-            column_titles[key] = title or columns[key].title
-    return replace(info, metrics=tuple(selected.values()) or info.metrics), column_titles
+        metric_name = name if name in metrics else columns[name].metric
+        if metric_name in metrics and metric_name not in selected:
+            metric = metrics[metric_name]
+            selected[metric_name] = replace(metric, title=title or metric.title)
+        if name in columns:
+            column_titles[name] = title or columns[name].title
+            continue
+        for column_name, column in columns.items():
+            if column.metric == name:
+                column_titles[column_name] = title or column.title
+    if selected:
+        info = replace(info, metrics=tuple(selected.values()))
+    return info, column_titles

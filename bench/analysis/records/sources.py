@@ -18,7 +18,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeVar
 
-from bench._system.console import to_one_line
+from bench._system.console import pluralize, to_one_line
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.protocols.imports import (
     ImportedResults,
@@ -64,10 +64,12 @@ def preview_file(record: Record) -> str:
 
     The preview of an external or shortened video shows only the frames that were scored.
     """
-    suffix = f"-{record.num_frames}" if record.source or truncation_flag(record.num_frames) in record.flags else ""
+    name = record.video_sha256[:24] or record.key
+    if record.source or truncation_flag(record.num_frames) in record.flags:
+        name += f"-{record.num_frames}"
     if record.wanted is not None:
-        suffix += f"-{record.wanted.identity}"
-    return f"videos/{record.video_sha256[:24] or record.key}{suffix}-{PREVIEW_ENCODING_VERSION}.mp4"
+        name += f"-{record.wanted.identity}"
+    return f"videos/{name}-{PREVIEW_ENCODING_VERSION}.mp4"
 
 
 @dataclass(frozen=True)
@@ -91,22 +93,23 @@ class Sources:
     @property
     def videos(self) -> dict[str, Path]:
         """The path of every finished video, by record key. An external video may have moved since."""
-        return {
-            record.key: store.video_path(stored)
-            for record in self.records
-            if record.status == "ok"
-            for store, stored in [self.places[record.key]]
-        }
+        paths = {}
+        for record in self.records:
+            if record.status == "ok":
+                store, stored = self.places[record.key]
+                paths[record.key] = store.video_path(stored)
+        return paths
 
     @property
     def viewable_keys(self) -> frozenset[str]:
         """The keys of the videos whose file or preview is available. A bundle has previews of only some prompts."""
-        places = ((record, *self.places[record.key]) for record in self.records if record.status == "ok")
-        return frozenset(
-            record.key
-            for record, store, stored in places
-            if "://" in store.location or path_exists(stored_file(store.video_path(stored))) or self.preview(record)
-        )
+        return frozenset(record.key for record in self.records if record.status == "ok" and self._is_viewable(record))
+
+    def _is_viewable(self, record: Record) -> bool:
+        store, stored = self.places[record.key]
+        if "://" in store.location or path_exists(stored_file(store.video_path(stored))):
+            return True
+        return self.preview(record) is not None
 
     def with_common_variant(self) -> Sources:
         """Return these sources with `degradation` and `stable_time` in the variant that all videos have."""
@@ -115,12 +118,14 @@ class Sources:
 
     def with_derived_scores(self) -> Sources:
         """Return these sources with the columns that are computed from stored scores."""
-        info, records = with_switch_scores(*with_long_dynamics(self.info, self.records))
+        info, records = with_long_dynamics(self.info, self.records)
+        info, records = with_switch_scores(info, records)
         return replace(self, info=info, records=records)
 
     def changed(self, records: Iterable[Record]) -> Iterator[str]:
         """Yield a message for each external video that has moved or changed since it was scored."""
-        for store, stored in (self.places[record.key] for record in records):
+        for record in records:
+            store, stored = self.places[record.key]
             if Path(stored.source).is_absolute():  # a bundle stores only file names
                 try:
                     store.verified_video(stored)
@@ -180,11 +185,12 @@ def _with_imports(sources: Sources, stores: Sequence[Store], files: Sequence[str
     """Add the imported results saved in the folders, if they still match, and the results in `files`."""
     merged = ImportedResults(sources.info, sources.records, {})
     notes = []
-    for model, results in (saved for store in stores for saved in load_saved_results(store.path)):
-        try:
-            merged = merge_results(merged, model, results)
-        except ConfigError as error:
-            notes.append(f"Imported results are not shown: {error}.")
+    for store in stores:
+        for model, results in load_saved_results(store.path):
+            try:
+                merged = merge_results(merged, model, results)
+            except ConfigError as error:
+                notes.append(f"Imported results are not shown: {error}.")
     for model, path in map(parse_import_argument, files):
         merged = merge_results(merged, model, load_results(path))
     if not merged.means:
@@ -216,43 +222,43 @@ def save_imports(files: Sequence[str], store: Store) -> None:
 
 
 def _read_folder(store: Store) -> Sources:
-    info = store.info()
-    metrics = tuple(replace(m, better="neither") if m.name in FORMERLY_RANKED_METRICS else m for m in info.metrics)
-    info = replace(info, prompt_set=STORED_LABELS.get(info.prompt_set, info.prompt_set), metrics=metrics)
-    records, corruption_notes = store.load_records()
+    info = _upgrade_run_info(store.info())
+    listed, corruption_notes = store.load_records()
     unlisted = store.unlisted_records()
-    # Earlier releases stored titles with line breaks, which figures and tables cannot show.
-    records = [
-        _fill_score_profiles(replace(record, title=to_one_line(record.title)), info.profile)
-        for record in (*records, *unlisted)
-    ]
-    records, outdated = drop_outdated_scores(records, info.reference)
+    records = [_upgrade_record(record, info.profile) for record in (*listed, *unlisted)]
+    records, outdated_notes = drop_outdated_scores(records, info.reference)
     foreign = _find_foreign_records(info, records) if generated_methods(info) else {}
-    info = _add_unlisted_records(info, unlisted)
     shown = tuple(record for record in records if record.key not in foreign)
+
+    info = _add_unlisted_records(info, unlisted)
     cells = tuple(cell for cell in info.cells if cell.partition("/")[2] not in foreign)
-    counts = Counter(
-        (without_backticks(record.title), foreign[record.key]) for record in records if record.key in foreign
-    )
-    notes = (
-        f"{title}: {number} of its videos {'is' if number == 1 else 'are'} not shown (generated with {reason})."
-        for (title, reason), number in counts.items()
-    )
-    listed_methods = {cell.partition("/")[0] for cell in cells}
+    methods_with_cells = {cell.partition("/")[0] for cell in cells}
+    methods = tuple(method for method in info.methods if method in methods_with_cells)
     unknown_prompts = tuple(record.prompt for record in shown if not record.prompt.text)
-    methods = tuple(method for method in info.methods if method in listed_methods)
     info = replace(info, cells=cells, methods=methods, prompts=info.prompts + unknown_prompts)
     if not generated_methods(info):
         info = _with_current_prompts(info, shown)
-    return Sources(
-        info, shown, {record.key: (store, record) for record in shown}, (*corruption_notes, *outdated, *notes)
-    )
+
+    places = {record.key: (store, record) for record in shown}
+    notes = (*corruption_notes, *outdated_notes, *_describe_foreign_records(records, foreign))
+    return Sources(info, shown, places, notes)
 
 
-def _fill_score_profiles(record: Record, profile: str) -> Record:
-    """Fill in the profile of scores from earlier releases, which stored it only in run.json."""
-    unnamed = {name: replace(score, profile=profile) for name, score in record.scores.items() if not score.profile}
-    return replace(record, scores={**record.scores, **unnamed}) if unnamed else record
+def _upgrade_run_info(info: RunInfo) -> RunInfo:
+    """Apply `FORMERLY_RANKED_METRICS` and `STORED_LABELS` to the description of a run."""
+    metrics = []
+    for metric in info.metrics:
+        metrics.append(replace(metric, better="neither") if metric.name in FORMERLY_RANKED_METRICS else metric)
+    return replace(info, prompt_set=STORED_LABELS.get(info.prompt_set, info.prompt_set), metrics=tuple(metrics))
+
+
+def _upgrade_record(record: Record, profile: str) -> Record:
+    """Adapt a record of an earlier release, whose title may have line breaks and whose scores may name no profile."""
+    scores = dict(record.scores)
+    for name, score in record.scores.items():
+        if not score.profile:
+            scores[name] = replace(score, profile=profile)
+    return replace(record, title=to_one_line(record.title), scores=scores)
 
 
 def _with_current_prompts(info: RunInfo, records: Sequence[Record]) -> RunInfo:
@@ -290,6 +296,16 @@ def _find_foreign_records(info: RunInfo, records: Sequence[Record]) -> dict[str,
     return reasons
 
 
+def _describe_foreign_records(records: Sequence[Record], reasons: Mapping[str, str]) -> Iterator[str]:
+    """Yield a note for each model and reason in the result of `_find_foreign_records`."""
+    counts: Counter[tuple[str, str]] = Counter()
+    for record in records:
+        if record.key in reasons:
+            counts[without_backticks(record.title), reasons[record.key]] += 1
+    for (title, reason), count in counts.items():
+        yield f"{title}: {count} of its videos {pluralize(count, 'is', 'are')} not shown (generated with {reason})."
+
+
 # -- several folders ---------------------------------------------------------------------------------------------------
 
 
@@ -299,38 +315,54 @@ def _merge_sources(first: Sources, other: Sources) -> Sources:
     If two different models have the same name, the second one gets its run's name as a suffix.
     """
     matches = _match_models(first, other)
-    names: dict[str, str] = {}
-    notes = []
-    first_name = without_backticks(first.info.name)
-    other_name = without_backticks(other.info.name)
+    names: dict[str, str] = {}  # The name in the merged run of each model of `other`.
     for method in other.info.methods:
-        names[method] = matches.get(method) or _unique_method_name(
-            method, (*first.info.methods, *names.values()), other.info
-        )
-    known = {record.key: record for record in first.records}
-    titles = {record.method: record.title for record in first.records}
-    records = dict(known)
+        taken = (*first.info.methods, *names.values())
+        names[method] = matches.get(method) or _unique_method_name(method, taken, other.info)
+
+    first_records = {record.key: record for record in first.records}
+    first_titles = {record.method: record.title for record in first.records}
+    records = dict(first_records)
     places = dict(first.places)
     for record in other.records:
-        existing = known.get(record.key)
-        name = names[record.method]
+        existing = first_records.get(record.key)
         if existing is not None and (existing.status == "ok" or record.status != "ok"):
             records[record.key] = replace(existing, scores={**record.scores, **existing.scores})
             continue
-        suffix = "" if name == record.method else f" ({other.info.name})"
-        title = titles.get(name, record.title) if record.method in matches else record.title + suffix
+        name = names[record.method]
+        title = record.title
+        if record.method in matches:
+            title = first_titles.get(name, title)
+        elif name != record.method:
+            title += f" ({other.info.name})"
         records[record.key] = replace(record, method=name, title=title)
         places[record.key] = other.places[record.key]
-    for method in dict.fromkeys(record.method for record in other.records if record.key in known):
-        notes.append(f"{other_name}: the model {method} is the same as in {first_name} and is listed once.")
-    prompts = [{prompt.text_hash for prompt in run.info.prompts if prompt.text} for run in (first, other)]
-    if prompts[0] != prompts[1] and set(first.info.methods) != set(names.values()):
-        notes.append(
+
+    info = _merge_run_info(first.info, other.info, names)
+    notes = (*first.notes, *other.notes, *_describe_merge(first, other, names))
+    return Sources(info, tuple(records.values()), places, notes)
+
+
+def _describe_merge(first: Sources, other: Sources, names: Mapping[str, str]) -> Iterator[str]:
+    """Yield notes on the models that both runs have, and on different prompts. `names` renames the second run's."""
+    first_name = without_backticks(first.info.name)
+    other_name = without_backticks(other.info.name)
+    first_keys = {record.key for record in first.records}
+    repeated_methods = dict.fromkeys(record.method for record in other.records if record.key in first_keys)
+    for method in repeated_methods:
+        yield f"{other_name}: the model {method} is the same as in {first_name} and is listed once."
+    has_same_prompts = _hash_prompts(first.info.prompts) == _hash_prompts(other.info.prompts)
+    has_same_models = set(first.info.methods) == set(names.values())
+    if not has_same_prompts and not has_same_models:
+        yield (
             f"{first_name} and {other_name} do not have the same prompts: means cover each model's own prompts, "
             "and tests use the prompts that two models share."
         )
-    info = _merge_run_info(first.info, other.info, names)
-    return Sources(info, tuple(records.values()), places, (*first.notes, *other.notes, *notes))
+
+
+def _hash_prompts(prompts: Sequence[Prompt]) -> set[str]:
+    """Return the hashes of the prompts whose text is known."""
+    return {prompt.text_hash for prompt in prompts if prompt.text}
 
 
 def _match_models(first: Sources, other: Sources) -> dict[str, str]:
@@ -339,28 +371,33 @@ def _match_models(first: Sources, other: Sources) -> dict[str, str]:
     Two models match if their grids share a video, as shards do. They also match if they have the same method and
     settings but disjoint prompts or seeds, as when a table is generated in parts.
     """
-    keys = {key: name for name, key in _planned_videos(first.info)}
-    shards = {name: keys[key] for name, key in _planned_videos(other.info) if key in keys}
-    contents = [{(r.method, r.prompt_key, r.seed) for r in run.records} for run in (first, other)]
-    excluded = {method for method, _, _ in contents[0] & contents[1]}
-    excluded |= {record.method for run in (first, other) for record in run.records if not record.prompt.text}
-    settings_by_method = {
-        name: _generation_settings(first.info, name) for name in first.info.methods if name not in excluded
-    }
-    parts = {
-        name: name
-        for name, settings in settings_by_method.items()
-        if settings is not None and settings == _generation_settings(other.info, name)
-    }
-    return shards | parts
+    first_methods = {key: method for method, key in _planned_videos(first.info)}
+    matches = {}
+    for method, key in _planned_videos(other.info):
+        if key in first_methods:
+            matches[method] = first_methods[key]
+
+    overlap = _list_contents(first) & _list_contents(other)
+    excluded = {method for method, _, _ in overlap}
+    excluded |= {record.method for record in (*first.records, *other.records) if not record.prompt.text}
+    for method in first.info.methods:
+        settings = _generation_settings(first.info, method)
+        if method not in excluded and settings is not None and settings == _generation_settings(other.info, method):
+            matches[method] = method
+    return matches
+
+
+def _list_contents(sources: Sources) -> set[tuple[str, str, int]]:
+    """Return the method, prompt and seed of every video."""
+    return {(record.method, record.prompt_key, record.seed) for record in sources.records}
 
 
 def _generation_settings(info: RunInfo, method: str) -> Sequence[object] | None:
     """Return all settings of a run that determine a method's videos, or None if they were not recorded."""
-    settings = next((run for run in settings_of_runs(info) if method in run.get("methods", {})), None)
-    return (
-        None if settings is None else (settings["methods"][method], settings.get("video"), settings.get("first_chunk"))
-    )
+    for settings in settings_of_runs(info):
+        if method in settings.get("methods", {}):
+            return settings["methods"][method], settings.get("video"), settings.get("first_chunk")
+    return None
 
 
 def _planned_videos(info: RunInfo) -> Iterator[tuple[str, str]]:
@@ -372,9 +409,15 @@ def _planned_videos(info: RunInfo) -> Iterator[tuple[str, str]]:
 
 def _merge_run_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) -> RunInfo:
     """Merge the descriptions of two runs, keeping the settings and provenance of each. `names` renames methods."""
-    taken = {cell.partition("/")[2] for cell in first.cells}
-    cells = (cell.split("/", 1) for cell in other.cells)
-    renamed_infos = {names[n]: replace(s, name=names[n]) for n, s in other.method_infos.items() if n in names}
+    first_keys = {key for _, key in _planned_videos(first)}
+    new_cells = []
+    for method, key in _planned_videos(other):
+        if method in names and key not in first_keys:
+            new_cells.append(f"{names[method]}/{key}")
+    renamed_infos = {}
+    for method, method_info in other.method_infos.items():
+        if method in names:
+            renamed_infos[names[method]] = replace(method_info, name=names[method])
     return replace(
         first,
         name=f"{first.name} + {other.name}",
@@ -387,7 +430,7 @@ def _merge_run_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) ->
         settings=_nest_by_run(first, first.settings, other, other.settings),
         provenance=_nest_by_run(first, first.provenance, other, other.provenance),
         plugins=tuple(dict.fromkeys((*first.plugins, *other.plugins))),
-        cells=first.cells + tuple(f"{names[m]}/{key}" for m, key in cells if m in names and key not in taken),
+        cells=(*first.cells, *new_cells),
         method_infos={**renamed_infos, **first.method_infos},
         columns=column_order([first.columns, other.columns]),
     )
@@ -395,7 +438,7 @@ def _merge_run_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) ->
 
 def _merge_prompts(first: Sequence[Prompt], other: Sequence[Prompt]) -> tuple[Prompt, ...]:
     """Return the union of two prompt lists. Unknown prompts are all kept, because each represents one video."""
-    known = {prompt.text_hash for prompt in first if prompt.text}
+    known = _hash_prompts(first)
     return (*first, *(prompt for prompt in other if prompt.text_hash not in known))
 
 
@@ -403,12 +446,16 @@ def _nest_by_run(
     first: RunInfo, content: Mapping[str, V], other: RunInfo, other_content: Mapping[str, V]
 ) -> dict[str, V | Mapping[str, V]]:
     """Nest the settings or provenance of two runs under their names. Content of a merged run is already nested."""
-    nested = dict[str, V | Mapping[str, V]](content if " + " in first.name else {first.name: content})
+    nested: dict[str, V | Mapping[str, V]] = {}
+    if " + " in first.name:
+        nested.update(content)
+    else:
+        nested[first.name] = content
     name = other.name
     number = 2
     while name in nested:
         name = f"{other.name} ({number})"
-        number = number + 1
+        number += 1
     return nested | {name: other_content}
 
 
@@ -425,5 +472,5 @@ def _unique_method_name(method: str, taken: Collection[str], other: RunInfo) -> 
     number = 2
     while name in {*taken, *other.methods}:
         name = f"{method}_{suffix}"[:58] + f"_{number}"
-        number = number + 1
+        number += 1
     return name

@@ -26,23 +26,33 @@ def with_common_variant(
     Returns:
         The metrics with the variant in their titles, the converted records, and a note if variants were mixed.
     """
-    variants = {name: {_variant_of(record, name) for record in records} - {""} for name in VARIANT_METRICS}
-    present = set[str]().union(*variants.values())
-    if not present:
+    scored_metrics = set()
+    scored_variants = set()
+    shared_variants = set(LABELS)
+    for record in records:
+        for name, score in _select_variant_scores(record).items():
+            scored_metrics.add(name)
+            scored_variants.add(score.parts["variant"])
+            shared_variants.intersection_update(list_variants(score))
+    if not scored_metrics:
         return tuple(metrics), tuple(records), ()
-    scores = [record.scores[name] for record in records for name in VARIANT_METRICS if _variant_of(record, name)]
-    available = {list_variants(score) for score in scores}
-    common = next((variant for variant in LABELS if all(variant in names for names in available)), PIXELS)
-    labeled = tuple(_add_label(metric, common) if variants.get(metric.name) else metric for metric in metrics)
+
+    common = next((variant for variant in LABELS if variant in shared_variants), PIXELS)
+    labeled = tuple(_add_label(metric, common) if metric.name in scored_metrics else metric for metric in metrics)
     converted = tuple(_convert_record(record, common) for record in records)
-    return labeled, converted, (MIXED_VARIANTS.format(LABELS[common]),) if len(present) > 1 else ()
+    if len(scored_variants) == 1:
+        return labeled, converted, ()
+    return labeled, converted, (MIXED_VARIANTS.format(LABELS[common]),)
 
 
-def _variant_of(record: Record, metric: str) -> str:
-    """Return the variant of a score. Empty if the score is missing, failed, or comes from a plugin."""
-    score = record.scores.get(metric)
-    variant = None if score is None or score.status != "ok" else score.parts.get("variant")
-    return variant if isinstance(variant, str) and variant in LABELS else ""
+def _select_variant_scores(record: Record) -> dict[str, StoredScore]:
+    """Return the scores of a video that have a variant. Failed scores and those of a plugin have none."""
+    scores = {}
+    for name in VARIANT_METRICS:
+        score = record.scores.get(name)
+        if score is not None and score.status == "ok" and score.parts.get("variant") in LABELS:
+            scores[name] = score
+    return scores
 
 
 def _add_label(metric: MetricInfo, variant: str) -> MetricInfo:
@@ -53,10 +63,10 @@ def _add_label(metric: MetricInfo, variant: str) -> MetricInfo:
 
 
 def _convert_record(record: Record, variant: str) -> Record:
-    converted = {
-        name: _convert_score(record.scores[name], variant) for name in VARIANT_METRICS if _variant_of(record, name)
-    }
-    return replace(record, scores={**record.scores, **converted}) if converted else record
+    converted = {name: _convert_score(score, variant) for name, score in _select_variant_scores(record).items()}
+    if not converted:
+        return record
+    return replace(record, scores={**record.scores, **converted})
 
 
 def _convert_score(score: StoredScore, variant: str) -> StoredScore:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
 
 from bench._system.console import join_words
 from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos
@@ -18,7 +19,7 @@ from bench.analysis.ranking.flags import (
     uses_optical_flow,
 )
 from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow
-from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list, format_model_list
+from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list, format_model_list, format_range
 from bench.analysis.temporal.windows import column_metric
 from bench.planning.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
 from bench.store.external_videos import stated_rate
@@ -50,6 +51,13 @@ TOY_MODELS_CAVEAT = "toy models, not the pretrained ones."
 """The caveat that keeps readers from mistaking scores of toy models for scores of the real ones."""
 
 
+class _Obstacle(NamedTuple):
+    """Why some models cannot be compared, and what the user can do about it. Both are clauses without a period."""
+
+    finding: str
+    advice: list[str]
+
+
 def write_caveats(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record], *, advise: bool = True
 ) -> Iterator[str]:
@@ -60,85 +68,143 @@ def write_caveats(
     models = [row for row in rows if row.block == "systems" and row.ok]
     methods = {row.method for row in models}
     finished = [record for record in records if record.status == "ok" and record.method in methods]
-    if toy_titles := [row.title for row in models if row.is_toy]:
-        prefix = "" if len(toy_titles) == len(models) else f"{format_model_list(toy_titles)}: "
-        yield f"{prefix}{TOY_MODELS_CAVEAT}" if prefix else f"{TOY_MODELS_CAVEAT[0].upper()}{TOY_MODELS_CAVEAT[1:]}"
-    if broken := [*describe_broken_videos(records)]:
-        yield " ".join(broken) if advise else HOW_BROKEN_VIDEOS_COUNT
+    has_toy_models = any(row.is_toy for row in models)
+    if has_toy_models:
+        yield _describe_toy_models(models)
+
+    broken_sentences = list(describe_broken_videos(records))
+    if broken_sentences:
+        yield " ".join(broken_sentences) if advise else HOW_BROKEN_VIDEOS_COUNT
+
     if len(models) > 1:
-        given: set[str] = set()
-        for finding, suggestions in (
+        obstacles = [
             *_describe_incomparable_models(models, finished),
             *_describe_other_durations(models, columns, finished),
             *_describe_incomparable_metrics(models, columns, finished),
             *_describe_other_settings(models, columns, records),
-        ):
-            advice = [suggestion for suggestion in suggestions if suggestion not in given]
-            given.update(advice)
-            yield f"{finding}; {', and '.join(advice)}." if advise and advice else f"{finding}."
-        affected = [column for column in columns if column.name in WON_BY_FROZEN_VIDEOS]
-        is_unchecked = not finished or any(detect_static(record) is None for record in finished)
-        motion = [row.scores[column.name].n for row in models for column in columns if column.name in MOTION_METRICS]
-        if affected and is_unchecked and not any(motion):
-            yield (
-                f"The videos were not checked for frozen frames, and a frozen video scores best on "
-                f"{format_metric_list(affected)}.{' Add `stillness` to `--metrics`.' if advise else ''}"
-            )
-    if not toy_titles:
-        yield from _describe_substitute_models(columns, finished)
+        ]
+        yield from _format_obstacles(obstacles, advise=advise)
+        yield from _warn_of_unchecked_motion(models, columns, finished, advise=advise)
+
+    if not has_toy_models:
+        for column in columns:
+            yield from _describe_substitute_models(column, finished)
 
 
-def _describe_substitute_models(columns: Sequence[MetricInfo], finished: Sequence[Record]) -> Iterator[str]:
-    """Yield the metrics that were computed with a different model than in papers, which changes their values."""
+def _describe_toy_models(models: Sequence[TableRow]) -> str:
+    titles = [row.title for row in models if row.is_toy]
+    if len(titles) == len(models):
+        return TOY_MODELS_CAVEAT.capitalize()
+    return f"{format_model_list(titles)}: {TOY_MODELS_CAVEAT}"
+
+
+def _format_obstacles(obstacles: Sequence[_Obstacle], *, advise: bool) -> Iterator[str]:
+    """Yield a sentence for each obstacle. Each piece of advice is given only once."""
+    given: set[str] = set()
+    for obstacle in obstacles:
+        new_advice = [suggestion for suggestion in obstacle.advice if suggestion not in given]
+        given.update(new_advice)
+        if advise and new_advice:
+            yield f"{obstacle.finding}; {', and '.join(new_advice)}."
+        else:
+            yield f"{obstacle.finding}."
+
+
+def _warn_of_unchecked_motion(
+    models: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record], *, advise: bool
+) -> Iterator[str]:
+    """Yield a warning if a frozen video could win a column without any score that would expose it."""
+    affected = [column for column in columns if column.name in WON_BY_FROZEN_VIDEOS]
+    if not affected:
+        return
+    if finished and all(detect_static(record) is not None for record in finished):
+        return
     for column in columns:
-        name = column_metric(column.name)
-        scores = [record.scores[name] for record in finished if name in record.scores]
-        settings = [score.settings for score in scores if score.value is not None]
-        if name in RAFT_METRICS and (flows := sorted({str(entry.get(FLOW, RAFT)) for entry in settings} - {RAFT})):
-            used = ["the toy optical flow model" if f == "mini" else f"the optical flow method {f}" for f in flows]
-            risk = " DIS mistakes flicker for motion, so it can rank models differently." if "dis" in flows else ""
-            yield f"{column.title} uses {join_words(used)}; papers use {RAFT}.{risk}"
-        flow_weights = {str(entry.get("flow_weights")) for entry in settings}
-        if custom := sorted(weights for weights in flow_weights if weights.startswith("sha256:")):
-            yield f"{column.title} uses RAFT weights that are not the paper's ({join_words(custom)})."
-        if name == "clip" and any(str(entry.get("weights")).startswith(TOY_WEIGHTS_PREFIX) for entry in settings):
+        if column.name in MOTION_METRICS and any(row.scores[column.name].n for row in models):
+            return
+    metrics = format_metric_list(affected)
+    warning = f"The videos were not checked for frozen frames, and a frozen video scores best on {metrics}."
+    if advise:
+        warning += " Add `stillness` to `--metrics`."
+    yield warning
+
+
+def _describe_substitute_models(column: MetricInfo, finished: Sequence[Record]) -> Iterator[str]:
+    """Yield a warning if a metric was computed with a different model than in papers, which changes its values."""
+    metric = column_metric(column.name)
+    settings = []
+    for record in finished:
+        score = record.scores.get(metric)
+        if score is not None and score.value is not None:
+            settings.append(score.settings)
+
+    other_flows = [flow for flow in _list_values(settings, FLOW) if flow != RAFT]
+    if metric in RAFT_METRICS and other_flows:
+        used = join_words([_name_flow(flow) for flow in other_flows])
+        warning = f"{column.title} uses {used}; papers use {RAFT}."
+        if "dis" in other_flows:
+            warning += " DIS mistakes flicker for motion, so it can rank models differently."
+        yield warning
+
+    other_weights = _list_values(settings, "flow_weights", prefix="sha256:")
+    if other_weights:
+        yield f"{column.title} uses RAFT weights that are not the paper's ({join_words(other_weights)})."
+
+    if metric == "clip":
+        if _list_values(settings, "weights", prefix=TOY_WEIGHTS_PREFIX):
             yield f"{column.title} uses our toy model, which knows only the synthetic dataset."
-        models = {str(entry.get("model")) for entry in settings} if name == "clip" else set()
-        if others := sorted(model for model in models if model.startswith(HUB_PREFIX)):
-            yield f"{column.title} uses {join_words(others)}; papers use OpenAI's CLIP."
+        hub_models = _list_values(settings, "model", prefix=HUB_PREFIX)
+        if hub_models:
+            yield f"{column.title} uses {join_words(hub_models)}; papers use OpenAI's CLIP."
 
 
-def _describe_incomparable_models(
-    models: Sequence[TableRow], finished: Sequence[Record]
-) -> Iterator[tuple[str, list[str]]]:
+def _list_values(settings: Sequence[Mapping[str, Any]], name: str, prefix: str = "") -> list[str]:
+    """Return the distinct values of one setting that start with `prefix`, in alphabetical order."""
+    values = {str(entry[name]) for entry in settings if name in entry}
+    return sorted(value for value in values if value.startswith(prefix))
+
+
+def _name_flow(flow: str) -> str:
+    if flow == "mini":
+        return "the toy optical flow model"
+    return f"the optical flow method {flow}"
+
+
+def _describe_incomparable_models(models: Sequence[TableRow], finished: Sequence[Record]) -> Iterator[_Obstacle]:
     """Yield which models cannot be compared at all and why, with advice. If fewer than two remain, all are named."""
     excluded = [row for row in models if row.is_incomparable]
     if not excluded:
         return
-    kinds = {flag.kind for row in excluded for flag in row.flags}
     reasons = []
     advice = []
-    if FlagKind.NO_SHARED_PROMPTS in kinds:
-        applies_to_all = all(any(flag.kind is FlagKind.NO_SHARED_PROMPTS for flag in row.flags) for row in excluded)
-        reasons.append(f"{'they' if applies_to_all else 'some of them'} share no prompts")
+    without_shared_prompts = [row for row in excluded if row.has_flag(FlagKind.NO_SHARED_PROMPTS)]
+    if without_shared_prompts:
+        who = "they" if len(without_shared_prompts) == len(excluded) else "some of them"
+        reasons.append(f"{who} share no prompts")
         advice.append("use the same prompts for all models")
-    if FlagKind.OTHER_START in kinds:
+    if any(row.has_flag(FlagKind.OTHER_START) for row in excluded):
         reasons.append("they continue different first chunks")
-    if differences := _describe_format_differences(models, finished):
+    differences = _describe_format_differences(models, finished)
+    if differences:
         reasons.append(f"the videos have {differences}")
+
     commands = _suggest_commands(finished)
-    if commands and (shortcut := _suggest_seconds(finished)):
+    shortcut = _suggest_seconds(finished)
+    if commands and shortcut:
         commands[0] = f"{shortcut}, or {commands[0]}"
-    advice += commands
-    affects_all = len(models) - len(excluded) < 2
-    subject = format_model_list([row.title for row in (models if affects_all else excluded)])
-    others = "" if affects_all else " with the other models"
-    yield f"{subject} cannot be compared{others}: {', and '.join(reasons)}", advice
+
+    if len(models) - len(excluded) < 2:
+        titles = [row.title for row in models]
+        verdict = "cannot be compared"
+    else:
+        titles = [row.title for row in excluded]
+        verdict = "cannot be compared with the other models"
+    yield _Obstacle(f"{format_model_list(titles)} {verdict}: {', and '.join(reasons)}", [*advice, *commands])
 
 
 def _describe_other_durations(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record]
-) -> Iterator[tuple[str, list[str]]]:
+) -> Iterator[_Obstacle]:
     """Yield which models are not compared on metrics that depend on time, with advice."""
     excluded = [row for row in rows if row.has_other_duration and not row.is_incomparable]
     affected = [column for column in _select_ranked_columns(columns, excluded) if depends_on_duration(column.name)]
@@ -147,60 +213,76 @@ def _describe_other_durations(
     models = format_model_list([row.title for row in excluded])
     reason = "at different frame rates, the same number of frames covers different durations"
     shortcut = _suggest_seconds(finished)
-    yield f"{models} cannot be compared on {format_metric_list(affected)}: {reason}", [shortcut] if shortcut else []
+    advice = [shortcut] if shortcut else []
+    yield _Obstacle(f"{models} cannot be compared on {format_metric_list(affected)}: {reason}", advice)
 
 
 def _select_ranked_columns(columns: Sequence[MetricInfo], rows: Sequence[TableRow]) -> list[MetricInfo]:
     """Return the columns that rank models, and in which one of these rows has a mean."""
-    ranked = [column for column in columns if column.better != "neither"]
-    return [column for column in ranked if any(row.scores[column.name].mean is not None for row in rows)]
+    selected = []
+    for column in columns:
+        has_mean = any(row.scores[column.name].mean is not None for row in rows)
+        if has_mean and column.better != "neither":
+            selected.append(column)
+    return selected
 
 
 def _describe_incomparable_metrics(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record]
-) -> Iterator[tuple[str, list[str]]]:
+) -> Iterator[_Obstacle]:
     """Yield which models are not compared on metrics that depend on the video format, with advice."""
-    excluded = [row for row in rows if not row.is_incomparable and any(flag.kind in FORMAT_FLAGS for flag in row.flags)]
-    kinds = {flag.kind for row in excluded for flag in row.flags}.intersection(FORMAT_FLAGS)
+    excluded = []
+    kinds: set[FlagKind] = set()
+    for row in rows:
+        row_kinds = {kind for kind in FORMAT_FLAGS if row.has_flag(kind)}
+        if row_kinds and not row.is_incomparable:
+            excluded.append(row)
+            kinds |= row_kinds
+
+    # A metric that uses optical flow also depends on the frame rate.
     is_affected = depends_on_rate if FlagKind.OTHER_FRAME_RATE in kinds else uses_optical_flow
-    ranked = [
-        column for column in columns if column.better != "neither" and is_affected(finished, column_metric(column.name))
-    ]
-    if affected := [column for column in ranked if any(row.scores[column.name].mean is not None for row in excluded)]:
-        models = join_words([row.title for row in excluded])
-        properties = join_words([name for kind, name in FORMAT_FLAGS.items() if kind in kinds])
-        metrics = format_metric_list(affected)
-        advice = _suggest_commands(finished) if kinds != {FlagKind.OTHER_COMPRESSION} else []
-        yield f"{models} cannot be compared on {metrics}: the videos differ in {properties}", advice
+    candidates = _select_ranked_columns(columns, excluded)
+    affected = [column for column in candidates if is_affected(finished, column_metric(column.name))]
+    if not affected:
+        return
+    models = join_words([row.title for row in excluded])
+    properties = join_words([name for kind, name in FORMAT_FLAGS.items() if kind in kinds])
+    finding = f"{models} cannot be compared on {format_metric_list(affected)}: the videos differ in {properties}"
+    if kinds == {FlagKind.OTHER_COMPRESSION}:  # No option of `score` changes the compression.
+        yield _Obstacle(finding, [])
+    else:
+        yield _Obstacle(finding, _suggest_commands(finished))
 
 
 def _describe_other_settings(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
-) -> Iterator[tuple[str, list[str]]]:
+) -> Iterator[_Obstacle]:
     """Yield which models are not compared on which metrics because they were scored differently, with advice."""
-    affected: dict[str, list[MetricInfo]] = {}
-    for column in (column for column in columns if column.better != "neither"):
+    columns_by_models: dict[str, list[MetricInfo]] = {}
+    for column in columns:
+        if column.better == "neither":
+            continue
         excluded = find_other_settings(records, column_metric(column.name))
-        if titles := [row.title for row in rows if row.method in excluded]:
-            affected.setdefault(format_model_list(titles), []).append(column)
-    for models, metrics in affected.items():
-        reason = "the scores come from different metric versions, settings or weights"
-        yield (
-            f"{models} cannot be compared on {format_metric_list(metrics)}: {reason}",
-            ["score all models in one command"],
-        )
+        titles = [row.title for row in rows if row.method in excluded]
+        if titles:
+            columns_by_models.setdefault(format_model_list(titles), []).append(column)
+    reason = "the scores come from different metric versions, settings or weights"
+    for models, affected in columns_by_models.items():
+        finding = f"{models} cannot be compared on {format_metric_list(affected)}: {reason}"
+        yield _Obstacle(finding, ["score all models in one command"])
 
 
 def _format_frame_range(records: Sequence[Record]) -> str:
     frames = [record.num_frames for record in records]
-    return f"{' to '.join(map(str, dict.fromkeys([min(frames), max(frames)])))} frames"
+    return f"{format_range(str(min(frames)), str(max(frames)))} frames"
 
 
 def _describe_lengths(models: Sequence[TableRow], finished: Sequence[Record]) -> str:
     """Describe which models have how many frames. With many different lengths, give only their range."""
     titles_by_range: dict[str, list[str]] = {}
     for row in models:
-        if records := [record for record in finished if record.method == row.method]:
+        records = [record for record in finished if record.method == row.method]
+        if records:
             titles_by_range.setdefault(_format_frame_range(records), []).append(row.title)
     if not 1 < len(titles_by_range) <= MAX_NAMED_MODELS:
         return _format_frame_range(finished)
@@ -209,13 +291,16 @@ def _describe_lengths(models: Sequence[TableRow], finished: Sequence[Record]) ->
 
 def _describe_format_differences(models: Sequence[TableRow], finished: Sequence[Record]) -> str:
     """Describe how the videos differ, such as "16 to 58 frames, 3 resolutions and 8 to 24 fps"."""
-    frames = {record.num_frames for record in finished}
+    differences = []
+    lengths = {record.num_frames for record in finished}
+    if len(lengths) > 1:
+        differences.append(_describe_lengths(models, finished))
     sizes = {(record.width, record.height) for record in finished}
-    rates = sorted({rate for record in finished if (rate := stated_rate(record))})
-    differences = [_describe_lengths(models, finished)] if len(frames) > 1 else []
-    differences += [f"{len(sizes)} resolutions"] if len(sizes) > 1 else []
-    if rates and not nearly_equal(rates[0], rates[-1]):
-        differences.append(f"{rates[0]:.3g} to {rates[-1]:.3g} fps")
+    if len(sizes) > 1:
+        differences.append(f"{len(sizes)} resolutions")
+    rates = {stated_rate(record) for record in finished} - {0.0}
+    if rates and not nearly_equal(min(rates), max(rates)):
+        differences.append(f"{min(rates):.3g} to {max(rates):.3g} fps")
     return join_words(differences)
 
 
@@ -226,14 +311,19 @@ def _suggest_commands(finished: Sequence[Record]) -> list[str]:
     """
     if not finished:
         return []
-    external = [VideoSpec.of(r) for r in finished if r.source]
-    generated = [VideoSpec.of(r) for r in finished if not r.source]
-    options = suggest_format_options(external, generated)
+    external = [VideoSpec.of(record) for record in finished if record.source]
+    generated = [VideoSpec.of(record) for record in finished if not record.source]
     frames = common_spec(external, generated).frames
-    if suggest_format_options([*external, *generated]) == f"--frames {frames}":  # Only the lengths differ.
+    only_lengths_differ = suggest_format_options([*external, *generated]) == f"--frames {frames}"
+    if only_lengths_differ:
         return [f"pass --frames {frames} to `report` to compare their first frames"]
-    commands = [f"score them with {options}"] if options else []
-    return commands + ([f"run with --frames {frames}"] if any(spec.frames != frames for spec in generated) else [])
+    commands = []
+    options = suggest_format_options(external, generated)
+    if options:
+        commands.append(f"score them with {options}")
+    if any(spec.frames != frames for spec in generated):
+        commands.append(f"run with --frames {frames}")
+    return commands
 
 
 def _suggest_seconds(finished: Sequence[Record]) -> str:

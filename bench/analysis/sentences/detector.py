@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from bench._system.console import join_words
+from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.store.records import Record
 from metrics.stability import ONSET_METRICS
@@ -22,33 +22,50 @@ def describe_detector(records: Sequence[Record]) -> str:
     labels = sorted({LABELS.get(variant, variant) for variant, _ in _list_detectors(records)})
     if not labels:
         return ""
-    variants = f"{join_words(labels)} variant{'s' * (len(labels) > 1)}"
+    variants = f"{join_words(labels)} {pluralize(len(labels), 'variant')}"
     return " ".join([f"Degradation is detected with the {variants}.", *_describe_detector_notes(records)])
 
 
 def find_detector_accuracies(records: Sequence[Record]) -> dict[str, DetectorAccuracy | None]:
     """Return the measured accuracy of each detector that scored the videos, by its name. None if it is unknown."""
-    return {
-        f"{LABELS.get(variant, variant)}, version {version}": detector_accuracy(variant, version)
-        for variant, version in sorted(_list_detectors(records))
-    }
+    accuracies = {}
+    for variant, version in sorted(_list_detectors(records)):
+        label = LABELS.get(variant, variant)
+        accuracies[f"{label}, version {version}"] = detector_accuracy(variant, version)
+    return accuracies
 
 
 def _list_detectors(records: Sequence[Record]) -> set[tuple[str, str]]:
     """Return the variants and metric versions of the scores."""
-    scores = (record.scores.get(name) for record in records for name in ONSET_METRICS)
-    return {(str(score.parts["variant"]), score.version) for score in scores if score and "variant" in score.parts}
+    detectors = set()
+    for record in records:
+        for name in ONSET_METRICS:
+            score = record.scores.get(name)
+            if score is not None and "variant" in score.parts:
+                detectors.add((str(score.parts["variant"]), score.version))
+    return detectors
 
 
 def _describe_detector_notes(records: Sequence[Record]) -> Iterator[str]:
-    titles_by_note: dict[str, list[str]] = {}
+    """Yield a sentence for each remark of the detectors, with the number of videos of each model that it applies to."""
+    counts_by_note: dict[str, Counter[str]] = {}
     for record in records:
-        scores = (record.scores[name] for name in STABILITY_METRICS if name in record.scores and not record.broken)
-        for note in dict.fromkeys(note for score in scores for note in describe_notes(score.parts.get("notes"))):
-            titles_by_note.setdefault(note, []).append(record.title)
-    for note, titles in titles_by_note.items():
-        counts = Counter(titles)
+        for note in _list_notes(record):
+            counts_by_note.setdefault(note, Counter())[record.title] += 1
+    for note, counts in counts_by_note.items():
         if len(counts) > MAX_NOTED_MODELS:
-            counts = Counter({f"{len(counts)} models": len(titles)})
-        videos = [f"{count} video{'s' * (count > 1)} of {title}" for title, count in counts.items()]
-        yield f"In {join_words(videos)}, {note}."
+            videos = f"{count_noun(counts.total(), 'video')} of {len(counts)} models"
+        else:
+            videos = join_words([f"{count_noun(count, 'video')} of {title}" for title, count in counts.items()])
+        yield f"In {videos}, {note}."
+
+
+def _list_notes(record: Record) -> list[str]:
+    """Return the distinct remarks of the stability metrics on one video. A broken video has none."""
+    if record.broken:
+        return []
+    notes: list[str] = []
+    for name in STABILITY_METRICS:
+        if name in record.scores:
+            notes += describe_notes(record.scores[name].parts.get("notes"))
+    return list(dict.fromkeys(notes))

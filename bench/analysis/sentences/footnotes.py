@@ -8,7 +8,7 @@ from enum import Enum, auto
 
 import pandas as pd
 
-from bench._system.console import join_words
+from bench._system.console import join_words, pluralize
 from bench.analysis.dataframes.comparisons import holm_family_size
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import STILLNESS
@@ -78,12 +78,17 @@ class Note:
 
 def describe_intervals(rows: Sequence[TableRow], records: Sequence[Record]) -> str:
     """Describe the table's confidence intervals, with a warning if there are few prompts. Empty if it has none."""
-    bracketed = [row.method for row in rows if any(score.low is not None for score in row.scores.values())]
-    prompts = [len({r.prompt_key for r in records if r.method == method and r.status == "ok"}) for method in bracketed]
-    if not prompts:
+    prompt_counts = []
+    for row in rows:
+        if any(score.low is not None for score in row.scores.values()):
+            prompts = {record.prompt_key for record in records if record.method == row.method and record.status == "ok"}
+            prompt_counts.append(len(prompts))
+    if not prompt_counts:
         return ""
-    narrow = f", too narrow with {min(prompts)} prompts" if min(prompts) < ENOUGH_CLUSTERS else ""
-    return f"95% bootstrap confidence intervals over prompts{narrow}"
+    description = "95% bootstrap confidence intervals over prompts"
+    if min(prompt_counts) < ENOUGH_CLUSTERS:
+        description += f", too narrow with {min(prompt_counts)} prompts"
+    return description
 
 
 def write_footnotes(
@@ -95,49 +100,57 @@ def write_footnotes(
     yield from _explain_marks(rows, records)
     if len(comparisons):
         yield _explain_tests(comparisons)
-    yield from (Note(NoteKind.STATIC_VIDEOS, text) for text in _warn_of_frozen_winners(scored))
+    yield from _warn_of_frozen_winners(scored)
     yield from _explain_settings(rows, columns, records)
     yield from _explain_flags(rows)
 
 
 def _explain_marks(rows: Sequence[TableRow], records: Sequence[Record]) -> Iterator[Note]:
-    if titles := [row.title for row in rows if row.own_start]:
-        verb, auxiliary = ("makes its", "does") if len(titles) == 1 else ("make their", "do")
-        text = f"{OWN_START} {join_words(titles)} {verb} own first frames and {auxiliary} not continue the shared ones."
+    own_start = [row.title for row in rows if row.own_start]
+    if own_start:
+        makes = pluralize(len(own_start), "makes its", "make their")
+        does = pluralize(len(own_start), "does", "do")
+        text = f"{OWN_START} {join_words(own_start)} {makes} own first frames and {does} not continue the shared ones."
         yield Note(NoteKind.OWN_START, text)
-    if meaning := describe_intervals(rows, records):
-        yield Note(NoteKind.INTERVALS, f"Brackets: {meaning}.")
+
+    intervals = describe_intervals(rows, records)
+    if intervals:
+        yield Note(NoteKind.INTERVALS, f"Brackets: {intervals}.")
     else:
         yield Note(NoteKind.NO_INTERVALS, f"Confidence intervals need {MIN_CLUSTERS} prompts with different values.")
+
     if any(score.is_skewed for row in rows for score in row.scores.values()):
-        yield Note(
-            NoteKind.MEDIAN, f"{MEDIAN_NOTE.capitalize()}.", "The two then differ by more than half of the mean."
-        )
+        advice = "The two then differ by more than half of the mean."
+        yield Note(NoteKind.MEDIAN, f"{MEDIAN_NOTE.capitalize()}.", advice)
+
     if any(row.lower_bounds for row in rows):
         yield Note(NoteKind.LOWER_BOUND, f"{LOWER_BOUND}: a lower bound, because some videos end before they degrade.")
-    if excluded := [
-        row.title
-        for row in rows
-        if any(score.mean is not None and not row.is_compared_on(column) for column, score in row.scores.items())
-    ]:
+
+    excluded = [row.title for row in rows if _has_incomparable_mean(row)]
+    if excluded:
         reason = "their prompts, video formats or settings differ"
         text = f"{NOT_COMPARED}: not compared with the other models ({join_words(excluded)}): {reason}."
         yield Note(NoteKind.NOT_COMPARED, text)
+
+
+def _has_incomparable_mean(row: TableRow) -> bool:
+    return any(score.mean is not None and not row.is_compared_on(column) for column, score in row.scores.items())
 
 
 def _explain_settings(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
 ) -> Iterator[Note]:
     for column in columns:
-        labels = settings_labels(records, column_metric(column.name))
+        metric = column_metric(column.name)
+        labels = settings_labels(records, metric)
         if len(labels) < 2:
             continue
-        others = [row.title for row in rows if column_metric(column.name) in row.incomparable]
-        verb = "is" if len(others) == 1 else "are"
-        excluded = f"; on it, {join_words(others)} {verb} not compared" if others else ""
         title = without_backticks(display_title(column))
-        text = f"{title} was computed with {len(labels)} different settings ({' | '.join(labels)}){excluded}."
-        yield Note(NoteKind.SETTINGS, text)
+        text = f"{title} was computed with {len(labels)} different settings ({' | '.join(labels)})"
+        excluded = [row.title for row in rows if metric in row.incomparable]
+        if excluded:
+            text += f"; on it, {join_words(excluded)} {pluralize(len(excluded), 'is', 'are')} not compared"
+        yield Note(NoteKind.SETTINGS, f"{text}.")
 
 
 def _explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
@@ -147,36 +160,41 @@ def _explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
         for flag in row.flags:
             flagged.setdefault(flag.sentence, []).append(row.title)
     for sentence, titles in flagged.items():
-        subject = titles[0] if len(titles) == 1 else f"{join_words(titles)}, each"
-        if len(titles) == len(rows) > 2:
+        if len(titles) == 1:
+            subject = titles[0]
+        elif len(titles) == len(rows) > 2:
             subject = "Every model"
+        else:
+            subject = f"{join_words(titles)}, each"
         yield Note(NoteKind.FLAG, f"{subject}: {sentence}")
 
 
 def _explain_tests(comparisons: pd.DataFrame) -> Note:
-    (tests, family) = holm_family_size(comparisons)
-    corrected = f", Holm-corrected over the {tests} tested {family}" if tests > 1 else ""
-    test = f"paired sign-flip test{corrected}"
+    num_tests, family = holm_family_size(comparisons)
+    test = "paired sign-flip test"
+    if num_tests > 1:
+        test += f", Holm-corrected over the {num_tests} tested {family}"
     note = f"{TIED}: no significant difference from the best ({test})."
     if has_too_few_prompts(comparisons):
         note += f" With {describe_tested_prompts(comparisons)}, no difference can be significant."
     return Note(NoteKind.TESTS, note)
 
 
-def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[str]:
+def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[Note]:
     """Yield a warning about the columns on which a frozen video scores best."""
-    drifts = [column for column in columns if column_reading(column.name) in DRIFTS]
-    affected = [
-        without_backticks(display_title(c))
-        for c in columns
-        if column_metric(c.name) in WON_BY_FROZEN_VIDEOS or c in drifts
-    ]
-    motion = [
-        without_backticks(display_title(c))
-        for c in columns
-        if column_metric(c.name) in MOTION_METRICS and c not in drifts
-    ]
-    motion_titles = join_words(motion) or f"`{STILLNESS}`, which this table does not show"
-    if affected:
-        pronoun = "it" if len(affected) == 1 else "them"
-        yield f"A frozen video scores best on {join_words(affected)}: read {pronoun} beside {motion_titles}."
+    affected = []
+    showing_motion = []
+    for column in columns:
+        title = without_backticks(display_title(column))
+        metric = column_metric(column.name)
+        is_drift = column_reading(column.name) in DRIFTS
+        if is_drift or metric in WON_BY_FROZEN_VIDEOS:
+            affected.append(title)
+        if not is_drift and metric in MOTION_METRICS:
+            showing_motion.append(title)
+    if not affected:
+        return
+    pronoun = pluralize(len(affected), "it", "them")
+    motion = join_words(showing_motion) or f"`{STILLNESS}`, which this table does not show"
+    text = f"A frozen video scores best on {join_words(affected)}: read {pronoun} beside {motion}."
+    yield Note(NoteKind.STATIC_VIDEOS, text)

@@ -1,4 +1,4 @@
-"""List models and metrics in a sentence, and shorten a long list."""
+"""List models, metrics and ranges in a sentence, and shorten a long list."""
 
 from __future__ import annotations
 
@@ -21,6 +21,11 @@ def format_model_list(titles: Sequence[str]) -> str:
 def format_metric_list(columns: Sequence[MetricInfo]) -> str:
     """Join the titles of metrics for a sentence. A long list ends with the number of omitted metrics."""
     titles = [display_title(column) for column in columns]
-    if len(titles) > MAX_NAMED_METRICS + 1:
-        titles = [*titles[:MAX_NAMED_METRICS], f"{len(titles) - MAX_NAMED_METRICS} more metrics"]
-    return join_words(titles)
+    if len(titles) <= MAX_NAMED_METRICS + 1:  # "1 more metrics" would be no shorter than the last title.
+        return join_words(titles)
+    return join_words(titles, most=MAX_NAMED_METRICS, rest="more metrics")
+
+
+def format_range(low: str, high: str) -> str:
+    """Return "LOW to HIGH" for two formatted numbers, or only one of them if they are equal."""
+    return low if low == high else f"{low} to {high}"

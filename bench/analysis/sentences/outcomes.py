@@ -11,8 +11,10 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from bench._system.console import count_noun, pluralize
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability
+from bench.analysis.sentences.names import format_range
 from bench.analysis.temporal.stability import VideoStability
 from metrics import content
 from metrics.stability.kinds import KINDS
@@ -47,7 +49,9 @@ def describe_video(video: VideoStability, subject: str = "The video") -> str:
     """Return one sentence about a single video."""
     if video.broken:
         return f"{subject} is broken from the start ({content.KINDS[video.broken]})."
-    details = [name_kinds(video.kinds), "borderline" if video.is_borderline else ""]
+    details = [name_kinds(video.kinds)]
+    if video.is_borderline:
+        details.append("borderline")
     length = format_length([video.length])
     if video.onset is None:
         finding = f"{subject} holds up for all {length}{parenthesize(details)}"
@@ -57,59 +61,80 @@ def describe_video(video: VideoStability, subject: str = "The video") -> str:
         conjunction = "and it"
     if video.stagnation_onset is None:
         return f"{finding}."
-    when = f"after {video.stagnation_onset:.1f} s" if video.stagnation_onset else "from the start"
-    return f"{finding}, {conjunction} hardly changes {when}."
+    if video.stagnation_onset == 0:
+        return f"{finding}, {conjunction} hardly changes from the start."
+    return f"{finding}, {conjunction} hardly changes after {video.stagnation_onset:.1f} s."
 
 
 def summarize_outcome(model: ModelStability) -> OutcomeText:
     """Return a model's outcome. The verdict gives its worst finding, and the details give all others."""
     videos = len(model.videos)
-    degraded = len(model.degraded)
+    broken = [video.broken for video in model.videos.values() if video.broken]
     details = []
-    if broken := [video.broken for video in model.videos.values() if video.broken]:
+    if broken:
         verdict = f"{len(broken)} of {videos} broken" if videos > 1 else "broken"
         details.append(name_broken_kinds(broken))
-        if degraded:
-            details.append(f"{_count_videos(degraded, videos, 'degrade', model.row)} after {_format_onsets(model)}")
+        if model.degraded:
+            details.append(_count_degraded(model))
     elif model.median_seconds is not None:
         verdict = f"degrades after {format_time_range([model.median_seconds])}"
-        details += ["median", f"{degraded} of {videos} videos"]
-    elif degraded:
-        verdict = f"{_count_videos(degraded, videos, 'degrade', model.row)} after {_format_onsets(model)}"
+        details += ["median", f"{len(model.degraded)} of {videos} videos"]
+    elif model.degraded:
+        verdict = _count_degraded(model)
     else:
         verdict = "holds up"
     details.append(describe_kinds(model))
-    return OutcomeText(verdict, (*map(Detail, filter(None, details)), *_list_reservations(model)))
+    plain_details = [Detail(text) for text in details if text]
+    return OutcomeText(verdict, (*plain_details, *_list_reservations(model)))
+
+
+def _count_degraded(model: ModelStability) -> str:
+    """Return a phrase such as "2 of 4 degrade after 3.0 to 7.4 s"."""
+    count = _count_videos(len(model.degraded), len(model.videos), "degrade", model.row)
+    return f"{count} after {_format_onsets(model)}"
 
 
 def _list_reservations(model: ModelStability) -> Iterator[Detail]:
     if model.borderline:
-        yield Detail(f"{model.borderline} borderline" if model.row.ok > 1 else "borderline", is_warning=True)
+        text = f"{model.borderline} borderline" if model.row.ok > 1 else "borderline"
+        yield Detail(text, is_warning=True)
     if model.stagnant:
-        yield Detail(
-            _count_videos(model.stagnant, model.checked_for_stagnation, "stagnate", model.row), model.mostly_stagnates
-        )
+        text = _count_videos(model.stagnant, model.checked_for_stagnation, "stagnate", model.row)
+        yield Detail(text, is_warning=model.mostly_stagnates)
 
 
 def describe_broken(row: TableRow) -> str:
     """Return a clause about a model with broken videos, such as "A is broken in 3 of 12 videos (blank)"."""
-    return f"{row.title} is broken{_format_extent(len(row.broken), row.ok, row)} ({name_broken_kinds(row.broken)})"
+    extent = _format_extent(len(row.broken), row.ok, row)
+    return f"{row.title} is broken{extent} ({name_broken_kinds(row.broken)})"
 
 
 def describe_degradation(model: ModelStability) -> str:
     """Return a clause about a model with degraded videos. Its verb names a kind only if all of them show that kind."""
     count = len(model.degraded)
     videos = len(model.videos)
-    verb = next((VERBS[kind] for kind, num in model.kinds.items() if num == count and kind in VERBS), "degrades")
+    verb = _choose_verb(model)
+    details = []
     if model.median_seconds is None or model.row.broken:
         finding = f"{verb}{_format_extent(count, videos, model.row)} after {_format_onsets(model)}"
-        details = []
     else:
         finding = f"{verb} after {format_time_range([model.median_seconds])}"
-        details = ["median", f"{count} of {videos} videos" if count < videos else ""]
-    stagnation = f" and stagnates{_format_extent(model.stagnant, model.checked_for_stagnation, model.row)}"
-    details.append("borderline" if model.is_borderline else "")
-    return f"{model.row.title} {finding}{parenthesize(details)}{stagnation if model.mostly_stagnates else ''}"
+        details.append("median")
+        if count < videos:
+            details.append(f"{count} of {videos} videos")
+    if model.is_borderline:
+        details.append("borderline")
+    clause = f"{model.row.title} {finding}{parenthesize(details)}"
+    if model.mostly_stagnates:
+        clause += f" and stagnates{_format_extent(model.stagnant, model.checked_for_stagnation, model.row)}"
+    return clause
+
+
+def _choose_verb(model: ModelStability) -> str:
+    for kind, videos in model.kinds.items():
+        if videos == len(model.degraded) and kind in VERBS:
+            return VERBS[kind]
+    return "degrades"
 
 
 def describe_kinds(model: ModelStability) -> str:
@@ -124,19 +149,26 @@ def name_broken_kinds(kinds: Sequence[str]) -> str:
 
 def _count_kinds(counts: Mapping[str, int], videos: int, names: Mapping[str, str]) -> str:
     """Join kinds of failure. A kind that only some of the videos show is followed by their number."""
-    return ", ".join(
-        names.get(kind, kind) + (f" in {count}" if count < videos else "") for kind, count in counts.items()
-    )
+    phrases = []
+    for kind, count in counts.items():
+        name = names.get(kind, kind)
+        phrases.append(f"{name} in {count}" if count < videos else name)
+    return ", ".join(phrases)
 
 
 def _count_videos(count: int, videos: int, verb: str, row: TableRow) -> str:
     """Return a phrase such as "1 of 4 degrades" or "2 of 4 stagnate". A model's only video is not counted."""
-    return f"{count} of {videos} {verb}{'s' * (count == 1)}" if row.ok > 1 else f"{verb}s"
+    singular = f"{verb}s"
+    if row.ok <= 1:
+        return singular
+    return f"{count} of {videos} {pluralize(count, singular, verb)}"
 
 
 def _format_extent(count: int, videos: int, row: TableRow) -> str:
     """Return " in 2 of 4 videos", or "" for a model's only video."""
-    return f" in {count} of {videos} video{'s' * (videos > 1)}" if row.ok > 1 else ""
+    if row.ok <= 1:
+        return ""
+    return f" in {count} of {count_noun(videos, 'video')}"
 
 
 def _format_onsets(model: ModelStability) -> str:
@@ -145,7 +177,8 @@ def _format_onsets(model: ModelStability) -> str:
 
 def parenthesize(details: Sequence[str]) -> str:
     """Return " (first; second)" without the empty details, or "" if all are empty."""
-    return f" ({'; '.join(filter(None, details))})" if any(details) else ""
+    text = "; ".join(detail for detail in details if detail)
+    return f" ({text})" if text else ""
 
 
 def name_kinds(kinds: Sequence[str]) -> str:
@@ -155,11 +188,16 @@ def name_kinds(kinds: Sequence[str]) -> str:
 
 def format_time_range(seconds: Sequence[float]) -> str:
     """Return the range of some onsets in tenths of a second, the precision of every onset in a report."""
-    ends = (f"{value:.1f}" for value in (min(seconds), max(seconds)))
-    return f"{' to '.join(dict.fromkeys(ends))} s"
+    return format_range(f"{min(seconds):.1f}", f"{max(seconds):.1f}") + " s"
 
 
 def format_length(lengths: Sequence[float]) -> str:
     """Return the range of some video lengths, rounded down so that it never overstates how long a video lasts."""
-    ends = (int(length) if length >= 10 else int(10 * length) / 10 for length in (min(lengths), max(lengths)))
-    return f"{' to '.join(f'{end:g}' for end in dict.fromkeys(ends))} s"
+    return format_range(_round_down(min(lengths)), _round_down(max(lengths))) + " s"
+
+
+def _round_down(seconds: float) -> str:
+    """Format a length in whole seconds, or in tenths if it is below 10 s."""
+    if seconds >= 10:
+        return str(int(seconds))
+    return f"{int(10 * seconds) / 10:g}"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from bench._system.console import join_words
+from bench._system.console import count_noun, join_words
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.sentences.footnotes import Note, NoteKind
 from bench.store.external_videos import may_be_outdated, outdated_reason
@@ -34,6 +34,6 @@ def describe_outdated_scores(records: Sequence[Record]) -> Iterator[Note]:
             continue
         titles_by_finding.setdefault(finding, []).append(without_backticks(record.title))
     for (verb, cause), titles in titles_by_finding.items():
-        videos = f"{len(titles)} video{'s' * (len(titles) != 1)} of {join_words([*dict.fromkeys(titles)])}"
-        text = f"The scores of {videos} {verb} outdated: {cause}."
+        models = join_words(list(dict.fromkeys(titles)))
+        text = f"The scores of {count_noun(len(titles), 'video')} of {models} {verb} outdated: {cause}."
         yield Note(NoteKind.OUTDATED_FRAMES, text, "Run the same `score` command again to update them.")

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import islice
 
 import pandas as pd
 
-from bench._system.console import join_words
+from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.comparisons import holm_family_size, significant_pairs
 from bench.analysis.metric_names import GUARD_METRICS
 from bench.analysis.ranking.flags import (
@@ -35,21 +34,45 @@ def describe_ranking(
         return
     titles = {row.method: row.title for row in rows}
     rankings = {column: rank_models(rows, column, comparisons) for column in ranked_columns}
-    contests = {column: ranking for column, ranking in rankings.items() if column.name not in GUARD_METRICS}
-    ranked = list(dict.fromkeys(titles[method] for ranking in rankings.values() for method, _ in ranking.order))
-    if len(ranked) > 1:
+    contests = _select_contests(rankings)
+    ranked_titles = list(dict.fromkeys(titles[method] for method in _list_ranked_methods(rankings)))
+    if len(ranked_titles) > 1:
         yield from _describe_lead(rows, contests, titles)
-        tests = comparisons[comparisons["metric"].isin([column.name for column in columns])]
-        if tests["difference"].any() and not len(significant_pairs(tests)):
-            verb = "can be" if has_too_few_prompts(comparisons) else "is"
-            finding = f"With {describe_tested_prompts(tests)}, no difference {verb} statistically significant."
-            yield " ".join([finding, *islice(plan_prompts(rows, columns, comparisons), 1)])
-        elif not contests and not len(significant_pairs(tests)):
-            yield f"The models do not differ on {format_metric_list(ranked_columns)}."
+        yield from _describe_lack_of_significance(rows, columns, comparisons)
         yield from _describe_guard_failures(rankings, titles)
     elif not any(row.unranked and row.ok for row in rows):
-        yield from _explain_no_ranking(rows, ranked)
+        yield from _explain_no_ranking(rows, ranked_titles)
     yield from _describe_baseline_wins(rows, contests)
+
+
+def _select_contests(rankings: Mapping[MetricInfo, Ranking]) -> dict[MetricInfo, Ranking]:
+    """Return the rankings that can have a winner, which leaves out the guard metrics."""
+    return {column: ranking for column, ranking in rankings.items() if column.name not in GUARD_METRICS}
+
+
+def _list_ranked_methods(rankings: Mapping[MetricInfo, Ranking]) -> list[str]:
+    """Return the methods that appear in at least one ranking."""
+    methods = []
+    for ranking in rankings.values():
+        methods += ranking.methods
+    return list(dict.fromkeys(methods))
+
+
+def _describe_lack_of_significance(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame
+) -> Iterator[str]:
+    """Yield a line if no difference on these columns is significant."""
+    tests = comparisons[comparisons["metric"].isin([column.name for column in columns])]
+    if len(significant_pairs(tests)):
+        return
+    ranked_columns = [column for column in columns if column.better != "neither"]
+    if tests["difference"].any():
+        verb = "can be" if has_too_few_prompts(comparisons) else "is"
+        finding = f"With {describe_tested_prompts(tests)}, no difference {verb} statistically significant."
+        first_plan = next(plan_prompts(rows, columns, comparisons), "")
+        yield f"{finding} {first_plan}".rstrip()
+    elif all(column.name in GUARD_METRICS for column in ranked_columns):  # Otherwise the lead line names the ties.
+        yield f"The models do not differ on {format_metric_list(ranked_columns)}."
 
 
 def describe_each_metric(
@@ -58,8 +81,8 @@ def describe_each_metric(
     """Yield the significant differences on every column, for which the headline has no room."""
     titles = {row.method: row.title for row in rows}
     rankings = {column: rank_models(rows, column, comparisons) for column in columns}
-    contests = {column: ranking for column, ranking in rankings.items() if column.name not in GUARD_METRICS}
-    yield from (sentence for _, sentence in _describe_wins(contests, titles))
+    for _, sentence in _describe_wins(_select_contests(rankings), titles):
+        yield sentence
     yield from _describe_guard_failures(rankings, titles)
 
 
@@ -75,21 +98,24 @@ def plan_prompts(rows: Sequence[TableRow], columns: Sequence[MetricInfo], compar
     The pair with the smallest p-value would give a number that is too low, because it is the luckiest of many pairs.
     """
     titles = {row.method: row.title for row in rows}
-    tests, _ = holm_family_size(comparisons)
-    for column in (column for column in columns if column.name not in GUARD_METRICS):
-        pairs = {
-            frozenset((t.first, t.second)): t for t in comparisons[comparisons["metric"] == column.name].itertuples()
-        }
-        order = [method for method, _ in rank_models(rows, column, comparisons).order]
-        for method in order[1:]:
-            test = pairs.get(frozenset((order[0], method)))
+    num_tests, _ = holm_family_size(comparisons)
+    for column in columns:
+        if column.name in GUARD_METRICS:
+            continue
+        tests = {}
+        for test in comparisons[comparisons["metric"] == column.name].itertuples():
+            tests[test.first, test.second] = test
+            tests[test.second, test.first] = test
+        methods = rank_models(rows, column, comparisons).methods
+        for runner_up in methods[1:]:
+            test = tests.get((methods[0], runner_up))
             if test is None or not test.prompts or not test.difference:
                 continue
-            estimate = describe_prompts_needed(test.difference, test.std, test.prompts, tests)
+            estimate = describe_prompts_needed(test.difference, test.std, test.prompts, num_tests)
             if estimate and test.p_holm >= SIGNIFICANCE_LEVEL:
-                models = f"{titles[order[0]]} and {titles[method]}"
+                models = f"{titles[methods[0]]} and {titles[runner_up]}"
                 yield f"For {models} on {display_title(column)}, 80% power takes {estimate}."
-            break
+            break  # Only the first model that differs from the best one counts.
 
 
 def describe_unranked(rows: Sequence[TableRow]) -> Iterator[str]:
@@ -100,7 +126,7 @@ def describe_unranked(rows: Sequence[TableRow]) -> Iterator[str]:
             if flag.kind is FlagKind.STATIC and flag.unranked and row.block == "systems":
                 reasons.setdefault(flag.unranked, []).append(row.title)
     for reason, titles in reasons.items():
-        yield f"{join_words(titles)} {'is' if len(titles) == 1 else 'are'} not ranked: {reason}."
+        yield f"{join_words(titles)} {pluralize(len(titles), 'is', 'are')} not ranked: {reason}."
 
 
 def describe_tested_prompts(comparisons: pd.DataFrame) -> str:
@@ -112,12 +138,11 @@ def describe_tested_prompts(comparisons: pd.DataFrame) -> str:
         ('6 prompts', '0 to 6 shared prompts per pair of models')
     """
     per_pair = comparisons.groupby(["first", "second"])["prompts"].max()
-    fewest, most = per_pair.min(), per_pair.max()
-    return (
-        f"{most} prompt{'s' * int(most != 1)}"
-        if fewest == most
-        else f"{fewest} to {most} shared prompts per pair of models"
-    )
+    fewest = per_pair.min()
+    most = per_pair.max()
+    if fewest == most:
+        return count_noun(most, "prompt")
+    return f"{fewest} to {most} shared prompts per pair of models"
 
 
 def _describe_lead(
@@ -128,47 +153,57 @@ def _describe_lead(
     for leader, sentence in _describe_wins(rankings, titles):
         clearest_wins.setdefault(leader, sentence)
     if len(clearest_wins) > MAX_LEADERS:
-        yield _describe_split_lead(rows, {column: ranking for column, ranking in rankings.items() if ranking.beats})
-    elif line := " ".join(clearest_wins.values()) or _describe_best_means(rankings, titles) or _describe_ties(rankings):
+        line = _describe_split_lead(rows, rankings)
+    elif clearest_wins:
+        line = " ".join(clearest_wins.values())
+    else:
+        line = _describe_best_means(rankings, titles) or _describe_ties(rankings)
+    if line:
         yield line
 
 
-def _describe_split_lead(rows: Sequence[TableRow], decided: Mapping[MetricInfo, Ranking]) -> str:
+def _describe_split_lead(rows: Sequence[TableRow], rankings: Mapping[MetricInfo, Ranking]) -> str:
     """Say that different models lead on different metrics, and name any model that is unbeaten on the first few.
 
     Only models with the full number of videos are named, because a model with fewer videos is harder to beat.
     """
     max_videos = max(row.ok for row in rows if row.ranked)
     unbeaten = [row for row in rows if row.ok == max_videos]
-    columns = list[MetricInfo]()
-    for column, ranking in decided.items():
-        if not (remaining := [row for row in unbeaten if row.method in ranking.unbeaten]):
+    columns = []
+    for column, ranking in rankings.items():
+        if not ranking.beats:
+            continue
+        still_unbeaten = [row for row in unbeaten if row.method in ranking.unbeaten]
+        if not still_unbeaten:
             break
-        unbeaten = remaining
+        unbeaten = still_unbeaten
         columns.append(column)
+    if len(columns) < 2 or len(unbeaten) > MAX_NAMED_MODELS:
+        return "No model leads on every metric."
     names = join_words([row.title for row in unbeaten], "or")
-    exception = f", but on {format_metric_list(columns)} none is significantly better than {names}"
-    is_notable = len(columns) > 1 and len(unbeaten) <= MAX_NAMED_MODELS
-    return f"No model leads on every metric{exception if is_notable else ''}."
+    metrics = format_metric_list(columns)
+    return f"No model leads on every metric, but on {metrics} none is significantly better than {names}."
 
 
 def _describe_wins(rankings: Mapping[MetricInfo, Ranking], titles: Mapping[str, str]) -> Iterator[tuple[str, str]]:
     """Yield each leading method with a sentence on whom it beats, clearest first. Equal results share a sentence."""
-    claims: dict[tuple[str, str], list[MetricInfo]] = {}
-    fractions: dict[tuple[str, str], float] = {}
-    models = {method for ranking in rankings.values() for method, _ in ranking.order}
+    num_models = len(_list_ranked_methods(rankings))
+    columns_by_claim: dict[tuple[str, str], list[MetricInfo]] = {}
+    beaten_fractions: dict[tuple[str, str], float] = {}
     for column, ranking in rankings.items():
         if not ranking.beats:
             continue
-        beaten = [titles[method] for method in ranking.beats[ranking.leader]]
-        others = [titles[method] for method, _ in ranking.order if method not in (ranking.leader, *ranking.best)]
-        opponents = _format_opponents(
-            beaten, others, "others" if len(ranking.order) == len(models) else "others with a score"
-        )
-        claims.setdefault((ranking.leader, opponents), []).append(column)
-        fractions[ranking.leader, opponents] = len(beaten) / len(ranking.order)
-    for leader, opponents in sorted(claims, key=lambda claim: -fractions[claim]):
-        metrics = format_metric_list(claims[leader, opponents])
+        leader = ranking.leader
+        beaten = [titles[method] for method in ranking.beats[leader]]
+        others = [titles[method] for method in ranking.methods if method != leader and method not in ranking.best]
+        noun = "others" if len(ranking.order) == num_models else "others with a score"
+        claim = (leader, _format_opponents(beaten, others, noun))
+        columns_by_claim.setdefault(claim, []).append(column)
+        beaten_fractions[claim] = len(beaten) / len(ranking.order)
+
+    for claim in sorted(columns_by_claim, key=lambda claim: -beaten_fractions[claim]):
+        leader, opponents = claim
+        metrics = format_metric_list(columns_by_claim[claim])
         yield leader, f"On {metrics}, {titles[leader]} is significantly better than {opponents}."
 
 
@@ -180,29 +215,36 @@ def _describe_guard_failures(rankings: Mapping[MetricInfo, Ranking], titles: Map
     for column, ranking in rankings.items():
         if column.name not in GUARD_METRICS or not ranking.beats:
             continue
-        worst = next(method for method, _ in reversed(ranking.order) if method not in ranking.unbeaten)
+        losers = [method for method in ranking.methods if method not in ranking.unbeaten]
+        worst = losers[-1]
         better = [titles[method] for method, beaten in ranking.beats.items() if worst in beaten]
-        opponents = better[0] if len(ranking.order) == 2 else f"{len(better)} of {len(ranking.order) - 1} others"
+        num_others = len(ranking.order) - 1
+        opponents = better[0] if num_others == 1 else f"{len(better)} of {num_others} others"
         yield f"On {display_title(column)}, {titles[worst]} is significantly worse than {opponents}."
 
 
 def _describe_best_means(rankings: Mapping[MetricInfo, Ranking], titles: Mapping[str, str]) -> str:
     """Name the models with the best means, unless they are many. "" if no model stands out on any metric."""
-    leads: dict[tuple[str, ...], list[MetricInfo]] = {}
-    for column, ranking in rankings.items():
-        if ranking.stands_out:
-            leads.setdefault(tuple(titles[method] for method in ranking.best), []).append(column)
-    if len(leads) > MAX_LEADERS or any(len(best) > MAX_NAMED_MODELS for best in leads):
-        overall = set.intersection(*map(set, leads))
-        if not overall:
+    columns = [column for column, ranking in rankings.items() if ranking.stands_out]
+    if not columns:
+        return ""
+    columns_by_leaders: dict[tuple[str, ...], list[MetricInfo]] = {}
+    for column in columns:
+        leaders = tuple(titles[method] for method in rankings[column].best)
+        columns_by_leaders.setdefault(leaders, []).append(column)
+
+    largest_group = max(map(len, columns_by_leaders))
+    if len(columns_by_leaders) > MAX_LEADERS or largest_group > MAX_NAMED_MODELS:
+        always_best = sorted(set.intersection(*map(set, columns_by_leaders)))
+        if not always_best:
             return "No model has the best mean on every metric."
-        columns = [column for column, ranking in rankings.items() if ranking.stands_out]
-        return f"The best means on {format_metric_list(columns)} include those of {format_model_list(sorted(overall))}."
-    clauses = [
-        f"{join_words(best)} {'has' if len(best) == 1 else 'have'} the best mean on {format_metric_list(columns)}"
-        for best, columns in leads.items()
-    ]
-    return f"{'; '.join(clauses)}." if clauses else ""
+        return f"The best means on {format_metric_list(columns)} include those of {format_model_list(always_best)}."
+
+    clauses = []
+    for leaders, led_columns in columns_by_leaders.items():
+        verb = pluralize(len(leaders), "has", "have")
+        clauses.append(f"{join_words(leaders)} {verb} the best mean on {format_metric_list(led_columns)}")
+    return "; ".join(clauses) + "."
 
 
 def _describe_ties(rankings: Mapping[MetricInfo, Ranking]) -> str:
@@ -210,7 +252,8 @@ def _describe_ties(rankings: Mapping[MetricInfo, Ranking]) -> str:
     ties: dict[str, list[MetricInfo]] = {}
     for column, ranking in rankings.items():
         if ranking.best:
-            ties.setdefault("all" if len(ranking.best) == len(ranking.order) else "most", []).append(column)
+            quantifier = "all" if len(ranking.best) == len(ranking.order) else "most"
+            ties.setdefault(quantifier, []).append(column)
     return " ".join(
         f"On {format_metric_list(columns)}, {quantifier} models have the same mean."
         for quantifier, columns in ties.items()
@@ -221,9 +264,11 @@ def _format_opponents(beaten: Sequence[str], others: Sequence[str], noun: str) -
     """Name the beaten models if there are few, or count them, such as "3 of 7 others". `noun` follows the count."""
     if len(others) <= MAX_NAMED_MODELS:
         return join_words(beaten)
-    rest = [title for title in others if title not in beaten]
-    if len(rest) <= min(MAX_NAMED_MODELS, len(beaten) - 1):
-        return f"all {len(others)} {noun}" if not rest else f"all {noun} but {join_words(rest)}"
+    exceptions = [title for title in others if title not in beaten]
+    if not exceptions:
+        return f"all {len(others)} {noun}"
+    if len(exceptions) <= MAX_NAMED_MODELS and len(exceptions) < len(beaten):
+        return f"all {noun} but {join_words(exceptions)}"
     return f"{len(beaten)} of {len(others)} {noun}"
 
 
@@ -244,18 +289,24 @@ def _explain_no_ranking(rows: Sequence[TableRow], ranked: Sequence[str]) -> Iter
 
 def _describe_baseline_wins(rows: Sequence[TableRow], rankings: Mapping[MetricInfo, Ranking]) -> Iterator[str]:
     """Yield the metrics on which a trivial baseline beats every model, which shows that they can be gamed."""
-    won_columns: dict[MetricInfo, None] = {}
-    winners: dict[str, None] = {}
+    baselines = [row for row in rows if row.block == "floors"]
+    won_columns = []
+    winners = []
     for column, ranking in rankings.items():
-        for row in (row for row in rows if row.block == "floors" and row.is_compared_on(column.name)):
-            mean = row.scores[column.name].mean
-            best = ranking.order[0][1] if ranking.order else None
-            if mean is None or best is None or is_same_mean(mean, best):
-                continue
-            if (mean > best) == (column.better == "higher"):
-                won_columns[column] = None
-                winners[row.title] = None
+        titles = [row.title for row in baselines if _beats_every_model(row, column, ranking)]
+        if titles:
+            won_columns.append(column)
+            winners += titles
     if won_columns:
-        baselines = ", ".join(winners)
-        metrics = format_metric_list([*won_columns])
-        yield f"On {metrics}, a trivial baseline ({baselines}) has a better mean than every model."
+        names = ", ".join(dict.fromkeys(winners))
+        yield f"On {format_metric_list(won_columns)}, a trivial baseline ({names}) has a better mean than every model."
+
+
+def _beats_every_model(baseline: TableRow, column: MetricInfo, ranking: Ranking) -> bool:
+    mean = baseline.scores[column.name].mean
+    if mean is None or not ranking.order or not baseline.is_compared_on(column.name):
+        return False
+    _, best_mean = ranking.order[0]
+    if is_same_mean(mean, best_mean):
+        return False
+    return mean > best_mean if column.better == "higher" else mean < best_mean

@@ -132,9 +132,9 @@ def summarize_rows(
         if intervals:
             bounds = bootstrap_intervals(x, cluster_codes(codes[defined].tolist()), seed=seed)
         stds = x.std(axis=1, ddof=1).tolist() if n > 1 else [None] * len(rows)
-        for row, mean, median, std, (low, high) in zip(
-            rows.tolist(), x.mean(axis=1).tolist(), np.median(x, axis=1).tolist(), stds, bounds, strict=True
-        ):
+        means = x.mean(axis=1).tolist()
+        medians = np.median(x, axis=1).tolist()
+        for row, mean, median, std, (low, high) in zip(rows.tolist(), means, medians, stds, bounds, strict=True):
             summaries[row] = Summary(mean, median, std, low, high, n, len(codes) - n)
     return [summaries[row] for row in range(len(values))]
 
@@ -159,19 +159,21 @@ def summarize_decibels(levels: Array, clusters: Sequence[Hashable], *, intervals
         >>> round(summarize_decibels(np.array([[10.0, 30.0]]), "ab")[0].mean, 2)
         12.97
     """
-    return [
-        replace(
+    summaries = []
+    for errors in summarize_rows(db_to_mse(levels), clusters, intervals=intervals):
+        std = None
+        if errors.std is not None and errors.mean:
+            std = DECIBELS_PER_RELATIVE_ERROR * errors.std / errors.mean
+        summary = replace(
             errors,
             mean=mse_to_db(errors.mean),
             median=mse_to_db(errors.median),
-            std=None
-            if errors.std is None or not errors.mean
-            else DECIBELS_PER_RELATIVE_ERROR * errors.std / errors.mean,
-            low=mse_to_db(errors.high),
+            std=std,
+            low=mse_to_db(errors.high),  # The largest error is the lowest level.
             high=mse_to_db(errors.low),
         )
-        for errors in summarize_rows(db_to_mse(levels), clusters, intervals=intervals)
-    ]
+        summaries.append(summary)
+    return summaries
 
 
 def group_rows_by_mask(defined: NDArray[np.bool_]) -> Iterator[tuple[NDArray[np.int64], NDArray[np.bool_]]]:
@@ -262,9 +264,8 @@ def _resample_counts(k: int, seed: int) -> NDArray[np.uint16]:
     counts = np.empty((RESAMPLES, k), dtype=np.uint16)
     for first in range(0, RESAMPLES, MATMUL_BLOCK):
         drawn = rng.integers(0, k, size=(MATMUL_BLOCK, k)) + offsets
-        counts[first : first + MATMUL_BLOCK] = np.bincount(drawn.ravel(), minlength=MATMUL_BLOCK * k).reshape(
-            MATMUL_BLOCK, k
-        )
+        block = np.bincount(drawn.ravel(), minlength=MATMUL_BLOCK * k)
+        counts[first : first + MATMUL_BLOCK] = block.reshape(MATMUL_BLOCK, k)
     return counts
 
 

@@ -54,7 +54,9 @@ def estimate_prompts_needed(
     low = prompts_needed(size + radius, std, tests) or needed
     high = prompts_needed(max(0.0, size - radius), std, tests)
     more = prompts + 1  # The present prompts were not enough.
-    return PromptEstimate(max(needed, more), max(low, more), high and max(high, more))
+    if high is not None:
+        high = max(high, more)
+    return PromptEstimate(max(needed, more), max(low, more), high)
 
 
 def describe_prompts_needed(difference: float | None, std: float | None, prompts: int, tests: int) -> str:
@@ -67,15 +69,17 @@ def format_estimate(estimate: PromptEstimate) -> str:
     """Return an estimate in words, with its range."""
     if estimate.prompts > MAX_STATED_PROMPTS:
         return f"more than {MAX_STATED_PROMPTS:,} prompts"
-    needed, low = _format_count(estimate.prompts), _format_count(estimate.low)
-    high = _format_count(estimate.high) if estimate.high and estimate.high <= MAX_STATED_PROMPTS else ""
+    needed = _format_count(estimate.prompts)
+    low = _format_count(estimate.low)
+    if estimate.high is None or estimate.high > MAX_STATED_PROMPTS:
+        return f"about {needed} prompts (a rough estimate: {low} or more, and there may be no difference)"
+    high = _format_count(estimate.high)
     if high == low:
         return f"about {needed} prompts (a rough estimate)"
-    spread = f"{low} to {high}" if high else f"{low} or more, and there may be no difference"
-    return f"about {needed} prompts (a rough estimate: {spread})"
+    return f"about {needed} prompts (a rough estimate: {low} to {high})"
 
 
 def _format_count(count: int) -> str:
     """Round a count up to two significant digits."""
     step = 10 ** max(0, len(str(count)) - 2)
-    return f"{-(-count // step) * step:,}"
+    return f"{math.ceil(count / step) * step:,}"

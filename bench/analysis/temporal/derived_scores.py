@@ -7,7 +7,7 @@ Example:
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
@@ -70,12 +70,15 @@ CONTEXT_FIGURES = {
 def describe_context(records: Sequence[Record]) -> Iterator[str]:
     """Yield a sentence with each model's mean for every entry of `CONTEXT_FIGURES` that has values."""
     for metric, (part, factor, label) in CONTEXT_FIGURES.items():
-        by_model = defaultdict[str, list[float]](list)
+        percentages: dict[str, list[float]] = {}
         for record in records:
-            if metric in record.scores and isinstance(value := record.scores[metric].parts.get(part), int | float):
-                by_model[record.title].append(factor * value)
-        if by_model:
-            yield f"{label}: {', '.join(f'{title} {fmean(values):.0f} %' for title, values in by_model.items())}."
+            score = record.scores.get(metric)
+            value = None if score is None else score.parts.get(part)
+            if isinstance(value, int | float):
+                percentages.setdefault(record.title, []).append(factor * value)
+        means = [f"{title} {fmean(values):.0f} %" for title, values in percentages.items()]
+        if means:
+            yield f"{label}: {', '.join(means)}."
 
 
 def source_metric(metric: str) -> str:
@@ -86,12 +89,10 @@ def source_metric(metric: str) -> str:
 def with_long_dynamics(info: RunInfo, records: Sequence[Record]) -> tuple[RunInfo, tuple[Record, ...]]:
     """Add VBench-Long's dynamic degree after VBench's, if any video is long enough to have several clips."""
     names = [metric.name for metric in info.metrics]
+    if DYNAMIC_DEGREE not in names or DYNAMIC_DEGREE_LONG.name in names:
+        return info, tuple(records)
     extended = tuple(_add_moving_fraction(record) for record in records)
-    if (
-        DYNAMIC_DEGREE not in names
-        or DYNAMIC_DEGREE_LONG.name in names
-        or all(DYNAMIC_DEGREE_LONG.name not in record.scores for record in extended)
-    ):
+    if not any(DYNAMIC_DEGREE_LONG.name in record.scores for record in extended):
         return info, tuple(records)
     index = names.index(DYNAMIC_DEGREE) + 1
     return replace(info, metrics=(*info.metrics[:index], DYNAMIC_DEGREE_LONG, *info.metrics[index:])), extended
@@ -171,13 +172,8 @@ def with_noise_and_blur(record: Record) -> Record:
     if score is None or any(not score.series.get(name) for name in EXPOSURE_SERIES.values()):
         return record
     stop = min(Switches.of(record).frames, default=None)
-    means = {
-        metric.name: StoredScore(
-            mean_or_none(score.series[name][:stop]),
-            version=score.version,
-            settings=score.settings,
-            profile=score.profile,
-        )
-        for metric, name in EXPOSURE_SERIES.items()
-    }
-    return replace(record, scores={**record.scores, **means})
+    scores = dict(record.scores)
+    for metric, name in EXPOSURE_SERIES.items():
+        mean = mean_or_none(score.series[name][:stop])
+        scores[metric.name] = StoredScore(mean, version=score.version, settings=score.settings, profile=score.profile)
+    return replace(record, scores=scores)

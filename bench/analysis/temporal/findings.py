@@ -65,11 +65,12 @@ FIRST_FRAME_OF_SERIES = MappingProxyType({"clip": 0, "exposure": 0, "subject_con
 
 def slice_series(series: SeriesByMetric, start: int, stop: int | None) -> SeriesByMetric:
     """Return the series in which drifts are found, for the frames start <= i < stop."""
-    return {
-        metric: {name: values[start : stop and stop - first] for name, values in series[metric].items()}
-        for metric, first in FIRST_FRAME_OF_SERIES.items()
-        if metric in series
-    }
+    sliced = {}
+    for metric, first_frame in FIRST_FRAME_OF_SERIES.items():
+        if metric in series:
+            end = stop - first_frame if stop else stop
+            sliced[metric] = {name: values[start:end] for name, values in series[metric].items()}
+    return sliced
 
 
 def read_series(series: SeriesByMetric, metric: str, name: str) -> Array | None:

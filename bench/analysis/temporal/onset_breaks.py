@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from itertools import chain
 from types import MappingProxyType
 
 import numpy as np
@@ -70,14 +69,18 @@ def find_degraded_spans(score: ScoreLike, num_frames: int) -> list[tuple[int, in
     if not any(score.series.get("degraded", ())):
         return [(int(onset), num_frames)]
     frames = [*(int(frame or 0) for frame in score.series["frame"]), num_frames]
-    edges = np.flatnonzero(np.diff(np.array(score.series["degraded"], dtype=bool), prepend=False, append=False))
+    is_degraded = np.array(score.series["degraded"], dtype=bool)
+    edges = np.flatnonzero(np.diff(is_degraded, prepend=False, append=False))  # a start, a stop, a start, ...
     return [(frames[start], frames[stop]) for start, stop in edges.reshape(-1, 2)]
 
 
 def describe_detector_notes(scores: Mapping[str, ScoreLike]) -> tuple[str, ...]:
     """Return the remarks of `degradation` and `stagnation` on a video, such as that black bars were left out."""
-    notes = (describe_notes(scores[name].parts.get("notes")) for name in (DEGRADATION, STAGNATION) if name in scores)
-    return tuple(dict.fromkeys(chain.from_iterable(notes)))
+    notes: list[str] = []
+    for name in (DEGRADATION, STAGNATION):
+        if name in scores:
+            notes += describe_notes(scores[name].parts.get("notes"))
+    return tuple(dict.fromkeys(notes))
 
 
 def find_stagnation(score: ScoreLike | None, *, from_start: bool = False) -> Iterator[Finding]:

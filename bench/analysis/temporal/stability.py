@@ -82,11 +82,15 @@ def read_stability(
 def read_record_stability(record: Record) -> VideoStability | None:
     """Return how long the video of a record lasts, or None if that is unknown."""
     video = read_stability(record.scores, record.num_frames, stated_rate(record), record.broken or "")
-    return video and replace(video, prompt=record.prompt_key)
+    if video is None:
+        return None
+    return replace(video, prompt=record.prompt_key)
 
 
 def _read_onset(score: Score | StoredScore | None, fps: float) -> float | None:
-    frame = score.parts.get("onset_frame") if score else None
+    if score is None:
+        return None
+    frame = score.parts.get("onset_frame")
     return None if frame is None else float(frame) / fps
 
 
@@ -175,7 +179,8 @@ class StabilityStatistics:
     @property
     def is_borderline(self) -> bool:
         """True if only borderline videos decide whether the model holds up."""
-        return self.borderline > 0 and all(v.is_borderline for v in self.videos.values() if v.onset is not None)
+        failing = [video for video in self.videos.values() if video.onset is not None]
+        return self.borderline > 0 and all(video.is_borderline for video in failing)
 
     @property
     def stagnant(self) -> int:
@@ -195,16 +200,21 @@ class StabilityStatistics:
     @property
     def kinds(self) -> dict[str, int]:
         """The most frequent kinds of degradation, each with its number of videos. Stronger kinds win a tie."""
-        counts = Counter(kind for video in self.degraded for kind in video.kinds)
-        ranks = {kind: sum(v.kinds.index(kind) for v in self.degraded if kind in v.kinds) for kind in counts}
-        ordered = sorted(counts, key=lambda kind: (-counts[kind], ranks[kind]))
+        counts: Counter[str] = Counter()
+        position_sums: Counter[str] = Counter()  # A video lists its strongest kind first.
+        for video in self.degraded:
+            for position, kind in enumerate(video.kinds):
+                counts[kind] += 1
+                position_sums[kind] += position
+        ordered = sorted(counts, key=lambda kind: (-counts[kind], position_sums[kind]))
         return {kind: counts[kind] for kind in ordered[:MAX_KINDS]}
 
     def outlasts(self, other: StabilityStatistics) -> bool:
         """Return whether this model has the higher mean stable time within the duration that both models cover."""
         horizon = min(max(self.lengths), max(other.lengths))
-        first, second = (RestrictedMean(*model._observe(horizon)).seconds for model in (self, other))
-        return round(first - second, 6) > 0
+        own_seconds = RestrictedMean(*self._observe(horizon)).seconds
+        other_seconds = RestrictedMean(*other._observe(horizon)).seconds
+        return round(own_seconds - other_seconds, 6) > 0
 
     def pick_typical_video(self, candidates: Collection[str]) -> str | None:
         """Return the key of the candidate that best shows the model's outcome, or None if no candidate shows it.
@@ -219,20 +229,24 @@ class StabilityStatistics:
 
         def distance(key: str) -> tuple[bool, float, float]:
             video = self.videos[key]
+            shows_other_kinds = kinds.isdisjoint(video.kinds)
+            time_gap = abs(video.stable_seconds - seconds)
             severity_gap = abs((video.severity or 0.0) - severity)
-            return kinds.isdisjoint(video.kinds), abs(video.stable_seconds - seconds), severity_gap
+            return shows_other_kinds, time_gap, severity_gap
 
         keys = (key for key, video in self.videos.items() if key in candidates and video in examples)
         return min(keys, key=distance, default=None)
 
     def _observe(self, horizon: float = math.inf) -> tuple[list[float], list[bool], list[str]]:
         """Return the arguments of `estimate_survival` for the first `horizon` seconds of the videos."""
-        videos = self.videos.values()
-        return (
-            [min(video.stable_seconds, horizon) for video in videos],
-            [video.onset is not None and video.onset <= horizon for video in videos],
-            [video.prompt for video in videos],
-        )
+        seconds = []
+        degraded = []
+        prompts = []
+        for video in self.videos.values():
+            seconds.append(min(video.stable_seconds, horizon))
+            degraded.append(video.onset is not None and video.onset <= horizon)
+            prompts.append(video.prompt)
+        return seconds, degraded, prompts
 
 
 def read_model_stability(records: Iterable[Record]) -> StabilityStatistics | None:

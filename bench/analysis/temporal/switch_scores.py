@@ -13,7 +13,7 @@ from statistics import fmean
 
 import numpy as np
 
-from bench._system.console import join_words
+from bench._system.console import join_words, pluralize
 from bench.analysis.temporal.breaks import find_jump_frames
 from bench.analysis.temporal.findings import read_series
 from bench.analysis.temporal.switches import TRANSITION_FRAMES, Switches
@@ -24,9 +24,10 @@ from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
 from metrics.alignment.clip import SWITCH_RESPONSE
 from metrics.api import Metric, MetricInfo
+from metrics.appearance.exposure import restore_mean_rgb
 from metrics.cards import metrics_with_trait
-from metrics.continuity.seams import LUMA_WEIGHTS, Seams, seam_contrasts
-from metrics.features import frame_statistics
+from metrics.continuity.seams import LUMA_WEIGHTS as BT601_WEIGHTS
+from metrics.continuity.seams import Seams, seam_contrasts
 from metrics.motion.mawe import Mawe
 
 NO_VALUE_REASON = "the video has no switch of this kind, or its stored scores lack the details"
@@ -65,7 +66,9 @@ def _find_made_cuts(record: Record, switches: Switches) -> dict[int, int]:
 
 
 def _percent_cuts_made(record: Record, score: StoredScore, switches: Switches) -> float | None:
-    return 100 * len(_find_made_cuts(record, switches)) / len(switches.cuts) if switches.cuts else None
+    if not switches.cuts:
+        return None
+    return 100 * len(_find_made_cuts(record, switches)) / len(switches.cuts)
 
 
 def _average_within_shots(cls: type[Metric], record: Record, score: StoredScore, switches: Switches) -> float | None:
@@ -77,25 +80,32 @@ def _average_within_shots(cls: type[Metric], record: Record, score: StoredScore,
     cuts = sorted(made.get(cut, cut) for cut in switches.cuts)
     starts = [0, *(cut + TRANSITION_FRAMES for cut in cuts)]
     stops = [*(cut - TRANSITION_FRAMES for cut in cuts), record.num_frames]
-    shots = [(start, stop) for start, stop in zip(starts, stops, strict=True) if start < stop]
-    values = {shot: value for shot in shots if (value := metric.window(score.series, *shot)) is not None}
-    return fmean(values.values(), [stop - start for start, stop in values]) if values else None
+    values = []
+    lengths = []
+    for start, stop in zip(starts, stops, strict=True):
+        value = metric.window(score.series, start, stop) if start < stop else None
+        if value is not None:
+            values.append(value)
+            lengths.append(stop - start)
+    return fmean(values, weights=lengths) if values else None
 
 
 def _measure_jump(record: Record, score: StoredScore, switches: Switches) -> float | None:
     """Return the mean seam contrast of the switches that are not cuts, from the pixel difference, luma and color."""
     series = {name: stored.series for name, stored in record.scores.items()}
     difference = read_series(series, "stillness", "difference")
-    luma, warmth, tint = (read_series(series, "exposure", name) for name in ("luma", "mean_warmth", "mean_tint"))
+    luma = read_series(series, "exposure", "luma")
+    warmth = read_series(series, "exposure", "mean_warmth")
+    tint = read_series(series, "exposure", "mean_tint")
     if difference is None or luma is None or warmth is None or tint is None:
         return None
-    hue = np.stack([warmth / 2, tint, -warmth / 2], axis=1)  # the mean RGB color, up to a shade of gray
-    color = 255 * (hue + (luma - hue @ frame_statistics.LUMA_WEIGHTS)[:, None])
-    luminance = color @ LUMA_WEIGHTS
+    color = 255 * restore_mean_rgb(luma, warmth, tint)
+    luminance = color @ BT601_WEIGHTS  # `seams` uses BT.601, and `exposure` BT.709.
+    chroma = color - luminance[:, None]
     signals = {
         "difference": difference,
         "luminance": np.abs(np.diff(luminance)),
-        "colour": np.linalg.norm(np.diff(color - luminance[:, None], axis=0), axis=1),
+        "colour": np.linalg.norm(np.diff(chroma, axis=0), axis=1),
     }
     contrasts = seam_contrasts(signals, switches.frames, record.num_frames)["contrast"]
     by_frame = zip(switches.frames, contrasts, strict=True)
@@ -165,7 +175,8 @@ def with_switch_scores(info: RunInfo, records: Sequence[Record]) -> tuple[RunInf
         if is_taken or column.source not in built_in or (column.needs_cuts and not has_cuts):
             continue
         extended = [_add_score(column, record, video) for record, video in zip(records, switches, strict=True)]
-        if any(r.scores[column.info.name].value is not None for r in extended if column.info.name in r.scores):
+        scores = [record.scores[column.info.name] for record in extended if column.info.name in record.scores]
+        if any(score.value is not None for score in scores):
             info = replace(info, metrics=(*info.metrics, column.info))
             records = extended
     return info, tuple(records)
@@ -176,7 +187,9 @@ def _add_score(column: SwitchColumn, record: Record, switches: Switches) -> Reco
     if record.status != "ok" or source is None:
         return record
     value = column.compute(record, source, switches) if source.series else None
-    reason = "" if value is not None else source.reason or NO_VALUE_REASON
+    reason = ""
+    if value is None:
+        reason = source.reason or NO_VALUE_REASON
     score = replace(source, value=value, parts={}, series={}, reason=reason)  # keeps the version and settings
     return replace(record, scores={**record.scores, column.info.name: score})
 
@@ -203,7 +216,8 @@ def describe_excused_metrics(metrics: Sequence[MetricInfo], records: Sequence[Re
     names = [f"`{metric.name}`" for metric in metrics if metric.name in excused]
     if not names:
         return ()
-    verb, pronoun = ("is", "it") if len(names) == 1 else ("are", "them")
+    verb = pluralize(len(names), "is", "are")
+    pronoun = pluralize(len(names), "it", "them")
     return (
         f"{join_words(names)} would count the changes that the prompts request as faults, and {verb} not ranked. "
         f"`compare` tests {pronoun} only if `--metrics` or `--margin` names {pronoun}.",

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass
+from itertools import product
 
 from bench.analysis.temporal.findings import ASSUMED_FPS
 from bench.store.records import Record
@@ -45,15 +46,18 @@ class Switches:
         """Return the nearest jump for each requested cut that has one. A jump answers at most one request."""
         tolerance = CUT_TOLERANCE_SECONDS * (fps or ASSUMED_FPS)
         matches: dict[int, int] = {}
-        for distance, cut, jump in sorted((abs(jump - cut), cut, jump) for cut in self.cuts for jump in jumps):
+        nearest_first = sorted((abs(jump - cut), cut, jump) for cut, jump in product(self.cuts, jumps))
+        for distance, cut, jump in nearest_first:
             if distance <= tolerance and cut not in matches and jump not in matches.values():
                 matches[cut] = jump
         return matches
 
     def select_requested(self, jumps: Collection[int], fps: float) -> set[int]:
         """Return the jumps that are part of a requested cut."""
-        matched = self.match_cuts(jumps, fps).values()
-        return {jump for jump in jumps if any(abs(jump - cut) <= TRANSITION_FRAMES for cut in matched)}
+        requested: set[int] = set()
+        for cut in self.match_cuts(jumps, fps).values():
+            requested.update(jump for jump in jumps if abs(jump - cut) <= TRANSITION_FRAMES)
+        return requested
 
 
 NO_SWITCHES = Switches()

@@ -179,9 +179,10 @@ class WindowReader:
         self._metric = metric
         self._series = series
         self._below = below
-        self._columns = {}
+        self._columns: dict[str, Array] = {}
         if (together or isinstance(metric, WindowedMetric)) and _offers_windows(metric):  # `Windowed` handles NaN
-            self._columns = {name: np.array([s[name] for s in series], dtype=np.float64) for name in series[0]}
+            for name in series[0]:
+                self._columns[name] = np.array([video[name] for video in series], dtype=np.float64)
         self._array_cache: dict[tuple[int, int], Array] = {}
         self._list_cache: dict[tuple[int, int], list[float | None]] = {}
 
@@ -194,10 +195,15 @@ class WindowReader:
             else:
                 one_by_one = [window_value(self._metric, series, start, stop) for series in self._series]
                 scores = np.array(one_by_one, dtype=np.float64)
-            scores = self._array_cache[start, stop] = np.where(
-                np.isfinite(scores) & (scores < self._below), scores, np.nan
-            )
+            is_defined = np.isfinite(scores) & (scores < self._below)
+            scores = np.where(is_defined, scores, np.nan)
+            self._array_cache[start, stop] = scores
         return scores
+
+    def read(self, windows: Sequence[Window]) -> Array:
+        """Return the scores on several windows, with shape [windows, videos]."""
+        rows = [self.values(window.start, window.stop) for window in windows]
+        return np.array(rows).reshape(len(windows), len(self._series))
 
     def for_video(self, index: int) -> WindowValue:
         """Return a function that gives one video's score on any window, as drift definitions expect."""
@@ -237,27 +243,28 @@ def read_windows(reader: WindowReader, videos: int, layout: Layout, prefixes: Se
     """
     frames = layout.num_frames
     whole = [Window(0, 0, frames)]
-    prefix_windows = [Window(number, 0, stop) for number, stop in enumerate(prefixes)]
     missing = np.full(videos, np.nan)
-    yield (
-        "prefix",
-        prefix_windows,
-        np.array([reader.values(0, w.stop) if w.stop <= frames else missing for w in prefix_windows]),
-    )
+
+    prefix_windows = [Window(number, 0, stop) for number, stop in enumerate(prefixes)]
+    prefix_values = [reader.values(0, stop) if stop <= frames else missing for stop in prefixes]
+    yield "prefix", prefix_windows, np.array(prefix_values)
+
     starts = range(0, frames - SLIDING_FRAMES + 1, SLIDING_STEP)
     sliding = [Window(number, start, start + SLIDING_FRAMES) for number, start in enumerate(starts)]
-    sliding_values = np.array([reader.values(w.start, w.stop) for w in sliding]).reshape(len(sliding), videos)
+    sliding_values = reader.read(sliding)
     yield "sliding", sliding, sliding_values
-    yield "own", [Window(0, layout.shared, frames)], reader.values(layout.shared, frames)[None]
+
+    own = [Window(0, layout.shared, frames)]
+    yield "own", own, reader.read(own)
     yield from _read_ends(reader, layout, missing)
-    yield "slope", whole, _fit_slopes(np.array(starts) + SLIDING_FRAMES / 2, sliding_values)[None]
-    edges = [*layout.segments, frames]
-    segments = [Window(number, *edges[number : number + 2]) for number in range(len(layout.segments))]
-    yield (
-        "segment",
-        segments,
-        np.array([reader.values(w.start, w.stop) for w in segments]).reshape(len(segments), videos),
-    )
+
+    middles = np.array(starts) + SLIDING_FRAMES / 2
+    yield "slope", whole, _fit_slopes(middles, sliding_values)[None]
+
+    edges = pairwise([*layout.segments, frames])
+    segments = [Window(number, start, stop) for number, (start, stop) in enumerate(edges)]
+    yield "segment", segments, reader.read(segments)
+
     for name, definition in DRIFTS.items():
         drifts = [definition.read(reader.for_video(index), frames, layout.fps) for index in range(videos)]
         yield name, whole, np.array([drifts], dtype=np.float64)
@@ -265,10 +272,16 @@ def read_windows(reader: WindowReader, videos: int, layout: Layout, prefixes: Se
 
 def first_seconds(reader: WindowReader, frames: int, fps: float) -> Iterator[Reading]:
     """Yield the extra readings of a reference metric: "span" for each of `SPANS`, and "second" for every second."""
-    for name, spans in (("span", SPANS), ("second", pairwise(range(math.ceil(frames / fps) + 1)))):
-        edges = ((round(start * fps), min(frames, round(stop * fps))) for start, stop in spans)
-        if windows := [Window(number, start, stop) for number, (start, stop) in enumerate(edges) if start < stop]:
-            yield name, windows, np.array([reader.values(w.start, w.stop) for w in windows])
+    every_second = list(pairwise(range(math.ceil(frames / fps) + 1)))
+    for name, spans in (("span", SPANS), ("second", every_second)):
+        windows = []
+        for number, (start_seconds, stop_seconds) in enumerate(spans):
+            start = round(start_seconds * fps)
+            stop = min(frames, round(stop_seconds * fps))
+            if start < stop:
+                windows.append(Window(number, start, stop))
+        if windows:
+            yield name, windows, reader.read(windows)
 
 
 def _read_ends(reader: WindowReader, layout: Layout, missing: Array) -> Iterator[Reading]:
@@ -277,14 +290,17 @@ def _read_ends(reader: WindowReader, layout: Layout, missing: Array) -> Iterator
     If a video has a value at only one end, that value is dropped. It would otherwise shift one mean and look like a
     change.
     """
-    width = frames_of_5s(layout.num_frames, layout.fps)
-    windows = (Window(0, 0, width or 0), Window(0, layout.num_frames - (width or 0), layout.num_frames))
-    first, last = (reader.values(w.start, w.stop) if width else missing for w in windows)
+    frames = layout.num_frames
+    width = frames_of_5s(frames, layout.fps) or 0
+    first = last = missing
+    if width:
+        first = reader.values(0, width)
+        last = reader.values(frames - width, frames)
     change = last - first
-    both = np.isfinite(change)
-    for name, window, values in zip(("first", "last"), windows, (first, last), strict=True):
-        yield name, [window], np.where(both, values, np.nan)[None]
-    yield "change", [Window(0, 0, layout.num_frames)], change[None]
+    has_both_ends = np.isfinite(change)
+    yield "first", [Window(0, 0, width)], np.where(has_both_ends, first, np.nan)[None]
+    yield "last", [Window(0, frames - width, frames)], np.where(has_both_ends, last, np.nan)[None]
+    yield "change", [Window(0, 0, frames)], change[None]
 
 
 def _fit_slopes(middles: Array, sliding_values: Array) -> Array:

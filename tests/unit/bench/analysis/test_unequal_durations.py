@@ -9,6 +9,7 @@ import pytest
 from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
 from bench.reporting.tables.display import arrange_for_display
+from bench.store.external_videos import ASSUMED_RATE_FLAG
 from tests.report.stable_runs import stability_run, stability_scores
 from tests.support.reports import make_report, make_sources
 
@@ -66,3 +67,14 @@ def test_the_gate_does_not_compare_degradation_over_different_durations():
     comparison = compare_versions(versions, CompareOptions(metrics=["degradation"]))
     assert comparison.rows[0].verdict == "not compared"
     assert "it depends on time" in comparison.failures["degradation"][0]
+
+
+def test_the_headline_can_name_a_model_without_a_frame_rate():
+    failing = (LONG, [2.0] * PROMPTS)
+    info, records = make_run(first=failing, second=failing, unknown=(LONG, [None] * PROMPTS))
+    for index, record in enumerate(records):
+        if record.method == "unknown":
+            records[index] = replace(
+                record, flags=(ASSUMED_RATE_FLAG,), scores={"degradation": record.scores["degradation"]}
+            )
+    assert "Unknown is significantly better than First and Second" in make_report(info, records).headline[-1]
