@@ -10,7 +10,7 @@ import pytest
 
 from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.ranking.flags import find_mismatched_models
+from bench.analysis.ranking.mismatches import find_mismatched_models
 from bench.reporting import write_report
 from bench.reporting.figures.plots import draw_figures
 from bench.reporting.folder import ReportFolder

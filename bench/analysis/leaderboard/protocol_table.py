@@ -86,10 +86,11 @@ class ProtocolTable:
     @property
     def lines(self) -> list[ProtocolRow]:
         """The published models, followed by the measured ones."""
-        published = [
-            (title, values, table.source) for table in self.protocol.published for title, values in table.rows.items()
-        ]
-        return [*(ProtocolRow(title, values, source=source) for title, values, source in published), *self.rows]
+        published = []
+        for table in self.protocol.published:
+            for title, values in table.rows.items():
+                published.append(ProtocolRow(title, values, source=table.source))
+        return [*published, *self.rows]
 
 
 def find_protocol(sources: Sources) -> Protocol | None:
@@ -117,23 +118,40 @@ def protocol_table(
     """
     finished_rows = [row for row in rows if row.ok]
     measured = tuple(protocol_row(protocol, results, row) for row in finished_rows)
-    filled = {name for row in measured for name in row.values}
-    filled |= {name for table in protocol.published for row in table.rows.values() for name in row}
-    columns = {name: column for name, column in protocol.columns.items() if name in filled}
-    columns = {
-        name: replace(columns[name], title=title) for name, title in column_titles.items() if name in filled
-    } or columns
-    differing: dict[str, list[str]] = {}
-    for row, values in zip(finished_rows, measured, strict=True):
-        for sentence in find_deviations(protocol, results.info, results.finished(row.method), values.values):
-            differing.setdefault(sentence, []).append(row.title)
-    sentences = (
-        text if len(titles) == len(finished_rows) else f"{', '.join(titles)}: {text}"
-        for text, titles in differing.items()
-    )
+    titles_by_deviation: dict[str, list[str]] = {}
+    for row, measured_row in zip(finished_rows, measured, strict=True):
+        for deviation in find_deviations(protocol, results.info, results.finished(row.method), measured_row.values):
+            titles_by_deviation.setdefault(deviation, []).append(row.title)
+    deviations = []
+    for deviation, titles in titles_by_deviation.items():
+        applies_to_all = len(titles) == len(finished_rows)
+        deviations.append(deviation if applies_to_all else f"{', '.join(titles)}: {deviation}")
     return ProtocolTable(
-        protocol, columns, _column_directions(protocol, results.info.metrics), measured, tuple(sentences)
+        protocol=protocol,
+        columns=_select_columns(protocol, measured, column_titles),
+        better=_column_directions(protocol, results.info.metrics),
+        rows=measured,
+        deviations=tuple(deviations),
     )
+
+
+def _select_columns(
+    protocol: Protocol, measured: Sequence[ProtocolRow], column_titles: Mapping[str, str]
+) -> dict[str, Column]:
+    """Return the columns in which some model has a value: those in `column_titles` if there are any, or else all."""
+    filled: set[str] = set()
+    for row in measured:
+        filled.update(row.values)
+    for table in protocol.published:
+        for values in table.rows.values():
+            filled.update(values)
+    selected = {}
+    for name, title in column_titles.items():
+        if name in filled:
+            selected[name] = replace(protocol.columns[name], title=title)
+    if selected:
+        return selected
+    return {name: column for name, column in protocol.columns.items() if name in filled}
 
 
 def _column_directions(protocol: Protocol, metrics: Sequence[MetricInfo]) -> dict[str, str]:
@@ -155,7 +173,11 @@ def _column_directions(protocol: Protocol, metrics: Sequence[MetricInfo]) -> dic
 
 def _import_scale(protocol: Protocol, imported: ImportedResults) -> float:
     """Return the factor from imported means to the protocol's scale, or 0 if ratings and percentages would mix."""
-    return protocol.full / imported.full if (imported.full == MAX_RATING) == (protocol.full == MAX_RATING) else 0.0
+    imports_ratings = imported.full == MAX_RATING
+    needs_ratings = protocol.full == MAX_RATING
+    if imports_ratings != needs_ratings:
+        return 0.0
+    return protocol.full / imported.full
 
 
 def protocol_row(protocol: Protocol, results: Results, row: TableRow) -> ProtocolRow:
@@ -167,24 +189,39 @@ def protocol_row(protocol: Protocol, results: Results, row: TableRow) -> Protoco
         else:
             videos = _select_videos(results, row.method, name if protocol.own_prompts else "")
             columns[name] = _column_mean(results, column, videos)
-    scaled: dict[str, float] = {}
-    if (imported := results.sources.imported) and (scale := _import_scale(protocol, imported)):
-        for name, mean in imported.means.get(row.method, {}).items():
-            if name in columns and (columns[name] is None or _is_imported(results, row, protocol.columns[name])):
-                scaled[name] = scale * mean
-    columns |= scaled
-    computed = totals(columns, protocol.totals)
+    imported = []
+    for name, mean in _scale_imported_means(protocol, results.sources.imported, row.method).items():
+        if name in columns and (columns[name] is None or _is_imported(results, row, protocol.columns[name])):
+            columns[name] = mean
+            imported.append(name)
+
     values = {name: value for name, value in columns.items() if value is not None}
-    values |= {name: total.value for name, total in computed.items() if total.value is not None}
-    return ProtocolRow(
-        row.title, values, {name: total.missing for name, total in computed.items() if total.missing}, tuple(scaled)
-    )
+    missing = {}
+    for name, total in totals(columns, protocol.totals).items():
+        if total.value is not None:
+            values[name] = total.value
+        if total.missing:
+            missing[name] = total.missing
+    return ProtocolRow(row.title, values, missing, tuple(imported))
+
+
+def _scale_imported_means(protocol: Protocol, imported: ImportedResults | None, method: str) -> dict[str, float]:
+    """Return a model's imported means on the scale of a protocol. Empty if they do not fit that scale."""
+    if imported is None:
+        return {}
+    scale = _import_scale(protocol, imported)
+    if not scale:
+        return {}
+    return {name: scale * mean for name, mean in imported.means.get(method, {}).items()}
 
 
 def _is_imported(results: Results, row: TableRow, column: Column) -> bool:
     """Return whether none of a model's scores in a column was measured in this run."""
-    scores = (record.scores.get(column.metric) for record in results.finished(row.method))
-    return not any(score and score.value is not None and "imported" not in score.settings for score in scores)
+    for record in results.finished(row.method):
+        score = record.scores.get(column.metric)
+        if score is not None and score.value is not None and "imported" not in score.settings:
+            return False
+    return True
 
 
 def _select_videos(results: Results, method: str, dimension: str) -> list[int]:
@@ -206,8 +243,11 @@ def _generation_speed(row: TableRow, speed: str) -> float | None:
 def _column_mean(results: Results, column: Column, videos: Sequence[int]) -> float | None:
     """Return the mean of a column over some videos on the protocol's scale, or None if there is no value."""
     if column.reading == MOVING:
-        scores = (results.records[index].scores.get(column.metric) for index in videos)
-        moving = [bool(score.parts["dynamic"]) for score in scores if score is not None and "dynamic" in score.parts]
+        moving = []
+        for index in videos:
+            score = results.records[index].scores.get(column.metric)
+            if score is not None and "dynamic" in score.parts:
+                moving.append(bool(score.parts["dynamic"]))
         return column.times * sum(moving) / len(moving) if moving else None
     table = results.scores[results.scores["reading"] == column.reading]
     table = table[(table["metric"] == column.metric) & table["video"].isin(videos)]

@@ -43,6 +43,14 @@ class TotalCheck(NamedTuple):
     verdict: str
 
 
+class _Estimate(NamedTuple):
+    """A recomputed total, with the bounds that the rounding of its columns allows."""
+
+    value: float
+    low: float
+    high: float
+
+
 def match_columns(cells: pd.DataFrame, protocol: Protocol, named: Mapping[str, str]) -> tuple[pd.DataFrame, list[str]]:
     """Return the numbers of a table under the protocol's column names, and notes on how headers were matched.
 
@@ -54,19 +62,19 @@ def match_columns(cells: pd.DataFrame, protocol: Protocol, named: Mapping[str, s
     Raises:
         ConfigError: `named` contains an unknown header or column.
     """
-    table = max(
-        extract_numbers(cells),
-        extract_numbers(cells.T),
-        key=lambda candidate: len(_match_headers([*candidate], protocol, named)),
-    )
-    headers = [*table]
+    orientations = [extract_numbers(cells), extract_numbers(cells.T)]
+    table = max(orientations, key=lambda candidate: len(_match_headers(list(candidate.columns), protocol, named)))
+    headers = list(table.columns)
     for header, name in named.items():
         if header not in headers or name not in protocol.columns:
             available = f"the headers are {', '.join(headers)}; the column names are {', '.join(protocol.columns)}"
-            raise ConfigError(f"--column HEAD=NAME: there is no {name if header in headers else header!r}; {available}")
+            unknown = name if header in headers else header
+            raise ConfigError(f"--column HEAD=NAME: there is no {unknown!r}; {available}")
     columns = _match_headers(headers, protocol, named)
-    notes = [f"Read: {'; '.join(f'{headers[index]} as {name}' for index, name in columns.items()) or 'no header'}."]
-    if unread := [header for index, header in enumerate(headers) if index not in columns]:
+    matched = "; ".join(f"{headers[index]} as {name}" for index, name in columns.items())
+    notes = [f"Read: {matched or 'no header'}."]
+    unread = [header for index, header in enumerate(headers) if index not in columns]
+    if unread:
         notes.append(f"Not read: {', '.join(unread)}; map a header to a column with --column 'HEAD=NAME'.")
     for name, total in totals(dict.fromkeys(columns.values(), 0.0), protocol.totals).items():
         if name in columns.values() and total.missing:
@@ -77,24 +85,33 @@ def match_columns(cells: pd.DataFrame, protocol: Protocol, named: Mapping[str, s
 def _match_headers(headers: Sequence[str], protocol: Protocol, named: Mapping[str, str]) -> dict[int, str]:
     """Map header indices to column names. Explicit names come first, then the most similar, then the leftmost."""
     matches = {headers.index(header): name for header, name in named.items() if header in headers}
-    pairs = [
-        (-max(_header_similarity(header, name), _header_similarity(header, column.title)), index, name)
-        for name, column in protocol.columns.items()
-        for index, header in enumerate(headers)
-    ]
-    for similarity, index, name in sorted(pairs):
-        if -similarity >= MIN_HEADER_SIMILARITY and index not in matches and name not in matches.values():
+    candidates = []
+    for name, column in protocol.columns.items():
+        for index, header in enumerate(headers):
+            similarity = max(_header_similarity(header, name), _header_similarity(header, column.title))
+            if similarity >= MIN_HEADER_SIMILARITY:
+                candidates.append((-similarity, index, name))
+    for _, index, name in sorted(candidates):
+        if index not in matches and name not in matches.values():
             matches[index] = name
     return dict(sorted(matches.items()))
 
 
 def _header_similarity(header: str, title: str) -> float:
     """Return the similarity of a header to a title. Abbreviations such as "Dyn." for "Dynamic" score slightly less."""
-    header, title = (
-        re.sub(r"[\W\d_]+|\bscores?\b", " ", text.lower()).strip() for text in (header.partition("(")[0], title)
-    )
-    prefix_ratios = [SequenceMatcher(None, header, word[: len(header)]).ratio() for word in title.split() if header]
-    return max(SequenceMatcher(None, header, title).ratio(), 0.9 * max(prefix_ratios, default=0.0))
+    header = _keep_words(header.partition("(")[0])
+    title = _keep_words(title)
+    similarity = SequenceMatcher(None, header, title).ratio()
+    if header:
+        for word in title.split():
+            abbreviation = word[: len(header)]
+            similarity = max(similarity, 0.9 * SequenceMatcher(None, header, abbreviation).ratio())
+    return similarity
+
+
+def _keep_words(text: str) -> str:
+    """Return a text in lowercase, without digits, symbols and the word "score"."""
+    return re.sub(r"[\W\d_]+|\bscores?\b", " ", text.lower()).strip()
 
 
 def audit(table: pd.DataFrame, protocol: Protocol) -> Iterator[TotalCheck]:
@@ -109,51 +126,59 @@ def audit(table: pd.DataFrame, protocol: Protocol) -> Iterator[TotalCheck]:
     """
     numbers = table.astype(float)
     decimals = table.map(lambda digits: len(digits.partition(".")[2]), na_action="ignore").max().astype(int)
-    scale = (
-        numbers.abs().max().map(lambda largest: 100.0 if largest <= 1 and protocol.full == 100 else 1.0)
-    )  # Convert columns of fractions to percentages.
+    # Columns of fractions are converted to percentages.
+    scale = numbers.abs().max().map(lambda largest: 100.0 if largest <= 1 and protocol.full == 100 else 1.0)
     rounding = scale * 0.5 * 10.0**-decimals
-    names = [formula.name for formula in protocol.totals]
+    total_names = [formula.name for formula in protocol.totals]
     for model, row in (numbers * scale).iterrows():
         printed = row.dropna()
-        for name in (name for name in names if name in printed):
-            parts = printed.drop(name), printed.drop(names, errors="ignore")
-            estimates = [
-                estimate for part in parts if (estimate := _recompute_total(name, dict(part), rounding, protocol))
-            ]
+        base_columns = dict(printed.drop(total_names, errors="ignore"))
+        for name in total_names:
+            if name not in printed:
+                continue
+            from_subtotals = _recompute_total(name, dict(printed.drop(name)), rounding, protocol)
+            from_base_columns = _recompute_total(name, base_columns, rounding, protocol)
+            estimates = [estimate for estimate in (from_subtotals, from_base_columns) if estimate is not None]
             if not estimates:
                 continue
-            total = printed[name]
-            tolerance = rounding[name] + 1e-9
-            fits = [(value, "comes out") for value, _, _ in estimates if abs(value - total) <= tolerance]
-            fits += [
-                (value, "within rounding")
-                for value, low, high in estimates
-                if low - tolerance <= total <= high + tolerance
-            ]
-            value, verdict = fits[0] if fits else (estimates[0][0], MISMATCH)
-            printed_total = total / scale[name]
+            value, verdict = _judge_total(printed[name], estimates, tolerance=rounding[name] + 1e-9)
+            printed_total = printed[name] / scale[name]
             recomputed = value / scale[name]
             digits = decimals[name]
-            formatted = (
-                f"{printed_total:.{digits}f}",
-                f"{recomputed:.{digits + 1}f}",
-                f"{printed_total - recomputed:+.{digits + 1}f}",
+            yield TotalCheck(
+                system=model,
+                total=name,
+                printed=f"{printed_total:.{digits}f}",
+                recomputed=f"{recomputed:.{digits + 1}f}",
+                difference=f"{printed_total - recomputed:+.{digits + 1}f}",
+                verdict=verdict,
             )
-            yield TotalCheck(model, name, *formatted, verdict)
+
+
+def _judge_total(printed: float, estimates: Sequence[_Estimate], tolerance: float) -> tuple[float, str]:
+    """Return the recomputed value that explains a printed total best, and the verdict."""
+    for estimate in estimates:
+        if abs(estimate.value - printed) <= tolerance:
+            return estimate.value, "comes out"
+    for estimate in estimates:
+        if estimate.low - tolerance <= printed <= estimate.high + tolerance:
+            return estimate.value, "within rounding"
+    return estimates[0].value, MISMATCH
 
 
 def _recompute_total(
     total: str, values: Mapping[str, float], rounding: Mapping[str, float], protocol: Protocol
-) -> tuple[float, float, float] | None:
-    """Return a total with the bounds that the rounding of its columns allows, or None if a column is missing."""
+) -> _Estimate | None:
+    """Recompute a total from the values of its columns. Return None if a column is missing."""
     value = totals(values, protocol.totals)[total].value
     if value is None:
         return None
-    shifts = [
-        (totals({**values, name: number + offset}, protocol.totals)[total].value or 0.0) - value
-        for name, number in values.items()
-        if protocol.columns[name].decimals  # ratings are integers, so they have no rounding error
-        for offset in (-rounding[name], rounding[name])
-    ]
-    return value, value + sum(min(shift, 0) for shift in shifts), value + sum(max(shift, 0) for shift in shifts)
+    low = high = value
+    for name, number in values.items():
+        if not protocol.columns[name].decimals:  # Ratings are integers, so they have no rounding error.
+            continue
+        for offset in (-rounding[name], rounding[name]):
+            shifted = totals({**values, name: number + offset}, protocol.totals)[total].value or 0.0
+            low += min(shifted - value, 0)
+            high += max(shifted - value, 0)
+    return _Estimate(value, low, high)

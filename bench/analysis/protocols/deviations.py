@@ -11,8 +11,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence, Set
+from typing import Any
 
-from bench._system.console import join_words
+from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.hardware import hardware_name, includes_loading
 from bench.analysis.temporal.derived_scores import source_metric
 from bench.config.catalog import find_plugins
@@ -51,7 +52,8 @@ def find_deviations(
         values: The model's values, by column of the protocol.
     """
     yield from _prompt_deviations(protocol.asked, info, records)
-    yield from _all_video_deviations(protocol, [(r.num_frames, stated_rate(r), (r.width, r.height)) for r in records])
+    shapes = [(record.num_frames, stated_rate(record), (record.width, record.height)) for record in records]
+    yield from _all_video_deviations(protocol, shapes)
     yield from protocol.differs
     if protocol.own_prompts and not any(has_dimension_tags(record.prompt) for record in records):
         yield (
@@ -78,7 +80,8 @@ def _column_deviations(protocol: Protocol, records: Sequence[Record], values: Ma
                 yield f"{column.title}: {column.note}"
         elif name not in totals:
             empty_columns.setdefault(_explain_empty_column(protocol, name, records), []).append(column.title)
-    yield from (f"{reason}: {', '.join(titles)}" for reason, titles in empty_columns.items())
+    for reason, titles in empty_columns.items():
+        yield f"{reason}: {', '.join(titles)}"
 
 
 def _explain_empty_column(protocol: Protocol, name: str, records: Sequence[Record]) -> str:
@@ -88,8 +91,11 @@ def _explain_empty_column(protocol: Protocol, name: str, records: Sequence[Recor
     if column.speed:
         return "no chunk times were recorded (pass them with `score --timing`)"
     if not column.metric:
-        suite = "VBench" if name in DIMENSIONS else "Helios" if name in THRESHOLDS else ""
-        return f"not offered here, but results of {suite} can be imported" if suite else "not offered here"
+        if name in DIMENSIONS:
+            return "not offered here, but results of VBench can be imported"
+        if name in THRESHOLDS:
+            return "not offered here, but results of Helios can be imported"
+        return "not offered here"
     has_tags = protocol.own_prompts and any(has_dimension_tags(record.prompt) for record in records)
     if has_tags and f"{DIMENSION_PREFIX}{name}" not in tags:
         return "no video for the dimension's prompts"
@@ -116,25 +122,32 @@ def _speed_deviations(protocol: Protocol, records: Sequence[Record], values: Map
 
 
 def _prompt_deviations(required: VideoRequirements, info: RunInfo, records: Sequence[Record]) -> Iterator[str]:
+    """Yield how the prompts, and the number of videos of each, deviate from the requirements."""
     counts = Counter(record.prompt_key for record in records)
-    used = {record.prompt.text_hash: record.prompt for record in records}
-    order = [prompt for prompt in info.prompts if prompt.text_hash in used]
-    generation_prompts = [text for prompt in order for text in prompt.texts]
-    scoring_prompts = [prompt.score_prompt or prompt.text for prompt in order]
-    known = " or ".join(required.prompts.values())
-    if required.prompts.keys() & {
-        fingerprint_prompt_list(generation_prompts),
-        fingerprint_prompt_list(scoring_prompts),
-    }:
-        pass  # the list matches; the count may differ because lists repeat prompts
-    elif required.number and len(counts) != required.number:
-        yield f"{len(counts)} prompt{'s' * (len(counts) != 1)}, not {required.number}" + (f": {known}" if known else "")
-    elif required.prompts:
-        yield f"the prompts are not {known}"
+    # A matching list needs no count, which may differ because lists repeat prompts.
+    if required.prompts.keys().isdisjoint(_fingerprint_prompts(info, records)):
+        list_names = " or ".join(required.prompts.values())
+        if required.number and len(counts) != required.number:
+            clause = f"{count_noun(len(counts), 'prompt')}, not {required.number}"
+            yield f"{clause}: {list_names}" if list_names else clause
+        elif required.prompts:
+            yield f"the prompts are not {list_names}"
     videos_per_prompt = sorted(set(counts.values()))
     if required.per_prompt and videos_per_prompt != [required.per_prompt]:
-        noun = "video" if videos_per_prompt == [1] else "videos"
+        noun = pluralize(max(videos_per_prompt, default=0), "video")
         yield f"{_format_numbers(videos_per_prompt)} {noun} of each prompt, not {required.per_prompt}"
+
+
+def _fingerprint_prompts(info: RunInfo, records: Sequence[Record]) -> set[str]:
+    """Return the fingerprints of the prompts that the videos were generated with, and that they were scored with."""
+    used = {record.prompt.text_hash for record in records}
+    generation_prompts: list[str] = []
+    scoring_prompts = []
+    for prompt in info.prompts:
+        if prompt.text_hash in used:
+            generation_prompts += prompt.texts
+            scoring_prompts.append(prompt.score_prompt or prompt.text)
+    return {fingerprint_prompt_list(generation_prompts), fingerprint_prompt_list(scoring_prompts)}
 
 
 def _all_video_deviations(protocol: Protocol, videos: Sequence[VideoShape]) -> Iterator[str]:
@@ -143,39 +156,49 @@ def _all_video_deviations(protocol: Protocol, videos: Sequence[VideoShape]) -> I
     yield from clauses
     for table in protocol.published:
         source = f" as in {table.source}" if len(protocol.published) > 1 else ""
-        yield from (f"{clause}{source}" for clause in _video_deviations(table.videos, videos) if clause not in clauses)
+        for clause in _video_deviations(table.videos, videos):
+            if clause not in clauses:
+                yield f"{clause}{source}"
 
 
 def _video_deviations(required: VideoRequirements, videos: Sequence[VideoShape]) -> Iterator[str]:
     """Yield how the length, frame rate and resolution of the videos deviate from the requirements."""
-    frames = {frames for frames, _, _ in videos}
-    if required.frames and frames != set(required.frames):
-        yield f"videos of {_format_numbers(sorted(frames))} frames, not {_format_numbers(required.frames)}"
+    frame_counts = {frames for frames, _, _ in videos}
+    if required.frames and frame_counts != set(required.frames):
+        yield f"videos of {_format_numbers(sorted(frame_counts))} frames, not {_format_numbers(required.frames)}"
     seconds = sorted({round(frames / rate, 1) for frames, rate, _ in videos if rate})
-    if required.seconds and not any(
-        all(_is_close_duration(length, required_seconds) for length in seconds) for required_seconds in required.seconds
-    ):
-        yield f"videos of {_format_numbers(seconds)} s, not {_format_numbers(required.seconds, 'or')} s"
-    if seconds and seconds[0] < required.from_seconds:
-        yield f"videos of {_format_numbers(seconds)} s, not {required.from_seconds:g} s or more"
-    if seconds and required.under_seconds and seconds[-1] >= required.under_seconds:
-        yield f"videos of {_format_numbers(seconds)} s, not under {required.under_seconds:g} s"
-    rates = {rate for _, rate, _ in videos if rate}
-    if required.fps and rates - {required.fps}:
-        yield f"{_format_numbers(sorted(rates))} fps, not {required.fps:g}"
-    if any(not rate for _, rate, _ in videos) and (
-        required.fps or required.seconds or required.from_seconds or required.under_seconds
-    ):
+    if seconds:
+        yield from _duration_deviations(required, seconds)
+
+    rates = {rate for _, rate, _ in videos}
+    known_rates = rates - {0.0}
+    if required.fps and known_rates - {required.fps}:
+        yield f"{_format_numbers(sorted(known_rates))} fps, not {required.fps:g}"
+    needs_rate = required.fps or required.seconds or required.from_seconds or required.under_seconds
+    if needs_rate and rates != known_rates:
         yield "videos that state no frame rate"
-    sizes = join_words(sorted({f"{width} × {height}" for _, _, (width, height) in videos}))
-    if required.size and {size for _, _, size in videos} - {tuple(required.size)}:
-        yield f"videos of {sizes}, not {required.size[0]} × {required.size[1]}"
-    if required.shorter_side and {min(size) for _, _, size in videos} - {required.shorter_side}:
-        yield f"videos of {sizes}, not {required.shorter_side}p"
+
+    sizes = {size for _, _, size in videos}
+    actual = join_words(sorted(f"{width} × {height}" for width, height in sizes))
+    if required.size and sizes - {tuple(required.size)}:
+        yield f"videos of {actual}, not {required.size[0]} × {required.size[1]}"
+    if required.shorter_side and any(min(size) != required.shorter_side for size in sizes):
+        yield f"videos of {actual}, not {required.shorter_side}p"
 
 
-def _is_close_duration(length: float, required_seconds: float) -> bool:
-    return abs(length - required_seconds) <= DURATION_RTOL * required_seconds
+def _duration_deviations(required: VideoRequirements, seconds: Sequence[float]) -> Iterator[str]:
+    """Yield how the durations of the videos, given in ascending order, deviate from the requirements."""
+    actual = f"videos of {_format_numbers(seconds)} s"
+    if required.seconds and not any(_are_close_durations(seconds, allowed) for allowed in required.seconds):
+        yield f"{actual}, not {_format_numbers(required.seconds, 'or')} s"
+    if seconds[0] < required.from_seconds:
+        yield f"{actual}, not {required.from_seconds:g} s or more"
+    if required.under_seconds and seconds[-1] >= required.under_seconds:
+        yield f"{actual}, not under {required.under_seconds:g} s"
+
+
+def _are_close_durations(seconds: Sequence[float], required_seconds: float) -> bool:
+    return all(abs(length - required_seconds) <= DURATION_RTOL * required_seconds for length in seconds)
 
 
 def _format_numbers(numbers: Sequence[float], last: str = "and") -> str:
@@ -186,9 +209,13 @@ def _format_numbers(numbers: Sequence[float], last: str = "and") -> str:
 
 def _color_deviations(required: str, metrics: Set[str], records: Sequence[Record]) -> Iterator[str]:
     """Yield a clause if external videos were scored with another color conversion than the protocol's."""
-    scores = [record.scores[name] for record in records if record.source for name in metrics & record.scores.keys()]
-    measured = [score for score in scores if score.value is not None and "imported" not in score.settings]
-    for used in sorted({get_color_conversion(score.settings) for score in measured} - {required}):
+    conversions = set()
+    for record in records:
+        for name, score in record.scores.items():
+            is_measured = score.value is not None and "imported" not in score.settings
+            if record.source and name in metrics and is_measured:
+                conversions.add(get_color_conversion(score.settings))
+    for used in sorted(conversions - {required}):
         yield f"videos were decoded with the {used} color conversion, not the {required} one"
 
 
@@ -200,15 +227,25 @@ def _setting_deviations(protocol: Protocol, records: Sequence[Record]) -> Iterat
     used_metrics = {source_metric(column.metric) for column in protocol.columns.values()}
     profile = load_profile(protocol.name)
     yield from _color_deviations(profile.run.color_conversion, used_metrics, records)
-    protocol_settings = metric_settings(catalog, profile)
-    for name, settings in [(name, actual) for name, actual in protocol_settings.items() if name in used_metrics]:
+    for name, settings in metric_settings(catalog, profile).items():
+        if name not in used_metrics:
+            continue
         required = resolve_key_settings(catalog.metrics[name], settings)
-        differences = dict[str, None]()
-        for score in [record.scores[name] for record in records if name in record.scores]:
-            for key, value in required.items() if score.value is not None else ():
-                actual = score.settings.get(key, value)
-                if actual != value and (key not in LOCATION_SETTINGS or str(actual).startswith(("mini:", HASH_PREFIX))):
-                    formatted = str(actual).partition("#")[0]  # without the fingerprint of weights
-                    differences[f"{key} = {formatted}, not {value or 'the pretrained one'}"] = None
+        differences: list[str] = []
+        for record in records:
+            score = record.scores.get(name)
+            if score is not None and score.value is not None:
+                differences.extend(_list_other_settings(score.settings, required))
         if differences:
-            yield f"{name} was computed with {'; '.join(differences)}"
+            yield f"{name} was computed with {'; '.join(dict.fromkeys(differences))}"
+
+
+def _list_other_settings(settings: Mapping[str, Any], required: Mapping[str, Any]) -> Iterator[str]:
+    """Yield a phrase such as "size = 360, not 720" for each setting of a score that differs from the required one."""
+    for key, value in required.items():
+        actual = settings.get(key, value)
+        names_other_weights = str(actual).startswith(("mini:", HASH_PREFIX))
+        if actual == value or (key in LOCATION_SETTINGS and not names_other_weights):
+            continue
+        without_fingerprint = str(actual).partition("#")[0]
+        yield f"{key} = {without_fingerprint}, not {value or 'the pretrained one'}"

@@ -85,9 +85,8 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
     if isinstance(content.get("summary"), dict):
         return ResultsFile(file, MAX_RATING, {"": _read_ratings(content["summary"])})
     if isinstance(content.get("models"), dict):
-        return ResultsFile(
-            file, MAX_RATING, {name: _numeric_fields(model) for name, model in content["models"].items()}
-        )
+        ratings = {name: _numeric_fields(model) for name, model in content["models"].items()}
+        return ResultsFile(file, MAX_RATING, ratings)
     means: dict[str, float] = {}
     videos: dict[str, dict[str, float]] = {}
     for name, entry in content.items():
@@ -98,33 +97,52 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
             )
         dimension = re.sub(r"[^a-z0-9]+", "_", name.lower())[:64]
         means[dimension] = float(entry[0])
-        by_path: dict[str, list[float]] = {}
-        for video in entry[-1] if isinstance(entry[-1], list) else ():  # VBench-Long lists clips, then videos
-            value = video.get("video_results") if isinstance(video, dict) else None
-            if isinstance(value, bool | int | float) and isinstance(video.get("video_path"), str):
-                by_path.setdefault(video["video_path"], []).append(float(value))
-        videos[dimension] = {path: fmean(values) for path, values in by_path.items()}
+        videos[dimension] = _read_video_results(entry[-1])  # VBench-Long lists clips, then videos
     if not means:
         raise ConfigError(f"{file}: contains no results")
     return ResultsFile(file, MAX_FRACTION, {"": means}, videos)
 
 
+def _read_video_results(entries: object) -> dict[str, float]:
+    """Return the mean value of each video path in a list of VBench's per-video results. Other entries are skipped."""
+    if not isinstance(entries, list):
+        return {}
+    values_by_path: dict[str, list[float]] = {}
+    for entry in entries:
+        if not isinstance(entry, dict):
+            continue
+        path = entry.get("video_path")
+        value = entry.get("video_results")
+        if isinstance(path, str) and isinstance(value, bool | int | float):
+            values_by_path.setdefault(path, []).append(float(value))
+    return {path: fmean(values) for path, values in values_by_path.items()}
+
+
 def _read_ratings(summary: Mapping[str, Any]) -> dict[str, float]:
-    sections = [summary[name] for name in ("non_drifting", "drifting") if isinstance(summary.get(name), dict)]
-    entries = {name: entry for section in sections for name, entry in section.items() if isinstance(entry, dict)}
-    return _numeric_fields({name: entry.get("rating") for name, entry in entries.items()})
+    """Return the rating of each dimension in the summary of a Helios result file."""
+    ratings = {}
+    for section in (summary.get("non_drifting"), summary.get("drifting")):
+        if not isinstance(section, dict):
+            continue
+        for name, entry in section.items():
+            if isinstance(entry, dict):
+                ratings[name] = entry.get("rating")
+    return _numeric_fields(ratings)
 
 
 def _numeric_fields(model: object) -> dict[str, float]:
     """Return the numeric fields of a JSON object. Any other JSON value has none."""
-    items = model.items() if isinstance(model, dict) else ()
-    return {name: float(value) for name, value in items if type(value) in (int, float)}
+    if not isinstance(model, dict):
+        return {}
+    return {name: float(value) for name, value in model.items() if type(value) in (int, float)}
 
 
 def parse_import_argument(argument: str) -> tuple[str, Path]:
     """Split `[MODEL=]FILE` into the model (empty if not given) and the path."""
     model, equals, file = argument.partition("=")
-    return (model, Path(file)) if equals and not Path(argument).exists() else ("", Path(argument))
+    if not equals or Path(argument).exists():  # A file name may contain "=".
+        return "", Path(argument)
+    return model, Path(file)
 
 
 def load_results(path: Path) -> ResultsFile:
@@ -149,11 +167,13 @@ def save_results(argument: str, run: Path) -> None:
 
 def load_saved_results(run: Path) -> list[tuple[str, ResultsFile]]:
     """Return the result files saved in a results folder, each with the model that it was imported for."""
-    contents = [read_json(path) for path in sorted((run / FOLDER).glob("*.json"))]
-    return [
-        (str(saved.get("row", "")), read_results(saved.get("results", {}), str(saved.get("file", ""))))
-        for saved in contents
-    ]
+    files = []
+    for path in sorted((run / FOLDER).glob("*.json")):
+        saved = read_json(path)
+        model = str(saved.get("row", ""))
+        results = read_results(saved.get("results", {}), str(saved.get("file", "")))
+        files.append((model, results))
+    return files
 
 
 def check_scale(results: ResultsFile, model_name: str) -> None:
@@ -163,18 +183,21 @@ def check_scale(results: ResultsFile, model_name: str) -> None:
         results: The content of a result file.
         model_name: The model that the file was imported for, or "" if none was given.
     """
-    means = [
-        (model or model_name, name, value) for model, values in results.means.items() for name, value in values.items()
-    ]
-    videos = [(path, name, value) for name, values in results.videos.items() for path, value in values.items()]
-    for entries, low in ((means, 0.0), (videos, MIN_VIDEO_VALUE)):
-        for owner, name, value in entries:
-            full = MAX_PERCENT if entries is videos and name == "imaging_quality" else results.full
-            if not low <= value <= full:
-                raise ConfigError(
-                    f"--import {results.file}: {name} of {to_one_line(owner) or 'the model'} is {value:g}, "
-                    f"but must be between {low:g} and {full:g}. Pass the unmodified file of the other benchmark"
-                )
+
+    def check(owner: str, dimension: str, value: float, low: float, high: float) -> None:
+        if not low <= value <= high:
+            raise ConfigError(
+                f"--import {results.file}: {dimension} of {to_one_line(owner) or 'the model'} is {value:g}, "
+                f"but must be between {low:g} and {high:g}. Pass the unmodified file of the other benchmark"
+            )
+
+    for model, means in results.means.items():
+        for dimension, mean in means.items():
+            check(model or model_name, dimension, mean, 0.0, results.full)
+    for dimension, values in results.videos.items():
+        high = MAX_PERCENT if dimension == "imaging_quality" else results.full
+        for path, value in values.items():
+            check(path, dimension, value, MIN_VIDEO_VALUE, high)
 
 
 def merge_results(run: ImportedResults, row: str, results: ResultsFile) -> ImportedResults:
@@ -190,35 +213,37 @@ def merge_results(run: ImportedResults, row: str, results: ResultsFile) -> Impor
     """
     check_scale(results, row)
     matched = _match_videos(results, _finished_records(run.records, row, results.file))
-    measured = {name for record in run.records for name, score in record.scores.items() if score.value is not None}
-    new = {dimension: values for dimension, values in matched.items() if dimension not in measured}
-    records = tuple(
-        replace(record, scores={**record.scores, **_imported_scores(record.key, new, results.file)})
-        for record in run.records
-    )
+    measured: set[str] = set()
+    for record in run.records:
+        measured.update(name for name, score in record.scores.items() if score.value is not None)
+    new_dimensions = {dimension: values for dimension, values in matched.items() if dimension not in measured}
+    records = []
+    for record in run.records:
+        imported = _imported_scores(record.key, new_dimensions, results.file)
+        records.append(replace(record, scores={**record.scores, **imported}))
+
     means = dict(run.means)
-    known = {name for record in run.records for name in (record.method, record.title)}
+    known_models = {record.method for record in run.records} | {record.title for record in run.records}
     for model, numbers in results.means.items():
-        if len(results.means) == 1 or (row or model) in known:  # skip unknown models in a file with several
-            method = _identify_method(run.records, row or model, matched, results)
-            means[method] = {**means.get(method, {}), **numbers}
-    columns = {metric.name: metric for metric in run.info.metrics} | {
-        name: _imported_column(name, results) for name in new
-    }
-    return ImportedResults(replace(run.info, metrics=tuple(columns.values())), records, means, results.full)
+        if len(results.means) > 1 and (row or model) not in known_models:
+            continue  # A file with several models may have some that this run lacks.
+        method = _identify_method(run.records, row or model, matched, results)
+        means[method] = {**means.get(method, {}), **numbers}
+
+    columns = {metric.name: metric for metric in run.info.metrics}
+    for dimension in new_dimensions:
+        columns[dimension] = _imported_column(dimension, results)
+    return ImportedResults(replace(run.info, metrics=tuple(columns.values())), tuple(records), means, results.full)
 
 
 def _imported_scores(key: str, dimensions: Mapping[str, Mapping[str, float]], file: str) -> dict[str, StoredScore]:
     """Return the imported scores of one video. VBench's dynamic degree is also stored as a binary detail."""
-    return {
-        dimension: StoredScore(
-            values[key],
-            {"dynamic": bool(values[key])} if dimension == "dynamic_degree" else {},
-            settings={"imported": file},
-        )
-        for dimension, values in dimensions.items()
-        if key in values
-    }
+    scores = {}
+    for dimension, values in dimensions.items():
+        if key in values:
+            parts = {"dynamic": bool(values[key])} if dimension == "dynamic_degree" else {}
+            scores[dimension] = StoredScore(values[key], parts, settings={"imported": file})
+    return scores
 
 
 def _imported_column(dimension: str, results: ResultsFile) -> MetricInfo:
@@ -271,9 +296,12 @@ def _reversed_path_parts(path: str) -> list[str]:
 
 def _common_prefix_length(first: Sequence[str], other: Sequence[str]) -> int:
     """Return the number of leading elements that two sequences share."""
-    return next(
-        (at for at, (a, b) in enumerate(zip(first, other, strict=False)) if a != b), min(len(first), len(other))
-    )
+    length = 0
+    for item, other_item in zip(first, other, strict=False):
+        if item != other_item:
+            break
+        length += 1
+    return length
 
 
 def _identify_method(
@@ -281,9 +309,11 @@ def _identify_method(
 ) -> str:
     """Return the method that imported means describe: the named method, the videos' method, or the only method."""
     candidates = {record.method for record in records if name and name in (record.method, record.title)}
-    keys = {key for values in matched.values() for key in values}
-    candidates = candidates or {record.method for record in records if record.key in keys}
-    candidates = candidates or ({record.method for record in records} if not results.videos else set())
+    if not candidates:
+        matched_keys = {key for values in matched.values() for key in values}
+        candidates = {record.method for record in records if record.key in matched_keys}
+    if not candidates and not results.videos:
+        candidates = {record.method for record in records}
     if len(candidates) != 1:
         names = ", ".join(dict.fromkeys(record.method for record in records))
         problem = "matches several models" if candidates else "matches no video of this run"

@@ -66,18 +66,33 @@ def read_cells(source: str) -> pd.DataFrame:
 
 def parse_cells(text: str) -> pd.DataFrame:
     """Split a text into table cells, without rules and empty rows."""
-    if re.search(r"(?<!\\)&", text) and "\\\\" in text:
-        line = " ".join(re.sub(r"(?<!\\)%.*", "", text).split()).replace(r"\&", "and")
-        rows = _latex_to_text(re.sub(r"\\\\\*?(\s*\[[^\]]*\])?", "\n", line)).split("\n")
-        return clean_cells(row.split("&") for row in rows)
+    is_latex = re.search(r"(?<!\\)&", text) and "\\\\" in text
+    if is_latex:
+        return clean_cells(_split_latex(text))
     lines = [line.strip() for line in text.splitlines() if line.strip()]
-    if sum("|" in line for line in lines) >= 2:
-        rows = [line.strip("|") for line in lines if line.count("|") > 1 and not re.fullmatch(r"[|\s:-]+", line)]
-        return clean_cells(re.split(r"(?<!\\)\|", row) for row in rows)
+    is_markdown = sum("|" in line for line in lines) >= 2
+    if is_markdown:
+        return clean_cells(_split_markdown(lines))
     for delimiter in "\t;,":
         if sum(delimiter in line for line in lines) > len(lines) / 2:
             return clean_cells(csv.reader(text.splitlines(), delimiter=delimiter))
     return clean_cells(re.split(r"\s{2,}", line) for line in lines)
+
+
+def _split_latex(text: str) -> list[list[str]]:
+    without_comments = re.sub(r"(?<!\\)%.*", "", text)
+    one_line = " ".join(without_comments.split()).replace(r"\&", "and")
+    one_line_per_row = re.sub(r"\\\\\*?(\s*\[[^\]]*\])?", "\n", one_line)
+    return [row.split("&") for row in _latex_to_text(one_line_per_row).split("\n")]
+
+
+def _split_markdown(lines: Sequence[str]) -> list[list[str]]:
+    rows = []
+    for line in lines:
+        is_rule = re.fullmatch(r"[|\s:-]+", line)
+        if line.count("|") > 1 and not is_rule:
+            rows.append(re.split(r"(?<!\\)\|", line.strip("|")))
+    return rows
 
 
 def clean_cells(rows: Iterable[Sequence[str]]) -> pd.DataFrame:
@@ -95,15 +110,24 @@ def extract_numbers(cells: pd.DataFrame) -> pd.DataFrame:
 
     # A row with a single distinct text labels a group of models and is not a header.
     header_rows = cells[~is_data_row.cummax() & (cells[cells != ""].nunique(axis=1) > 1)]
-    # Take the lowest header that has a letter or digit, which skips arrows such as "↑".
-    headers = [next((cell for cell in header_rows[index][::-1] if re.search(r"\w", cell)), "") for index in cells]
-    models = cells.where(numbers.isna() & (cells != "")).bfill(axis=1).iloc[:, 0].fillna(cells.iloc[:, 0])
+    headers = [_choose_header(header_rows[column].tolist()) for column in cells]
+    texts = cells.where(numbers.isna() & (cells != ""))
+    leftmost_texts = texts.bfill(axis=1).iloc[:, 0]
+    models = leftmost_texts.fillna(cells.iloc[:, 0])
     labeled = numbers.set_axis(models).set_axis(headers, axis=1)
     table = labeled[is_data_row.to_numpy()].iloc[:, 1:].dropna(axis=1, how="all")
 
     # Commas separate thousands if the table has decimal points. Otherwise they are decimal commas.
     has_points = any("." in cell for cell in cells[is_data_row].iloc[:, 1:].to_numpy().flat)
     return table.map(lambda digits: digits.replace(",", "" if has_points else "."), na_action="ignore")
+
+
+def _choose_header(cells: Sequence[str]) -> str:
+    """Return the lowest header cell of a column that has a letter or digit, which skips arrows such as "↑"."""
+    for cell in reversed(cells):
+        if re.search(r"\w", cell):
+            return cell
+    return ""
 
 
 def _extract_digits(cell: str) -> str | None:
@@ -127,13 +151,16 @@ def _expand_command(command: re.Match[str]) -> str:
     if IGNORED_COMMANDS.fullmatch(name):
         return ""
     text = texts[-1].replace("\n", " ") if texts else SYMBOLS.get(name, " ")
-    return " & ".join([text] * int(texts[0])) if name == "multicolumn" else text
+    if name == "multicolumn":
+        return " & ".join([text] * int(texts[0]))
+    return text
 
 
 def _strip_markup(cell: str) -> str:
     """Remove Markdown, HTML and LaTeX markup from a cell, and collapse whitespace."""
-    cell = _latex_to_text(cell) if re.search(r"\\[A-Za-z]|\$", cell) else cell
-    cell = re.sub(r"</?[A-Za-z][^<>]*>", " ", html.unescape(cell))
-    cell = re.sub(r"!?\[([^\]]*)\]\([^)]*\)", r"\1", cell)
-    cell = re.sub(r"(\*{1,3}|_{2,3}|~~|`)(?=\S)(.+?)(?<=\S)\1", r"\2", cell)
+    if re.search(r"\\[A-Za-z]|\$", cell):
+        cell = _latex_to_text(cell)
+    cell = re.sub(r"</?[A-Za-z][^<>]*>", " ", html.unescape(cell))  # HTML tags
+    cell = re.sub(r"!?\[([^\]]*)\]\([^)]*\)", r"\1", cell)  # links and images
+    cell = re.sub(r"(\*{1,3}|_{2,3}|~~|`)(?=\S)(.+?)(?<=\S)\1", r"\2", cell)  # emphasis and code
     return " ".join(cell.replace("\\|", "|").split())

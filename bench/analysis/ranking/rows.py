@@ -9,14 +9,8 @@ from typing import Literal
 from bench.analysis.dataframes.costs import summarize_costs
 from bench.analysis.dataframes.summary import index_summaries, is_lower_bound
 from bench.analysis.protocols.table_1 import find_published_row
-from bench.analysis.ranking.flags import (
-    Flag,
-    FlagKind,
-    collect_flags,
-    depends_on_duration,
-    find_incomparable_metrics,
-    find_mismatched_models,
-)
+from bench.analysis.ranking.flags import Flag, FlagKind, collect_flags
+from bench.analysis.ranking.mismatches import depends_on_duration, find_incomparable_metrics, find_mismatched_models
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.temporal.windows import column_metric, column_reading

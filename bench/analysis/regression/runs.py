@@ -13,7 +13,7 @@ from pathlib import Path
 
 from bench._system.console import count_noun, join_words
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.ranking import flags
+from bench.analysis.ranking import mismatches
 from bench.analysis.records.seeds import use_name_as_prompt
 from bench.analysis.records.sources import Sources, gather
 from bench.analysis.regression.added_metrics import ADDED_METRICS, is_added, list_versions
@@ -153,7 +153,7 @@ def version_title(results: Results, side: str) -> str:
     return results.method_infos[side].title
 
 
-def version_videos(results: Results, side: str) -> dict[flags.PairingKey, Record]:
+def version_videos(results: Results, side: str) -> dict[mismatches.PairingKey, Record]:
     """Return the videos of one version by prompt and seed."""
     return {(record.prompt_key, record.seed): record for record in results.records if record.method == side}
 
@@ -288,23 +288,23 @@ def why_incomparable(records: Sequence[Record], metric: str) -> str:
     """Return why a metric's scores of paired videos cannot be compared, and what to do. Empty if they can."""
     if any(OUTDATED_FRAMES in record.flags for record in records):
         return OUTDATED_OBSTACLE
-    differences = {name for name in flags.VIDEO_PROPERTIES if flags.find_mismatched_models(records, name)}
+    differences = {name for name in mismatches.VIDEO_PROPERTIES if mismatches.find_mismatched_models(records, name)}
     if _may_be_lossless_h264(records):
         differences.discard("coding")
     if "start" in differences:
         return "the videos continue different first chunks"
     if "length" in differences:
         return "the videos have different lengths; use `score --frames` to score the same number of frames"
-    if flags.find_other_settings(records, metric):
-        labels = " / ".join(flags.settings_labels(records, metric))
+    if mismatches.find_other_settings(records, metric):
+        labels = " / ".join(mismatches.settings_labels(records, metric))
         return f"computed with different settings ({labels}); rerun the command that produced the older scores"
-    if "duration" in differences and flags.depends_on_duration(metric):
+    if "duration" in differences and mismatches.depends_on_duration(metric):
         return (
             "it depends on time, and the videos have equally many frames but different frame rates; correct a wrong "
             "frame rate with --fps, or else score both versions with the same --rate and --frames"
         )
-    uses_flow = flags.uses_optical_flow(records, metric)
-    if "rate" in differences and flags.depends_on_rate(records, metric):
+    uses_flow = mismatches.uses_optical_flow(records, metric)
+    if "rate" in differences and mismatches.depends_on_rate(records, metric):
         rates = join_words([f"{rate:.4g}" for rate in sorted({stated_rate(record) for record in records} - {0.0})])
         # Their lengths agree, so the videos have either the same number of frames or the same duration.
         frame_counts = {(record.prompt_key, record.seed, record.num_frames) for record in records}

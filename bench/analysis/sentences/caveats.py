@@ -8,12 +8,11 @@ from typing import Any, NamedTuple
 
 from bench._system.console import join_words
 from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos
-from bench.analysis.ranking.flags import (
+from bench.analysis.ranking.flags import FlagKind, detect_static
+from bench.analysis.ranking.mismatches import (
     FLOW,
-    FlagKind,
     depends_on_duration,
     depends_on_rate,
-    detect_static,
     find_mismatched_models,
     find_other_settings,
     uses_optical_flow,

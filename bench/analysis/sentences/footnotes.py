@@ -12,7 +12,7 @@ from bench._system.console import join_words, pluralize
 from bench.analysis.dataframes.comparisons import holm_family_size
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import STILLNESS
-from bench.analysis.ranking.flags import settings_labels
+from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.caveats import MOTION_METRICS, WON_BY_FROZEN_VIDEOS
 from bench.analysis.sentences.ranking import describe_tested_prompts, has_too_few_prompts

@@ -16,7 +16,7 @@ from bench.analysis.dataframes.breaks import FIELDS, merge_cuts
 from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.ranking.flags import settings_labels
+from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary

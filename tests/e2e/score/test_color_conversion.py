@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 import bench
-from bench.analysis.ranking.flags import find_other_settings
+from bench.analysis.ranking.mismatches import find_other_settings
 from bench.config.settings import COLOR_CONVERSION
 from bench.store.records import read_record
 from metrics.decoding import VideoReader, read_frames

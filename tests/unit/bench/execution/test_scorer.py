@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from bench.analysis.ranking.flags import find_other_settings
+from bench.analysis.ranking.mismatches import find_other_settings
 from bench.config.catalog import Catalog, Plugin, find_plugins
 from bench.config.prompt import Prompt
 from bench.execution.scorer import Scorer

@@ -1,0 +1,219 @@
+"""Find the models whose videos or scores differ from most others in a way that prevents a comparison.
+
+If the videos of one prompt and seed differ in a property such as the resolution, the value that most models have is
+taken as the standard, and the other models differ from it. A tie goes to the value that is most common in the whole
+run, and then to the first model.
+
+Example:
+    >>> settings_label(StoredScore(1.0, version="2", settings={"size": 720, "device": "cpu"}))
+    'version 2, size = 720'
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence, Set
+from dataclasses import replace
+from operator import eq
+from typing import Any, NamedTuple
+
+from bench.analysis.metric_names import DURATION_METRICS
+from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_reading
+from bench.config.settings import COLOR_CONVERSION, UNRECORDED_VERSIONS, get_color_conversion
+from bench.planning.common_format import nearly_equal
+from bench.store.external_videos import stated_rate
+from bench.store.records import Record, StoredScore
+from metrics.cards import metrics_with_trait
+
+FLOW = "flow"
+"""The setting that names a metric's optical flow estimator."""
+
+ADJACENT_FRAME_METRICS = frozenset(metrics_with_trait("adjacent_frames"))
+"""Metrics that compare adjacent frames without optical flow. They improve with the frame rate."""
+
+
+PairingKey = tuple[str, int]
+"""The prompt key and seed by which the videos of different models are paired."""
+
+
+# -- Differences between videos of one prompt and seed -----------------------------------------------------------------
+
+
+class _Length(NamedTuple):
+    """The length of a video. Its frame rate is 0 if it is unknown."""
+
+    frames: int
+    rate: float
+
+
+def _is_same_length(first: _Length, second: _Length) -> bool:
+    """Return whether two videos have the same number of frames, or the same duration."""
+    if first.frames == second.frames:
+        return True
+    if not first.rate or not second.rate:
+        return False
+    return _is_same_duration(first, second)
+
+
+def _is_same_duration(first: _Length, second: _Length) -> bool:
+    """Return whether two videos with known frame rates last equally long. Different rates allow one frame of error."""
+    if nearly_equal(first.rate, second.rate):
+        return first.frames == second.frames
+    seconds = first.frames / first.rate
+    other_seconds = second.frames / second.rate
+    frame_seconds = 1 / min(first.rate, second.rate)
+    return nearly_equal(seconds, other_seconds) or abs(seconds - other_seconds) <= frame_seconds
+
+
+def _get_length(record: Record) -> _Length:
+    return _Length(record.num_frames, stated_rate(record))
+
+
+def _get_duration(record: Record) -> _Length | None:
+    return _get_length(record) if stated_rate(record) else None
+
+
+def _is_lossy(record: Record) -> bool | None:
+    """Return whether a video is compressed lossily. That is unknown for external videos of early releases."""
+    return record.lossy if record.source else bool(record.lossy)
+
+
+VIDEO_PROPERTIES: Mapping[str, tuple[Callable[[Record], Any], Callable[[Any, Any], bool]]] = {
+    "start": (lambda record: record.start or None, eq),
+    "length": (_get_length, _is_same_length),
+    "duration": (_get_duration, _is_same_duration),
+    "size": (lambda record: (record.height, record.width), eq),
+    "rate": (lambda record: stated_rate(record) or None, nearly_equal),
+    "coding": (_is_lossy, eq),
+}
+"""Properties in which videos may differ, each with a getter (None if unknown) and an equality test."""
+
+
+def find_mismatched_models(records: Sequence[Record], property_name: str) -> frozenset[str]:
+    """Return the models that differ from the majority in one of `VIDEO_PROPERTIES`, for some prompt and seed."""
+    get_value, is_equal = VIDEO_PROPERTIES[property_name]
+    values_by_video: dict[PairingKey, dict[str, Any]] = {}
+    for record in records:
+        value = get_value(record) if record.status == "ok" else None
+        if value is not None:
+            values_by_video.setdefault((record.prompt_key, record.seed), {})[record.method] = value
+    return _find_minority(list(values_by_video.values()), is_equal)
+
+
+def _find_minority(groups: Sequence[Mapping[str, Any]], is_equal: Callable[[Any, Any], bool]) -> frozenset[str]:
+    """Return the models whose value differs from the majority's in some group. A group has one value per method."""
+
+    def count(value: Any, counts: Mapping[Any, int]) -> int:
+        return sum(number for other, number in counts.items() if is_equal(value, other))
+
+    overall_counts: Counter[Any] = Counter()
+    for group in groups:
+        overall_counts.update(group.values())
+    minority = set()
+    for group in filter(None, groups):
+        group_counts = Counter(group.values())
+        # The whole run decides a tie, so that the model with mixed videos is the one that gets flagged.
+        majority = max(group_counts, key=lambda value: (count(value, group_counts), count(value, overall_counts)))
+        minority |= {method for method, value in group.items() if not is_equal(value, majority)}
+    return frozenset(minority)
+
+
+# -- Differences between scores of one metric --------------------------------------------------------------------------
+
+
+def uses_optical_flow(records: Sequence[Record], metric: str) -> bool:
+    """Return whether a metric's stored settings name an optical flow estimator.
+
+    Such scores depend on the video format. Flow is measured in pixels per frame, so it scales with resolution and frame
+    rate. Compression also changes how well one frame predicts the next.
+    """
+    return any(record.scores[metric].settings.get(FLOW) for record in records if metric in record.scores)
+
+
+def depends_on_rate(records: Sequence[Record], metric: str) -> bool:
+    """Return whether a metric scores the same motion differently at another frame rate."""
+    if metric in ADJACENT_FRAME_METRICS:
+        return True
+    # A metric with the setting `flow` compares adjacent frames even if its optical flow is turned off.
+    return any(FLOW in record.scores[metric].settings for record in records if metric in record.scores)
+
+
+def depends_on_duration(column: str) -> bool:
+    """Return whether a column can be compared only between videos that last equally long."""
+    return column_metric(column) in DURATION_METRICS or column_reading(column) in DIFFERENCES
+
+
+def settings_label(score: StoredScore) -> str:
+    """Describe how a score was computed, such as "version 2, mode = official, size = 720".
+
+    The device is omitted. So are empty strings, which stand for default weights or a disabled option.
+    """
+    parts = [f"version {score.version}"]
+    for name, value in sorted(score.settings.items()):
+        if name != "device" and value != "":
+            parts.append(f"{name} = {value}")
+    return ", ".join(parts)
+
+
+def settings_labels(records: Sequence[Record], metric: str) -> list[str]:
+    """Return the distinct `settings_label` values of a metric's scores."""
+    return sorted({settings_label(score) for _, score in _list_scores(records, metric)})
+
+
+def _list_scores(records: Sequence[Record], metric: str) -> list[tuple[Record, StoredScore]]:
+    """Return the finished videos on which a metric ran successfully, each with its score."""
+    scored = []
+    for record in records:
+        score = record.scores.get(metric)
+        if record.status == "ok" and score is not None and score.status == "ok":
+            scored.append((record, score))
+    return scored
+
+
+def find_other_settings(records: Sequence[Record], metric: str) -> frozenset[str]:
+    """Return the models that were scored with another version or other settings of a metric than the majority.
+
+    The device is ignored. A model whose own scores have mixed settings is always included. The color conversion is
+    compared only among external videos, because generated videos are stored as RGB.
+    """
+    scored = _list_scores(records, metric)
+    ignored = {COLOR_CONVERSION}
+    for name in UNRECORDED_VERSIONS:  # Earlier releases did not record these settings.
+        if any(name not in score.settings for _, score in scored):
+            ignored.add(name)
+    labels_by_method: dict[str, set[str]] = {}
+    conversions_by_method: dict[str, set[str]] = {}
+    for record, score in scored:
+        settings = {name: value for name, value in score.settings.items() if name not in ignored}
+        labels_by_method.setdefault(record.method, set()).add(settings_label(replace(score, settings=settings)))
+        if record.source:
+            conversions_by_method.setdefault(record.method, set()).add(get_color_conversion(score.settings))
+    return _find_other_labels(labels_by_method) | _find_other_labels(conversions_by_method)
+
+
+def _find_other_labels(labels_by_method: Mapping[str, Set[str]]) -> frozenset[str]:
+    """Return the models that have several labels, or another label than the majority."""
+    mixed = set()
+    single_labels = {}
+    for method, labels in labels_by_method.items():
+        if len(labels) > 1:
+            mixed.add(method)
+        else:
+            (single_labels[method],) = labels
+    return _find_minority([single_labels], eq) | mixed
+
+
+def find_incomparable_metrics(records: Sequence[Record], metrics: Sequence[str]) -> dict[str, set[str]]:
+    """Return, for each model, the metrics on which it cannot be compared with the other models."""
+    incomparable: dict[str, set[str]] = {record.method: set() for record in records}
+    other_format = find_mismatched_models(records, "size") | find_mismatched_models(records, "coding")
+    other_rate = find_mismatched_models(records, "rate")
+    for metric in metrics:
+        excluded = find_other_settings(records, metric)
+        if uses_optical_flow(records, metric):
+            excluded |= other_format
+        if depends_on_rate(records, metric):
+            excluded |= other_rate
+        for method in excluded:
+            incomparable[method].add(metric)
+    return incomparable
