@@ -12,7 +12,7 @@ Example:
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Any
 
@@ -80,12 +80,18 @@ MIN_SENTENCE_WORDS = 3
 MAX_DEPTH = 3
 """The number of levels of nested objects that are examined."""
 
+FieldPath = tuple[str, ...]
+"""The name of a field, followed by the keys of any nested objects."""
+
 Cell = tuple[Row, Any]
 """A row, and its value of one field."""
 
 _TIME = rf"(?:{CLOCK}|{NUMBER}(?:{UNIT}| ?(?:ms|f|frames?|%))?)"
 _DATE = re.compile(r"\d{4}-\d\d-\d\d")
 _TIME_OR_RANGE = re.compile(rf"{_TIME}(?:(?: ?[-–—,] ?| to | ){_TIME})*", re.IGNORECASE)
+_WORD = re.compile(r"[\u3040-\u9fff]{2}|(?<!\S)[^\W\d_]+(?=[,.!?]?(?!\S))")
+"""A word, or two characters of a language without spaces, but no part of a file name or an id."""
+
 _HAS_UNIT = re.compile(rf"(?<![0-9]){TIME_WITH_UNIT}", re.IGNORECASE)
 
 
@@ -129,45 +135,49 @@ def format_warning(name: str, problems: Sequence[str]) -> str:
 
 def find_suspect_fields(rows: Sequence[Row], has_one_video: bool = False) -> list[str]:
     """Return the quoted names of the unread fields that could hold a switch time or a further prompt."""
-    cells_by_field: dict[str, list[Cell]] = {}
+    cells_by_path: dict[FieldPath, list[Cell]] = {}
     for row in rows:
         for name, value in row.unread.items():
-            is_copy = isinstance(value, dict) and value.keys() <= row.columns.keys()  # See `flatten_entry`.
-            for field, cell in () if is_copy else _flatten(name, value, MAX_DEPTH):
-                cells_by_field.setdefault(field, []).append((row, cell))
-    names = {get_video_name(row) for row in rows}
-    rows_are_videos = has_one_video or ("" not in names and len(names) == len(rows))
-    suspects = [
-        field.partition("\0")[0]
-        for field, cells in cells_by_field.items()
-        if _may_hold_times(field, cells, rows_are_videos) or _may_hold_prompts(field, cells)
-    ]
-    return [repr(escape_text(name)[:40]) for name in dict.fromkeys(suspects)]
+            if isinstance(value, dict) and value.keys() <= row.columns.keys():
+                continue  # `flatten_entry` has copied these fields to the top level.
+            for path, nested in _flatten((name,), value):
+                cells_by_path.setdefault(path, []).append((row, nested))
+    videos = {get_video_name(row) for row in rows}
+    rows_are_videos = has_one_video or ("" not in videos and len(videos) == len(rows))
+    suspects = []
+    for path, cells in cells_by_path.items():
+        words = split_words(path[-1])
+        if _may_hold_times(words, cells, rows_are_videos) or _may_hold_prompts(words, cells):
+            suspects.append(repr(escape_text(path[0])[:40]))
+    return list(dict.fromkeys(suspects))
 
 
-def _flatten(name: str, value: Any, depth: int) -> Iterator[tuple[str, Any]]:
-    """Yield a field, or the fields of the objects in it. A nested field is named after its path, joined by NUL."""
+def _flatten(path: FieldPath, value: Any) -> Iterator[tuple[FieldPath, Any]]:
+    """Yield a field, or the fields of the objects in it. Keys that are times count as a field `keyframes`."""
     items = value if isinstance(value, list) else [value]
-    objects = [item for item in items if isinstance(item, dict)] if depth else []
-    if not objects:
-        yield name, value
+    objects = [item for item in items if isinstance(item, dict)]
+    if not objects or len(path) > MAX_DEPTH:
+        yield path, value
+        return
     for item in objects:
         if item and all(_TIME_OR_RANGE.fullmatch(str(key)) for key in item):
-            yield f"{name}\0keyframes", list(item)
+            yield (*path, "keyframes"), list(item)
         for key, nested in item.items():
-            yield from _flatten(f"{name}\0{key}", nested, depth - 1)
+            yield from _flatten((*path, str(key)), nested)
 
 
-def _may_hold_times(field: str, cells: Sequence[Cell], rows_are_videos: bool) -> bool:
-    """Judge a field by its name and values. `rows_are_videos` says whether each row is known to be a whole video."""
-    words = split_words(field.rpartition("\0")[2])
+def _may_hold_times(words: frozenset[str], cells: Sequence[Cell], rows_are_videos: bool) -> bool:
+    """Judge a field by the words in its name and by its values.
+
+    `rows_are_videos` says whether each row is known to describe a whole video.
+    """
     is_row_number = bool(words & INDEX_WORDS) and not words & TIME_WORDS
     if is_row_number or (words & OTHER_QUANTITY_WORDS and not words & SWITCH_WORDS):
         return False
     has_time_name = bool(words & TIME_WORDS) and words <= NEUTRAL_WORDS | TIME_WORDS | INDEX_WORDS
     times_by_cell = _list_times(cells, has_time_name)
     all_times = [time for times in times_by_cell for time in times]
-    if not any(time.strip("0.:s") for time in all_times):
+    if all(map(_is_zero, all_times)):
         return False
 
     has_schedules = any(len(_list_texts(row)) > 1 for row, _ in cells)
@@ -175,7 +185,8 @@ def _may_hold_times(field: str, cells: Sequence[Cell], rows_are_videos: bool) ->
         if has_schedules:
             return any(_is_list(value) and not _is_numbering(split_values(value)) for _, value in cells)
         return not rows_are_videos and look_like_start_times(all_times)
-    is_position = has_time_name and bool(words & POSITION_WORDS)
+    count_from_zero = _is_zero(all_times[0]) and bool(find_time_labels(all_times))
+    is_position = has_time_name and (bool(words & POSITION_WORDS) or count_from_zero)
     if is_position or words & SWITCH_WORDS or any(len(times) > 1 for times in times_by_cell):
         return True
     # One length per row is harmless if it is the length of a whole video.
@@ -201,6 +212,10 @@ def _list_times(cells: Sequence[Cell], has_time_name: bool) -> list[list[str]]:
     return times_by_cell
 
 
+def _is_zero(time: str) -> bool:
+    return not time.strip("0.:s")
+
+
 def _is_list(value: Any) -> bool:
     return isinstance(value, list) or (isinstance(value, str) and value.startswith("["))
 
@@ -211,28 +226,25 @@ def _is_numbering(values: Sequence[Any]) -> bool:
     return any(texts == [str(first + index) for index in range(len(texts))] for first in (0, 1))
 
 
-def _may_hold_prompts(field: str, cells: Sequence[Cell]) -> bool:
-    words = split_words(field.rpartition("\0")[2])
+def _may_hold_prompts(words: frozenset[str], cells: Sequence[Cell]) -> bool:
+    """Judge a field by the words in its name and by its values. The clearer the name, the less text is needed."""
     if words & NON_PROMPT_WORDS:
         return False
     is_in_sequence = bool(words & SEQUENCE_WORDS) or any(map(str.isdecimal, words))
+    if words & PROMPT_WORDS:
+        min_texts, min_words = 1, (1 if is_in_sequence else 2)
+    elif is_in_sequence:
+        min_texts, min_words = 1, MIN_SENTENCE_WORDS
+    else:
+        min_texts, min_words = 2, MIN_SENTENCE_WORDS
     for row, value in cells:
-        is_list = _is_list(value)
-        if not (words & PROMPT_WORDS or is_in_sequence or is_list):
+        if min_texts > 1 and not _is_list(value):
             continue
-        items = value if isinstance(value, list) else [value]
+        items = split_values(value) if _is_list(value) else [value]
         texts = {item.strip() for item in items if isinstance(item, str)}.difference(_list_texts(row))
-        if any(_is_prompt(text, words, is_in_sequence or is_list) for text in texts):
+        if sum(len(_WORD.findall(text)) >= min_words for text in texts) >= min_texts:
             return True
     return False
-
-
-def _is_prompt(text: str, words: Collection[str], is_in_sequence: bool) -> bool:
-    """Return whether a text reads like a prompt. The clearer the name of its field, the shorter the text may be."""
-    num_words = len(text.split()) if text.isascii() else len(text) // 2  # Some languages have no spaces.
-    if PROMPT_WORDS.isdisjoint(words):
-        return num_words >= MIN_SENTENCE_WORDS
-    return num_words > 1 or (is_in_sequence and text.isalpha())
 
 
 def _list_texts(row: Row) -> list[str]:

@@ -94,6 +94,7 @@ def test_each_video_keeps_its_own_prompts(capsys, name, text):
         ("p.csv", "at,prompt\n3s,rain\n5s,sun\n", "'at'"),
         ("p.csv", "shot,duration,prompt\n1,5,rain\n2,5,sun\n", "'duration'"),
         ("p.csv", "id,prompt_index,num_frames,prompt\nx,0,81,rain\nx,1,81,sun\n", "'num_frames'"),
+        ("p.csv", "id,time,prompt\n1,0,rain\n2,5,sun\n", "'time'"),
         ("p.csv", "Beginn,prompt\n0,rain\n5,sun\n", "'Beginn'"),
         ("p.csv", "prompt,prompt2,switch\nrain,sun,40\n", "'prompt2' and 'switch'"),
         ("p.csv", "id,prompt,then\n1,rain,the sun comes out\n", "'then'"),
@@ -148,6 +149,7 @@ def test_the_advised_form_works():
         ("p.csv", "category,id,prompt\nweather,1,rain\nweather,2,sun\nanimals,3,a fox\n"),
         ("p.jsonl", '{"prompt": "rain", "start_image": "a.png", "timestamp": "2025-01-01", "size": [480, 832]}'),
         ("p.json", '{"0": "rain", "1": "sun"}'),
+        ("p.csv", 'prompt,objects\nrain,"[""roof"", ""cloud"", ""drops of water""]"\n'),
         ("p.txt", "80s disco at 12:30, 16:9\n90s diner, a woman (late 30s) waits for 5 seconds\n"),
     ],
 )
