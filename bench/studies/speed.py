@@ -2,13 +2,15 @@
 
 With `--videos`, whole processes are compared on real videos: `score --profile gate --no-cache`, the PyAV loop and
 FFmpeg with comparable filters, if installed. With `--flow-weights` too, MAWE is compared with a torchvision loop on the
-first frames of the first video. Otherwise, single processing steps are timed on synthetic frames.
+first frames of the first video. With `--busy`, `score` is timed alone and beside two busy processes. Without videos,
+single processing steps are timed on synthetic frames.
 
 The measurements take turns, so that a busy machine slows all of them alike. Compare ratios between machines, not times.
 
 Example:
     $ python -m bench.studies.speed --videos a.mp4 b.mp4
     $ python -m bench.studies.speed --videos a.mp4 --flow-weights raft-sintel.pth --frames 6
+    $ python -m bench.studies.speed --videos a.mp4 --flow-weights raft-sintel.pth --busy mawe_fast
     $ python -m bench.studies.speed
 """
 
@@ -21,7 +23,8 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from itertools import pairwise
 from pathlib import Path
 from statistics import fmean
@@ -69,6 +72,9 @@ for path in sys.argv[1:]:
         for frame in container.decode(video=0):
             frame.to_ndarray(format="rgb24")
 """
+
+BUSY_LOOP = "import os\nparent = os.getppid()\nwhile os.getppid() == parent: pass"
+"""A program that keeps one core busy for as long as its parent lives."""
 
 Command = Sequence[str]
 
@@ -216,14 +222,45 @@ def compare_programs(videos: Sequence[Path], rounds: int) -> pd.DataFrame:
     )
 
 
+@contextmanager
+def busy_processes(count: int) -> Iterator[None]:
+    """Keep `count` cores busy inside the block."""
+    with ExitStack() as stack:
+        for _ in range(count):
+            process = stack.enter_context(subprocess.Popen([sys.executable, "-c", BUSY_LOOP]))  # noqa: S603
+            stack.callback(process.kill)
+        yield
+
+
+def compare_loads(arguments: Sequence[str], rounds: int) -> pd.DataFrame:
+    """Return the median CPU time of `score` with these arguments, alone and beside two busy processes."""
+    measurements = []
+    for _ in range(rounds):
+        seconds = {}
+        for load, count in (("alone", 0), ("beside two busy processes", 2)):
+            with tempfile.TemporaryDirectory() as scratch, busy_processes(count):
+                command = [sys.executable, "-m", "bench", "score", "--no-cache", "--out", f"{scratch}/run", *arguments]
+                seconds[load] = measure_cpu_seconds(command)
+        measurements.append(seconds)
+    medians = pd.DataFrame(measurements).median()
+    return pd.DataFrame({"CPU seconds": medians, "× alone": medians / medians["alone"]}).rename_axis("score")
+
+
 def main() -> None:
     """Print the measurements as a Markdown table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--videos", type=Path, nargs="+", help="video files on which whole programs are compared")
     parser.add_argument("--flow-weights", help="a RAFT checkpoint; times MAWE on the first of --videos")
     parser.add_argument("--frames", type=int, default=16, help="length of the synthetic videos, or frames for MAWE")
+    parser.add_argument("--busy", metavar="A,B", help="metrics to time on --videos beside two busy processes")
     parser.add_argument("--rounds", type=int, help="repetitions (default: 3 with --videos, otherwise 10)")
     options = parser.parse_args()
+    if options.busy:
+        if not options.videos:
+            parser.error("--busy needs --videos")
+        arguments = [*map(str, options.videos), "--metrics", options.busy, "--flow-weights", options.flow_weights or ""]
+        print(markdown_table(compare_loads(arguments, options.rounds or 3), ".2f"))
+        return
     if options.flow_weights:
         if not options.videos or options.frames < 2:
             parser.error("--flow-weights needs --videos, and --frames of at least 2")

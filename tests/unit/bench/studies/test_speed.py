@@ -3,6 +3,7 @@
 import shutil
 import sys
 
+import psutil
 import pytest
 import torch
 
@@ -28,6 +29,16 @@ def test_whole_programs_are_compared_on_video_files(tmp_path):
     ratios = speed.compare_programs([tmp_path / "video.mp4"], rounds=1)["× PyAV's reading"]
     assert ratios[speed.GATE] > ratios[speed.PYAV_BASELINE] == 1
     assert len(ratios) == (3 if shutil.which("ffmpeg") else 2)
+
+
+def test_scoring_is_timed_with_and_without_busy_processes(monkeypatch):
+    def count_children(command=()):
+        return len(psutil.Process().children())
+
+    before = count_children()
+    monkeypatch.setattr(speed, "measure_cpu_seconds", lambda command: 1 + count_children() - before)
+    assert speed.compare_loads(["a.mp4"], rounds=1)["× alone"].tolist() == [1, 3]
+    assert count_children() == before
 
 
 @pytest.mark.slow
