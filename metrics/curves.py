@@ -10,6 +10,7 @@ import numpy as np
 import pandas as pd
 
 from metrics.api import Metric, MetricInfo, Series
+from metrics.cards import load_cards
 from metrics.errors import SettingError
 from metrics.per_frame import SeriesMean
 from metrics.stability.stable_time import StableTime
@@ -72,7 +73,9 @@ def plot_curves(curves: Mapping[str, Sequence[pd.DataFrame]], info: MetricInfo, 
         mean = table.interpolate(method="index", limit_area="inside").mean(axis=1)
         ax.plot(mean.index, mean.to_numpy(), label=label.replace("$", r"\$"))
     ax.set_xlabel("time (s)")
-    ax.set_ylabel(f"{info.title}{ARROWS[info.better]} ({info.unit})")
+    card = load_cards().get(info.name)
+    title = info.title if card is None else card.display_title
+    ax.set_ylabel(f"{title}{ARROWS[info.better]} ({info.unit})")
     if any(curves):
         ax.legend(loc="upper left", bbox_to_anchor=(1, 1), frameon=False)
     return ax

@@ -39,6 +39,7 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
     from bench.analysis.leaderboard.report import ReportOptions, build_short_report
     from bench.analysis.records.sources import gather
     from bench.analysis.results import Results
+    from bench.analysis.titles import display_title
     from bench.cli.progress import show_spinner
     from bench.reporting import write_report
     from bench.reporting.folder import shows_all_videos
@@ -57,9 +58,8 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
     report = build_short_report(Results(sources))
     agreement = summarize_judgements(report)
     if agreement is not None:
-        titles = {row.method: row.title for row in report.rows} | {
-            column.name: column.title for column in report.columns
-        }
+        titles = {row.method: row.title for row in report.rows}
+        titles |= {column.name: display_title(column) for column in report.columns}
         print_output("\n".join(format_human_evaluation(agreement, titles)))
     if len(stores) > 1:
         runs = " ".join(shlex.quote(str(store)) for store in stores)

@@ -23,6 +23,7 @@ from bench.analysis.ranking.rows import TableRow
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.temporal.windows import column_name
+from bench.analysis.titles import with_display_title
 from bench.reporting.tables import formatting
 from bench.reporting.tables.display import keep_decided_marks
 from bench.reporting.tables.first_seconds import build_first_seconds_table
@@ -130,9 +131,9 @@ def format_drift_markdown(report: Report) -> str:
         means=index_summaries(rows, readings),
         column_name=column_name,
         significance=_list_significant_drifts(report),
-        drift_metrics=[report.by_name[name] for name in rows["metric"].unique()],
+        drift_metrics=[with_display_title(report.by_name[name]) for name in rows["metric"].unique()],
         definitions=DRIFTS,
-        segment_metrics=[report.by_name[name] for name in segment_rows["metric"].unique()],
+        segment_metrics=[with_display_title(report.by_name[name]) for name in segment_rows["metric"].unique()],
         num_segments=max(segment_rows["window"] + 1, default=0),
         has_prompt_changes=any(record.prompt.changes for record in report.results.records),
         seconds=SEGMENT_SECONDS,

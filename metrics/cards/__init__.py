@@ -92,7 +92,7 @@ class MetricCard:
     """The registration and description of a built-in metric.
 
     Attributes:
-        title: Heading of the card, with abbreviations spelled out.
+        title: Heading of the card: the display title, and then an explanation.
         text: A short explanation of the measured quantity.
         formula: The exact definition, in Markdown with LaTeX math.
         source: The paper or code that defines the metric.

@@ -61,7 +61,7 @@ def test_scores_flags_and_breaks_equal_those_of_a_video_that_was_cut_before_scor
     assert [*breaks[breaks["method"] == "long"]["frame"]] == [*breaks[breaks["method"] == "short"]["frame"]]
     assert ("cut" in {*breaks["kind"]}) == (cut < KEPT)
     assert long.scores["repetition"].value is None
-    assert "For Repeats, score the videos again with `--frames 64`." in report.notes
+    assert "For Repetition, score the videos again with `--frames 64`." in report.notes
 
 
 def mixed_lengths():

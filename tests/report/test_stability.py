@@ -21,6 +21,7 @@ from bench.store.external_videos import ASSUMED_RATE_FLAG, truncation_flag
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo
+from metrics.cards import load_cards
 from metrics.decoding.sources import IRREGULAR_STEPS
 from metrics.stability.degradation import Degradation
 from metrics.stability.notes import NOTES
@@ -330,6 +331,13 @@ def test_advice_is_a_comment_in_latex_and_not_part_of_the_caption():
     assert "Shaky cannot be compared with the other models" in table
     assert "--frames 24" in comments
     assert "--frames 24" not in table
+
+
+def test_only_data_files_use_a_stored_title_that_differs_from_the_display_title(folder):
+    stored_titles = [card.stored_title for card in load_cards().values() if card.stored_title not in card.display_title]
+    pattern = re.compile(rf"\b({'|'.join(map(re.escape, stored_titles))})\b")
+    documents = [path for path in folder.iterdir() if path.suffix in (".html", ".md", ".tex", ".txt", ".svg")]
+    assert {path.name for path in documents if pattern.search(path.read_text())} == {"table1.md", "table1.tex"}
 
 
 def test_data_files_keep_their_order_and_titles(folder):

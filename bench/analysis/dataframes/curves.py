@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -12,7 +11,6 @@ import pandas as pd
 from bench.analysis.broken import fail_if_broken
 from bench.analysis.records.variants import with_common_variant
 from bench.analysis.temporal.windows import can_read_series, restore_metric
-from bench.analysis.titles import display_title
 from bench.config.catalog import find_plugins, is_trusted_plugin
 from bench.errors import ConfigError
 from bench.store.records import read_record
@@ -40,7 +38,7 @@ def plot_model_curves(rows: pd.DataFrame, stores: Sequence[Store], ax: Axes | No
     by_title: dict[str, list[pd.DataFrame]] = {}
     for curve in _compute_curves(rows, metric_class):
         by_title.setdefault(curve["title"].iloc[0], []).append(curve)
-    return plot_curves(by_title, replace(metric_class.info, title=display_title(metric_class.info)), ax)
+    return plot_curves(by_title, metric_class.info, ax)
 
 
 def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]:

@@ -40,6 +40,7 @@ from bench.analysis.temporal.windows import (
     restore_metric,
     video_layout,
 )
+from bench.analysis.titles import display_title
 from bench.errors import PluginError, wrap_errors
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
@@ -99,7 +100,7 @@ def build_scores_table(
             with wrap_errors(PluginError, f"metric {metric.name} on its own series"):
                 blocks += list(_window_blocks(records, metric.name, cls, shared))
         except PluginError as error:
-            notes.append(f"No scores over time for {without_backticks(cls.info.title)}: {error}.")
+            notes.append(f"No scores over time for {without_backticks(display_title(cls.info))}: {error}.")
     scores = _blocks_to_dataframe(blocks, records, [*names, SEAMS])
     return penalize_broken(scores, records, metrics), tuple(notes)
 
@@ -202,8 +203,9 @@ def _describe_unreadable_series(records: Sequence[Record], info: MetricInfo) -> 
         return []
     models = ", ".join(dict.fromkeys(titles))
     versions = " and ".join(sorted(unreadable_versions))
+    title = without_backticks(display_title(info))
     return [
-        f"No scores over time for {without_backticks(info.title)} of {models}: version {versions} computed them, and "
+        f"No scores over time for {title} of {models}: version {versions} computed them, and "
         f"version {info.version} cannot read their series. Rerun the original command to score them again."
     ]
 

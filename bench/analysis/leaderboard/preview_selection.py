@@ -16,6 +16,7 @@ from bench._system.console import join_words
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.stats.intervals import is_defined
+from bench.analysis.titles import display_title
 from bench.store.records import Record
 from metrics.api import MetricInfo
 
@@ -63,7 +64,7 @@ def sample_videos(report: Report, *, every: bool = False) -> tuple[frozenset[str
         parts = [
             f"the {PREVIEWS_PER_RANK} best",
             f"the {PREVIEWS_PER_RANK} middle",
-            f"the {PREVIEWS_PER_RANK} worst by {without_backticks(column.title)}",
+            f"the {PREVIEWS_PER_RANK} worst by {without_backticks(display_title(column))}",
         ]
     parts.append(f"those of the first {len(shared)} prompts")
     rule = f"For a model with more than {MAX_PREVIEWS} videos, the page shows {join_words(parts)}."

@@ -43,6 +43,7 @@ from bench.analysis.sentences.outdated_scores import describe_outdated_scores
 from bench.analysis.sentences.ranking import describe_each_metric, describe_ranking, plan_prompts
 from bench.analysis.temporal.derived_scores import describe_context
 from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
+from bench.analysis.titles import display_title
 from bench.config.catalog import Catalog, find_plugins, is_from_plugin_file, is_trusted_plugin
 from bench.config.training_steps import parse_step_name
 from bench.errors import ConfigError, PluginError
@@ -431,7 +432,7 @@ def _load_catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, tuple[s
         if named:
             raise
         return find_plugins(), (f"No curves for the metrics of a plugin file: {error}.",)
-    absent = [metric.title for metric in info.metrics if not _is_available(metric, catalog)]
+    absent = [display_title(metric) for metric in info.metrics if not _is_available(metric, catalog)]
     untrusted = [PurePath(file).name for file in others if file not in trusted]
     if not absent or not untrusted:
         return catalog, ()

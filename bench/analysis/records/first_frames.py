@@ -20,6 +20,7 @@ from bench.analysis.records.sources import Sources
 from bench.analysis.temporal import switch_scores
 from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE, DYNAMIC_DEGREE_LONG
 from bench.analysis.temporal.windows import can_read_series, restore_metric
+from bench.analysis.titles import display_title
 from bench.errors import ConfigError, PluginError, wrap_errors
 from bench.planning.common_format import nearly_equal
 from bench.store.external_videos import stated_rate, truncation_flag
@@ -147,7 +148,7 @@ def _shorten_sources(
         f"The scores of longer videos cover their first {extent}, and come from the stored series. A metric "
         f"that looks ahead can differ slightly from `score {option}`. Costs cover the whole videos."
     ]
-    lost_titles = [without_backticks(metric.title) for metric in metrics if metric.name in lost_metrics]
+    lost_titles = [without_backticks(display_title(metric)) for metric in metrics if metric.name in lost_metrics]
     if lost_titles:
         notes.append(f"For {join_words(lost_titles)}, score the videos again with `{option}`.")
     info = replace(sources.info, metrics=metrics)

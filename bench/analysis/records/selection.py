@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Any
 
 from bench._system.console import normalize_nfc
+from bench.analysis.titles import display_title
 from bench.config.prompt import Prompt
 from bench.config.protocol import Protocol
 from bench.errors import ConfigError
@@ -113,6 +114,7 @@ def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple
     columns = protocol.columns if protocol is not None else {}
     metrics = {metric.name: metric for metric in info.metrics}
     known = {column.title: name for name, column in columns.items()}
+    known |= {display_title(metric): metric.name for metric in info.metrics}
     known |= {metric.title: metric.name for metric in info.metrics}
     known |= {name: name for name in (*columns, *metrics)}
 

@@ -20,6 +20,7 @@ from bench.analysis.ranking.mismatches import (
 from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow
 from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list, format_model_list, format_range
 from bench.analysis.temporal.windows import column_metric
+from bench.analysis.titles import display_title
 from bench.planning.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
@@ -140,14 +141,14 @@ def _describe_substitute_models(column: MetricInfo, finished: Sequence[Record]) 
     other_flows = [flow for flow in _list_values(settings, FLOW) if flow != RAFT]
     if metric in RAFT_METRICS and other_flows:
         used = join_words([_name_flow(flow) for flow in other_flows])
-        warning = f"{column.title} uses {used}; papers use {RAFT}."
+        warning = f"{display_title(column)} uses {used}; papers use {RAFT}."
         if "dis" in other_flows:
             warning += " DIS mistakes flicker for motion, so it can rank models differently."
         yield warning
 
     other_weights = _list_values(settings, "flow_weights", prefix="sha256:")
     if other_weights:
-        yield f"{column.title} uses RAFT weights that are not the paper's ({join_words(other_weights)})."
+        yield f"{display_title(column)} uses RAFT weights that are not the paper's ({join_words(other_weights)})."
 
     if metric == "clip":
         if _list_values(settings, "weights", prefix=TOY_WEIGHTS_PREFIX):

@@ -16,6 +16,7 @@ from bench.analysis.dataframes.costs import timed_records_by_hardware
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.titles import with_display_title
 from bench.reporting.figures.curves import (
     ModelCurves,
     cut_long_videos,
@@ -69,7 +70,7 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
             # The stability metrics already compare with the start of the video, so only their windows are drawn.
             if name in STABILITY_METRICS or not has_line(curves):
                 continue
-            column = report.by_name[name]
+            column = with_display_title(report.by_name[name])
             figure = _draw_cumulative_curves(report, column, curves)
             text = f"{column.title} on the first n frames, with one line per model"
             save(figure, f"curve-{name}", text, "curves.csv")

@@ -16,6 +16,7 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.temporal.switches import Switches
 from bench.analysis.temporal.windows import SLIDING_FRAMES
+from bench.analysis.titles import display_title
 from bench.config.prompt import Prompt
 from bench.reporting.figures.style import get_method_style
 from bench.reporting.html.filmstrips import index_prompts
@@ -126,7 +127,7 @@ def _describe_model(row: TableRow, report: Report) -> dict[str, str]:
 
 
 def _describe_metric(metric: MetricInfo) -> dict[str, str]:
-    return {"name": metric.name, "title": metric.title, "unit": metric.unit, "better": metric.better}
+    return {"name": metric.name, "title": display_title(metric), "unit": metric.unit, "better": metric.better}
 
 
 def _describe_prompt(prompt: Prompt) -> dict[str, Any]:

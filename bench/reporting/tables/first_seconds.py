@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.titles import display_title
 from bench.reporting.tables.formatting import format_value
 
 FIRST_SECONDS_CAPTION = "Distance from the reference in the first seconds, computed from the mean error over videos"
@@ -22,5 +23,5 @@ def build_first_seconds_table(report: Report) -> list[tuple[str, ...]]:
     for name, start, stop in windows.itertuples(index=False):
         metric = report.by_name[name]
         cells = [format_value(values.get((row.method, name, start)), metric.unit) for row in rows]
-        columns.append([f"{metric.title} {start:g}–{stop:g} s", *cells])
+        columns.append([f"{display_title(metric)} {start:g}–{stop:g} s", *cells])
     return list(zip(*columns, strict=True))

@@ -9,8 +9,9 @@ import sys
 import pytest
 
 import metrics
+from bench.config.catalog import find_plugins
 from metrics import BUILT_IN, MetricError, MetricInfo, metric
-from metrics.cards import load_cards
+from metrics.cards import QUESTIONS, load_cards
 from tests.conftest import REPOSITORY
 
 NEW_CARD = """
@@ -50,6 +51,19 @@ def test_every_metric_class_has_a_card_and_every_card_has_a_class():
             if isinstance(value, type) and isinstance(vars(value).get("info"), MetricInfo):
                 declared[value.info.name] = f"{value.__module__}:{value.__name__}"
     assert declared == BUILT_IN
+
+
+def test_every_metric_has_one_display_title_that_no_other_metric_or_model_has():
+    cards = load_cards()
+    assert [name for name, card in cards.items() if not card.title.startswith(card.display_title)] == []
+    titles = [card.display_title for card in cards.values()]
+    assert len(set(titles)) == len(titles)
+    assert set(titles).isdisjoint(plugin.info.title for plugin in find_plugins().methods.values())
+
+
+@pytest.mark.parametrize("question", QUESTIONS)
+def test_a_question_has_at_most_one_first_choice(question):
+    assert sum(card.first_choice for card in load_cards().values() if card.question == question) <= 1
 
 
 def test_validation_names_are_unique_and_reuse_only_scores_of_the_same_metric():
