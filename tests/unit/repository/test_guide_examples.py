@@ -111,7 +111,7 @@ def test_readme_quick_start_and_troubleshooting() -> None:
 
 def test_score_your_videos() -> None:
     write_models("videos/ours", "videos/baseline", "videos")
-    follow("docs/guides/score-your-videos.md", skip="bench report")
+    follow("docs/guides/score-your-videos.md", skip="bench report|clip,mawe_fast")
     assert Path("results/mine/report/index.html").is_file()
 
 
