@@ -117,7 +117,7 @@ SHARED_OPTIONS = (
         default="",
         metavar="DURATION",
         help="For prompts that change during a video and have no times: how long each one lasts, "
-        "in seconds (10s) or frames (160).",
+        "in seconds (10s) or frames (160). With it, 'rain | sun' is two prompts.",
     ),
     grouped_option(
         PROMPTS,
