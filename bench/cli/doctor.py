@@ -52,7 +52,7 @@ def doctor(
     has_profile = click.get_current_context().get_parameter_source("profile") is not ParameterSource.DEFAULT
     scoring_changes = {key: value for key, value in changes.items() if key.startswith(("metrics.", "run."))}
     scoring = settings if has_profile else load_profile(DEFAULT_PROFILE, scoring_changes)
-    print_output("\n".join(machine_report.describe_scoring(catalog, scoring)) + "\n")
+    print_output("\n".join(machine_report.describe_scoring(catalog, scoring, changes)) + "\n")
     if show_all:
         print_output("\n".join(machine_report.describe_machine(catalog, settings)))
     elif has_profile:

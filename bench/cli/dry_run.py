@@ -17,6 +17,7 @@ from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import NO_TORCH, Machine, describe_missing_hardware
 from bench.planning.task import find_pending_work
 from bench.planning.time_estimate import TimeEstimate, estimate_time
+from bench.planning.unusable_metrics import find_unusable_metrics
 from bench.reporting.terminal.plan_table import format_path
 from bench.reporting.terminal.text_table import format_text_table
 from bench.store.store import Store
@@ -90,6 +91,9 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         yield from predict_missing_models(
             grid.metrics if num_tasks else {}, grid.profile.run.weights_dir, without_torch
         )
+    if num_tasks:
+        for name, reason in find_unusable_metrics(work.catalog, grid.metrics, grid.profile.run.weights_dir).items():
+            yield _wrap(f"skipping {name}: {reason}")
     if missing:
         paths = abbreviate([escape_text(format_path(video.path)) for video in missing], MAX_LISTED_VIDEOS)
         yield _wrap(f"{len(missing)} videos are missing or cannot be read: {paths}; check the paths")

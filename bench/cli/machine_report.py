@@ -6,7 +6,7 @@ import textwrap
 from collections.abc import Iterator, Sequence
 
 from bench.config.catalog import Catalog
-from bench.config.profile import Profile, Settings
+from bench.config.profile import Overrides, Profile
 from bench.config.provenance import PACKAGES, collect_provenance, installed_version
 from bench.errors import BenchError
 from bench.planning.grid import FIRST_CHUNK, Grid, metric_settings, plan
@@ -15,33 +15,33 @@ from bench.planning.readiness import (
     Machine,
     describe_driver_problem,
     disk_gb,
-    find_optional_part,
     list_obstacles,
-    list_torch_networks,
     methods_without_torch,
-    missing_weights,
     simulated_gpu_memory,
 )
+from bench.planning.unusable_metrics import find_unusable_metrics, lacks_network
+from bench.planning.variants import select_variant
 from bench.reporting.terminal.scores_table import suggest_substitutes
 from bench.reporting.terminal.text_table import format_text_table
-from generators.weights import Weights, fetch_command, find_weights, required_weights, weights_table
-from metrics.api import MetricInfo
+from generators.weights import Weights, fetch_command, find_weights, weights_table
 from metrics.errors import FULL_INSTALL_HINT
-from metrics.registry import BUILT_IN
 from metrics.runtime.availability import is_torch_installed
 
 WIDTH = 100
 """The width at which long lines are wrapped."""
 
 
-def describe_scoring(catalog: Catalog, profile: Profile) -> Iterator[str]:
+def describe_scoring(catalog: Catalog, profile: Profile, overrides: Overrides = ()) -> Iterator[str]:
     """Yield the machine, and which metrics `score` can compute on it with a profile."""
     yield "python {python} on {platform} ({machine}), {cpus} cores".format_map(collect_provenance())
     yield f"{_describe_gpu()}\n"
     weights_dir = profile.run.weights_dir
-    defaults = metric_settings(catalog, profile)
-    everything = metric_settings(catalog, profile.with_metrics(tuple(catalog.metrics)))
-    ready = [name for name in everything if _can_score(catalog.metrics[name].info, everything[name], weights_dir)]
+    with_all_metrics = profile.with_metrics(tuple(catalog.metrics))
+    everything = metric_settings(catalog, select_variant(with_all_metrics, catalog, None, overrides, use_fetched=True))
+    defaults = {name: everything[name] for name in catalog.choose_metrics(profile.run.metrics)}
+    unusable = find_unusable_metrics(catalog, everything, weights_dir)
+    with_networks = [name for name, settings in everything.items() if not lacks_network(name, settings, weights_dir)]
+    ready = [name for name in with_networks if name not in unusable]
     groups = {
         "ready, by default": [name for name in defaults if name in ready],
         "ready, with --metrics": sorted(name for name in ready if name not in defaults),
@@ -54,6 +54,7 @@ def describe_scoring(catalog: Catalog, profile: Profile) -> Iterator[str]:
             label = f"  {title}:".ljust(26)
             yield textwrap.fill(", ".join(names), WIDTH, initial_indent=label, subsequent_indent=" " * len(label))
     yield from predict_missing_models(defaults, weights_dir)
+    yield from (f"{name} cannot be computed: {reason}" for name, reason in unusable.items())
     yield from suggest_substitutes({name: settings for name, settings in defaults.items() if name not in ready})
     yield from (f"broken: {name}: {reason}" for name, reason in catalog.broken.items())
 
@@ -72,20 +73,6 @@ def describe_machine(catalog: Catalog, profile: Profile) -> Iterator[str]:
     yield format_text_table([("package", "version"), *versions]) + "\n"
     yield from _describe_weights_table(profile.run.weights_dir)
     yield describe_methods(catalog, profile)
-
-
-def _can_score(info: MetricInfo, settings: Settings, weights_dir: str) -> bool:
-    """Return whether a metric would have a value, possibly without its optional part."""
-    name = info.name
-    if info.package:  # Such a metric gets its model from that package, and no setting names its weights.
-        has_weights = all(find_weights(entry, weights_dir) for entry in required_weights(name))
-        if not installed_version(info.package) or not has_weights:
-            return False
-    missing = {setting for setting, _ in missing_weights(name, settings, weights_dir)}
-    if name in BUILT_IN and not is_torch_installed():
-        missing |= {f"{name}.{setting}" for setting in list_torch_networks(name, settings)}
-    part = find_optional_part(name)
-    return missing <= ({f"{name}.{part.setting}"} if part else set())
 
 
 def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str]) -> Iterator[str]:
