@@ -416,11 +416,19 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     from bench.inputs.reference_paths import add_reference_paths
     from bench.inputs.timing import match_timings
     from bench.planning.prepare import prepare_scoring
+    from bench.planning.scoring_settings import read_prompt_requirements
     from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_plan, summarize_reference_pairs
 
     paths = add_reference_paths(expand_folder_globs(options.paths), options.reference)
+    requirements = read_prompt_requirements(options.profile, options.out) if options.prompts else None
     videos = collect(
-        paths, options.prompts, options.manifest, options.score_prompt, options.names, options.switch_every
+        paths,
+        options.prompts,
+        options.manifest,
+        options.score_prompt,
+        options.names,
+        options.switch_every,
+        requirements,
     )
     work = prepare_scoring(videos, options, use_fetched=True)
     timings = match_timings(Path(options.timing), work.grid.cells) if options.timing else {}

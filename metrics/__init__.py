@@ -34,7 +34,7 @@ import warnings
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 import numpy as np
 
@@ -47,7 +47,7 @@ from metrics.api import Accumulator, AssumedFps, Frames, Metric, MetricInfo, Sco
 from metrics.errors import MetricError, SettingError, VideoError, WeightsError
 from metrics.features.base import FeatureReader, TrackReader
 from metrics.per_frame import PerFrame
-from metrics.registry import BUILT_IN, GROUPS, resolve_metrics
+from metrics.registry import BUILT_IN, GROUPS, find_profile_color_conversion, resolve_metrics
 from metrics.video_scores import VideoScores
 
 
@@ -60,6 +60,7 @@ def score(
     num_frames: int | None = None,
     cache: bool = False,
     profile: str = "",
+    color_conversion: Literal["exact", "fast"] | None = None,
 ) -> VideoScores:
     """Score a video file and return the scores by metric name.
 
@@ -74,6 +75,8 @@ def score(
         cache: Whether to cache optical flow statistics and CLIP features on disk, which makes rescoring take seconds.
         profile: A profile such as "paper" or "mini". Metrics given by name then use the same settings and weights as
             with `python -m bench score --profile`.
+        color_conversion: How YUV is converted to RGB: "exact", or "fast" as in PyAV and decord. None selects the
+            conversion of `profile`, or "exact".
 
     Warns:
         UserWarning: If the file is readable but has defects, such as "2 damaged frames" or "completeness unknown", if
@@ -94,7 +97,8 @@ def score(
         raise SettingError(f"num_frames must be 2 or more, not {num_frames!r}: a video has at least two frames")
     metrics_by_name = resolve_metrics(metrics, profile)
     feature_cache = FeatureCache(default_folder()) if cache else None
-    result = score_file(video, metrics_by_name, prompt, seams, num_frames, feature_cache)
+    conversion = color_conversion or find_profile_color_conversion(profile)
+    result = score_file(video, metrics_by_name, prompt, seams, num_frames, feature_cache, color_conversion=conversion)
     if flags := result.condition.flags():
         warnings.warn(f"{video}: {', '.join(flags)}", stacklevel=2)
     for name in result.lacking:
@@ -184,20 +188,27 @@ def _apply_content_check(video: str, scores: VideoScores) -> VideoScores:
     return scores
 
 
-def read_frames(video: str | Path, chunk: int = 16, num_frames: int | None = None) -> Iterator[Frames]:
+def read_frames(
+    video: str | Path,
+    chunk: int = 16,
+    num_frames: int | None = None,
+    *,
+    color_conversion: Literal["exact", "fast"] = "exact",
+) -> Iterator[Frames]:
     """Yield the frames that `score` evaluates, as uint8 RGB arrays [t, H, W, 3].
 
     Args:
         video: A video file, or a folder of images ordered by the numbers in their names.
         chunk: Frames per array, at least 1. The last array may be shorter. Scores do not depend on this value.
         num_frames: Read at most this many frames. None reads all frames.
+        color_conversion: See `score`.
 
     Raises:
         VideoError: If the file is not a readable video or is truncated.
     """
     from metrics.decoding import VideoReader
 
-    yield from VideoReader(video).frames(chunk, num_frames)
+    yield from VideoReader(video, color_conversion=color_conversion).frames(chunk, num_frames)
 
 
 __all__ = [

@@ -6,14 +6,18 @@ import os
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from functools import lru_cache
+from importlib import import_module
 from importlib.metadata import EntryPoint, EntryPoints, entry_points
 from pathlib import Path
 from types import MappingProxyType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from metrics.api import Metric, MetricInfo
 from metrics.cards import load_cards
 from metrics.errors import SettingError, WeightsError
+
+if TYPE_CHECKING:
+    from metrics.decoding import ColorConversion
 
 __all__ = [
     "BUILT_IN",
@@ -143,12 +147,24 @@ def _expand_groups(metrics: Sequence[str | Metric]) -> list[str | Metric]:
     return expanded
 
 
-def _load_profile_metrics(profile: str, names: Sequence[str]) -> dict[str, Metric | WeightsError]:
-    """Create metrics with the settings and weights of a profile. See `PROFILE_ENTRY_POINT_GROUP`."""
+def find_profile_color_conversion(profile: str) -> ColorConversion:
+    """Return the color conversion of a profile, or "exact" if `profile` is empty."""
+    if not profile:
+        return "exact"
+    conversion: ColorConversion = import_module(_find_profile_provider(profile).module).read_color_conversion(profile)
+    return conversion
+
+
+def _find_profile_provider(profile: str) -> EntryPoint:
     entry = next(iter(find_entry_points(PROFILE_ENTRY_POINT_GROUP)), None)
     if entry is None:
         raise SettingError(f"no installed package provides the profile {profile!r}: install longvideo-bench with pip")
-    metrics: dict[str, Metric | WeightsError] = entry.load()(profile, names)
+    return entry
+
+
+def _load_profile_metrics(profile: str, names: Sequence[str]) -> dict[str, Metric | WeightsError]:
+    """Create metrics with the settings and weights of a profile. See `PROFILE_ENTRY_POINT_GROUP`."""
+    metrics: dict[str, Metric | WeightsError] = _find_profile_provider(profile).load()(profile, names)
     return metrics
 
 

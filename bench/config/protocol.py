@@ -18,6 +18,7 @@ import msgspec
 from msgspec import Meta, Struct
 
 from bench.config.profile import Profile, Settings, convert_setting, load_profile, packaged_profiles
+from bench.config.prompt import prompts_fingerprint
 from bench.errors import ConfigError
 from metrics.aggregation.helios import THRESHOLDS
 from metrics.aggregation.totals import Formula
@@ -70,6 +71,8 @@ class VideoRequirements(Struct, frozen=True, forbid_unknown_fields=True):
         size: The width and height.
         shorter_side: The height of landscape videos, if the source gives only that: 480 for 480p.
         gpu: A word in the name of the GPU on which speed was measured.
+        selected_from: The `prompts_fingerprint` of a longer list from which the protocol selects its prompts.
+        selected_lines: The positions of the protocol's prompts in that list, counted from 0.
     """
 
     prompts: Mapping[str, str] = msgspec.field(default_factory=dict)
@@ -83,6 +86,16 @@ class VideoRequirements(Struct, frozen=True, forbid_unknown_fields=True):
     size: tuple[int, ...] = ()
     shorter_side: int = 0
     gpu: str = ""
+    selected_from: str = ""
+    selected_lines: tuple[Annotated[int, Meta(ge=0)], ...] = ()
+
+    def select_lines(self, texts: Sequence[str]) -> tuple[int, ...]:
+        """Return the positions of the protocol's prompts if `texts` is the list that it selects from, or else ()."""
+        if not self.selected_from or prompts_fingerprint(texts) != self.selected_from:
+            return ()
+        if max(self.selected_lines, default=0) >= len(texts):
+            raise ConfigError(f"table.asked.selected_lines must be below {len(texts)}, the length of the prompt list")
+        return self.selected_lines
 
 
 class PublishedRows(Struct, frozen=True):
@@ -139,6 +152,14 @@ def packaged_protocols() -> dict[str, Protocol]:
 def get_protocol(profile: Profile) -> Protocol | None:
     """Return a profile's protocol, or None if the profile has no `[table]`."""
     return read_protocol(profile.name, profile.table, profile.published)
+
+
+def get_requirements(table: Settings) -> VideoRequirements:
+    """Return the requirements in the section `[table]` of a profile. There are none if the section is empty."""
+    requirements: VideoRequirements = convert_setting(
+        VideoRequirements, _wrap_single_lengths(table.get("asked", {})), "table.asked"
+    )
+    return requirements
 
 
 def read_protocol(name: str, table: Settings, published: Sequence[Settings]) -> Protocol | None:

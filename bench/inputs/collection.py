@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, join_words, log_message
+from bench.config.protocol import VideoRequirements
 from bench.errors import ConfigError
 from bench.inputs.embedded import (
     BY_METADATA,
@@ -72,6 +73,7 @@ class ListOptions:
     score_prompt: str | Sequence[str]
     names: str
     bars_join_prompts: bool
+    requirements: VideoRequirements
 
     def read(self, source: str | Sequence[str], one_video: bool = False) -> tuple[ListedPrompt, ...]:
         """Return the entries of a prompt list."""
@@ -85,6 +87,7 @@ def collect(
     score_prompt: str | Sequence[str] = "",
     names: str = "",
     switch_every: str = "",
+    requirements: VideoRequirements | None = None,
 ) -> list[VideoEntry]:
     """Return the videos to score, in scoring order. Skipped files are reported on stderr.
 
@@ -96,11 +99,13 @@ def collect(
         score_prompt: a second list, whose prompts are used for scoring instead of the generation prompts.
         names: the pattern of the file names (see `bench.inputs.pairing`). If empty, it is inferred.
         switch_every: the value of `--switch-every`. With it, `rain | sun` is a prompt that changes.
+        requirements: those of the protocol, which may select some of the prompts.
 
     Raises:
         ConfigError: there are no videos, a glob matches nothing, or the prompts cannot be paired with the videos.
     """
-    videos = _collect_videos(paths, prompts, manifest, ListOptions(score_prompt, names, bool(switch_every)))
+    options = ListOptions(score_prompt, names, bool(switch_every), requirements or VideoRequirements())
+    videos = _collect_videos(paths, prompts, manifest, options)
     schedules = split_at_bars([video.texts or (TimedText("", video.prompt),) for video in videos], switch_every)
     check_schedules(schedules, switch_every)
     return [
@@ -128,7 +133,7 @@ def _collect_videos(
     if prompts:
         entries = options.read(prompts, _is_svi_schedule(prompts, sources))
         videos = [video for source in sources for video in _build_entries(source, entries)]
-        return _pair_with_list(videos, entries, _get_list_label(prompts), options.names)
+        return _pair_with_selection(videos, entries, _get_list_label(prompts), options)
     if options.score_prompt and not any(source.metadata or source.prompts for source in sources):
         raise ConfigError("--score-prompt requires the generation prompts. Add --prompts or --manifest")
     return [video for source in sources for video in _collect_with_local_prompts(source, options)]
@@ -212,7 +217,7 @@ def _collect_manifest(manifest: str, prompts: str | Sequence[str], options: List
     by_method: dict[str, list[VideoEntry]] = {}
     for video in videos:
         by_method.setdefault(video.method, []).append(video)
-    return [video for group in by_method.values() for video in _pair_with_list(group, entries, label, options.names)]
+    return [video for group in by_method.values() for video in _pair_with_selection(group, entries, label, options)]
 
 
 def _check_manifest(videos: Sequence[VideoEntry], manifest: str) -> list[VideoEntry]:
@@ -351,6 +356,33 @@ def _apply_listed_prompt(
         paired_by=paired_by,
         listed=list_size,
     )
+
+
+def _pair_with_selection(
+    videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str, options: ListOptions
+) -> list[VideoEntry]:
+    """Pair videos with a list of which a protocol may use only some prompts.
+
+    The videos were generated either from the selected prompts alone, or from the whole list. Videos of other prompts
+    are skipped only if every selected prompt has a video.
+    """
+    selected = [prompts[line] for line in options.requirements.select_lines([prompt.text for prompt in prompts])]
+    if not selected:
+        return _pair_with_list(videos, prompts, label, options.names)
+    note = f"note: the protocol selects {len(selected)} of the {len(prompts)} prompts in {escape_text(label)}"
+    if len(videos) % len(selected) == 0:
+        with suppress(ConfigError):  # The names may refer to the whole list, which is tried next.
+            paired = _pair_with_list(videos, selected, label, options.names)
+            log_message(f"{note}; the videos are paired with these")
+            return paired
+    paired = _pair_with_list(videos, prompts, label, options.names)
+    texts = {prompt.text for prompt in selected}
+    kept = [replace(video, listed=len(texts)) for video in paired if video.prompt in texts]
+    if len({video.prompt for video in kept}) < len(texts):
+        log_message(f"{note}, but not all of these have a video, so the whole list is used")
+        return paired
+    log_message(f"{note}; {len(kept)} of the {len(paired)} videos have these prompts and are scored")
+    return kept
 
 
 def _pair_with_list(

@@ -28,6 +28,7 @@ from bench._system.console import escape_text, log_message
 from bench.config.catalog import CLASS_KEY, Catalog, find_section, strip_description
 from bench.config.profile import Profile, RunSettings, Settings
 from bench.config.prompt import Prompt, PromptSet
+from bench.config.protocol import get_requirements
 from bench.config.provenance import collect_provenance, current_release
 from bench.config.settings import cache_key_settings, construct, drop_added_defaults, resolve_settings, shared_settings
 from bench.errors import ConfigError
@@ -155,8 +156,8 @@ def choose_prompts(
         return load(selection)
     is_number = re.fullmatch(r"-?\d+", selection, re.ASCII) is not None
     if selection not in ("", "all") and not is_number:
-        return load(selection)
-    prompt_set = load(profile.run.prompts)
+        return _select_protocol_prompts(load(selection), profile)
+    prompt_set = _select_protocol_prompts(load(profile.run.prompts), profile)
     available = len(prompt_set.prompts)
     default_count = available if selection == "all" else profile.run.num_prompts or available
     count = int(selection) if is_number else default_count
@@ -165,6 +166,15 @@ def choose_prompts(
     if count == available:
         return prompt_set
     return PromptSet(f"first {count} of {prompt_set.label}", prompt_set.prompts[:count])
+
+
+def _select_protocol_prompts(prompt_set: PromptSet, profile: Profile) -> PromptSet:
+    """Return only the prompts of the profile's protocol, if it selects them from this list."""
+    lines = get_requirements(profile.table).select_lines([prompt.text for prompt in prompt_set.prompts])
+    if not lines:
+        return prompt_set
+    log_message(f"note: the profile {profile.name} selects {len(lines)} of the {len(prompt_set.prompts)} prompts")
+    return PromptSet(f"{len(lines)} of {prompt_set.label}", tuple(prompt_set.prompts[line] for line in lines))
 
 
 def _warn_about_late_switches(prompt_set: PromptSet, num_frames: int) -> None:

@@ -29,13 +29,16 @@ from bench.config.profile import (
     packaged_profiles,
     restore_profile,
 )
+from bench.config.protocol import VideoRequirements, get_requirements
 from bench.config.settings import COLOR_CONVERSION, construct, with_local_weights
 from bench.errors import BenchError, ConfigError
 from bench.planning.grid import metric_settings
 from bench.planning.variants import select_variant
 from bench.store.run_info import RunInfo, external_methods, get_run_color_conversion
+from bench.store.store import open_store
 from generators.weights import MissingWeightsError
 from metrics.api import Metric
+from metrics.decoding import ColorConversion
 from metrics.errors import SettingError, WeightsError
 from metrics.features.cache import FeatureCache, default_folder
 from metrics.features.flow_statistics import FlowSettings
@@ -131,6 +134,14 @@ def without_absent_metrics(profile: Profile, catalog: Catalog) -> tuple[Profile,
     return profile.with_metrics(kept), notes
 
 
+def read_prompt_requirements(profile: str | None, out: str) -> VideoRequirements:
+    """Return the requirements of the protocol that `score` uses: that of `profile`, or else of the results folder."""
+    if profile is not None:
+        return get_requirements(load_profile(profile).table)
+    run = open_store(out).info_or_none()
+    return get_requirements({} if run is None else run.settings.get("table", {}))
+
+
 def scoring_folder(profile: str | None) -> str:
     """Return the default results folder of `score`: results/PROFILE for a protocol, otherwise results/scores."""
     named = load_profile(profile) if profile else None
@@ -159,6 +170,14 @@ def build_profile_metrics(profile: str, names: Sequence[str]) -> dict[str, Metri
     except BenchError as error:
         raise SettingError(str(error)) from error
     return instances
+
+
+def read_color_conversion(profile: str) -> ColorConversion:
+    """Return the color conversion of a profile. `metrics.score` calls this for its `profile` argument."""
+    try:
+        return load_profile(profile).run.color_conversion
+    except BenchError as error:
+        raise SettingError(str(error)) from error
 
 
 def _has_gpu() -> bool:

@@ -1,7 +1,7 @@
 """Measure how much the conversion from YUV to RGB affects MAWE.
 
 The official script reads videos with torchvision's `read_video`, which uses PyAV's default conversion. That conversion
-repeats chroma samples, whereas `metrics.decoding` interpolates them. This study scores the same frame pairs both ways.
+repeats chroma samples, whereas our exact conversion interpolates them. This study scores the same pairs both ways.
 
     python -m bench.studies.color_conversion VIDEO [VIDEO ...]
 """
@@ -13,19 +13,16 @@ from collections.abc import Iterable, Iterator
 from itertools import pairwise
 from pathlib import Path
 
-import av
 import numpy as np
 
 from metrics.api import Frames
-from metrics.decoding import read_frames
+from metrics.decoding import ColorConversion, read_frames
 from metrics.motion.mawe import Mawe
 
 
-def decode_with_default_conversion(path: Path) -> Iterator[Frames]:
-    """Yield the frames of a video as PyAV converts them by default."""
-    with av.open(str(path)) as container:
-        for frame in container.decode(video=0):
-            yield frame.to_ndarray(format="rgb24")
+def decode(path: Path, color_conversion: ColorConversion) -> Iterator[Frames]:
+    """Yield the frames of a video one by one."""
+    return (chunk[0] for chunk in read_frames(path, chunk=1, color_conversion=color_conversion))
 
 
 def compute_sampled_mawe(metric: Mawe, frames: Iterable[Frames], stride: int) -> float:
@@ -49,8 +46,8 @@ def main() -> None:
     metric = Mawe(flow=arguments.flow)
     changes = []
     for path in arguments.videos:
-        ours = compute_sampled_mawe(metric, (chunk[0] for chunk in read_frames(path, chunk=1)), arguments.stride)
-        official = compute_sampled_mawe(metric, decode_with_default_conversion(path), arguments.stride)
+        ours = compute_sampled_mawe(metric, decode(path, "exact"), arguments.stride)
+        official = compute_sampled_mawe(metric, decode(path, "fast"), arguments.stride)
         changes.append(100 * (official / ours - 1))
         print(f"{path}: ours {ours:.4f}, official conversion {official:.4f} ({changes[-1]:+.1f} %)", flush=True)
     print(f"{len(changes)} videos: median {np.median(changes):+.1f} %, {min(changes):+.1f} to {max(changes):+.1f} %")

@@ -74,7 +74,13 @@ def test_protocol_is_listed_with_its_requirements(capsys: pytest.CaptureFixture[
         "100: MemFlow's interactive prompts",
         "1",
     ]
-    assert listed["rolling-forcing"][2:] == ["501 frames", "832x480", "16", "200: not published", "unknown"]
+    assert listed["rolling-forcing"][2:] == [
+        "501 frames",
+        "832x480",
+        "16",
+        "200: its selection of the extended MovieGen prompts",
+        "unknown",
+    ]
     assert listed["vbench-long"][2:] == ["5 s or more", "unknown", "unknown", "any", "5"]
 
 

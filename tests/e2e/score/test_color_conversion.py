@@ -11,6 +11,7 @@ import numpy as np
 import pytest
 
 import bench
+import metrics
 from bench.analysis.ranking.mismatches import find_other_settings
 from bench.config.settings import COLOR_CONVERSION
 from bench.store.records import read_record
@@ -62,6 +63,15 @@ def test_a_protocol_selects_the_conversion_and_scores_record_it(video: Path) -> 
     assert load_records()[0]["scores"]["brightness"]["settings"][COLOR_CONVERSION] == "fast"
     score("other")
     assert load_records()[1]["scores"]["brightness"]["settings"][COLOR_CONVERSION] == "fast"
+
+
+def test_the_python_function_follows_the_profile(video: Path) -> None:
+    def compute_flickering(**options: str) -> float | None:
+        return metrics.score(video, metrics=["flickering"], **options)["flickering"].value
+
+    fast = metrics.score_frames(decode_with_pyav(video), 8, metrics=["flickering"])["flickering"].value
+    assert compute_flickering(profile="vbench") == compute_flickering(color_conversion="fast") == fast
+    assert compute_flickering(profile="vbench", color_conversion="exact") == compute_flickering() != fast
 
 
 def test_a_folder_of_an_earlier_release_stays_exact_until_the_setting_is_passed(
