@@ -107,7 +107,7 @@ def _summarize_obstacles(name: str, catalog: Catalog, profile: Profile, machine:
 
 def _describe_gpu() -> str:
     if not is_torch_installed():
-        return f"PyTorch is not installed, so no neural network can run: {FULL_INSTALL_HINT}"
+        return f"PyTorch is not installed, so most neural networks cannot run: {FULL_INSTALL_HINT}"
     import torch
 
     if driver_problem := describe_driver_problem():

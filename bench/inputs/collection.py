@@ -370,12 +370,19 @@ def _pair_with_selection(
     if not selected:
         return _pair_with_list(videos, prompts, label, options.names)
     note = f"note: the protocol selects {len(selected)} of the {len(prompts)} prompts in {escape_text(label)}"
+    with_selection: list[VideoEntry] = []
     if len(videos) % len(selected) == 0:
         with suppress(ConfigError):  # The names may refer to the whole list, which is tried next.
-            paired = _pair_with_list(videos, selected, label, options.names)
-            log_message(f"{note}; the videos are paired with these")
-            return paired
-    paired = _pair_with_list(videos, prompts, label, options.names)
+            with_selection = _pair_with_list(videos, selected, label, options.names)
+    if with_selection and not any(video.in_list_order for video in with_selection):
+        log_message(f"{note}; the videos are paired with these")
+        return with_selection
+    try:
+        paired = _pair_with_list(videos, prompts, label, options.names)
+    except ConfigError:
+        if not with_selection:
+            raise
+        paired = with_selection  # The names identify no prompt in either list, so their order decides.
     texts = {prompt.text for prompt in selected}
     kept = [replace(video, listed=len(texts)) for video in paired if video.prompt in texts]
     if len({video.prompt for video in kept}) < len(texts):

@@ -39,6 +39,8 @@ def test_run_selects_only_from_the_list_of_the_protocol(prompt_file: str) -> Non
         pytest.param(range(3), SELECTED, id="numbered by the selection"),
         pytest.param(LINES, SELECTED, id="numbered by the whole list"),
         pytest.param(SELECTED, SELECTED, id="named by prompt"),
+        pytest.param("abc", SELECTED, id="in the order of the selection"),
+        pytest.param((0, 4, 7), [PROMPTS[0], PROMPTS[4], PROMPTS[7]], id="other lines of the whole list"),
         pytest.param(range(8), SELECTED, id="all prompts"),
         pytest.param(range(4), PROMPTS[:4], id="the first prompts of the whole list"),
         pytest.param(PROMPTS[:3], PROMPTS[:3], id="as many other prompts"),
