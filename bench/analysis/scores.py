@@ -73,7 +73,7 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         video, record: The paths of the video and of its JSON record.
         score_prompt: The prompt used for scoring, if it differs from `prompt`.
         hardware: The hardware on which the costs were measured.
-        broken: "blank", "noise" or "unrelated" if the video is broken from its start, otherwise "". Such a video has
+        broken: "blank", "noise", "unrelated" or "nonfinite" if the video is broken, otherwise "". Such a video has
             the worst `degradation` and `stable_time`. Its other values are as measured, so they may look good.
         extra.NAME: Additional columns of a manifest.
         step: The training step. Present only if the models are checkpoints of a training run.

@@ -52,6 +52,8 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     if scored.broken:
         print_output(f"The video is broken from the start ({KINDS[scored.broken]}), and counts as failed at 0 s.")
         return
+    for warning in scored.content_warnings:
+        print_output(f"The video {warning}.")
     for note in describe_detector_notes(scored.scores):
         log_message(f"note: {note}")
     fps = scored.probe.fps if scored.probe.fps_known else 0.0

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from bench._system.console import join_words
-from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos
+from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos, describe_suspect_videos
 from bench.analysis.ranking.flags import FlagKind, detect_static
 from bench.analysis.ranking.mismatches import (
     FLOW,
@@ -75,6 +75,9 @@ def write_caveats(
     broken_sentences = list(describe_broken_videos(records))
     if broken_sentences:
         yield " ".join(broken_sentences) if advise else HOW_BROKEN_VIDEOS_COUNT
+    suspect_sentences = list(describe_suspect_videos(records))
+    if suspect_sentences and advise:
+        yield " ".join(suspect_sentences)
 
     if len(models) > 1:
         obstacles = [

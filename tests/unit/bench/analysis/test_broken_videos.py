@@ -3,13 +3,14 @@
 import json
 import re
 from dataclasses import replace
+from pathlib import Path
 
 import numpy as np
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from bench import compare, load
+from bench import compare, load, report
 from bench.analysis.broken import OUTDATED_VERDICTS, describe_broken_videos, fail_if_broken
 from bench.analysis.dataframes.scores import build_scores_table
 from bench.config.prompt import Prompt
@@ -130,6 +131,7 @@ def test_scored_videos_are_checked_and_compared_by_their_model_names(tmp_path, m
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("blank_figures")
 def test_a_blank_stretch_is_reported_and_an_old_false_alarm_is_corrected(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     frames = make_pan(0, 4)
@@ -138,6 +140,7 @@ def test_a_blank_stretch_is_reported_and_an_old_false_alarm_is_corrected(tmp_pat
     command = ("score", "gap.npy", "--metrics", "flickering", "--fps", "8", "--executor", "serial", "--out", "out")
     assert call(*command) == 0
     assert "gap.npy is blank from 2.0 to 3.0 s" in capsys.readouterr().err
+    assert "gap.npy is blank from 2.0 to 3.0 s" in Path(report("out")).read_text("utf-8")
 
     store = Store(tmp_path / "out")
     (video,) = store.records_without_series()
