@@ -58,6 +58,11 @@ class Filmstrip:
     stability: VideoStability | None
 
     @property
+    def is_borderline(self) -> bool:
+        """True if the video's degradation is so close to the threshold that its verdict is uncertain."""
+        return self.stability is not None and self.stability.is_borderline
+
+    @property
     def onset(self) -> Moment | None:
         """The moment from which the video is clearly degraded."""
         if self.stability is None:

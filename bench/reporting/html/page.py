@@ -12,6 +12,7 @@ from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime
 from importlib import resources
 
+import pandas as pd
 from markupsafe import Markup, escape
 
 from bench._system.console import count_noun, pluralize
@@ -22,16 +23,18 @@ from bench.analysis.inline_code import split_code
 from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.segments import build_segment_tables
-from bench.analysis.sentences.footnotes import MEDIAN_NOTE, NOT_COMPARED, OWN_START, TIED, describe_intervals
+from bench.analysis.sentences.footnotes import NOT_COMPARED
 from bench.analysis.sentences.outcomes import format_length, name_kinds
 from bench.analysis.temporal.breaks import KINDS
+from bench.analysis.temporal.windows import column_metric
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import get_method_style
 from bench.reporting.figures.survival_chart import choose_survival_axis, choose_ticks, trace_survival
 from bench.reporting.figures.time_curves import MAX_LINES
-from bench.reporting.html.filmstrips import FilmstripGroup, build_filmstrips
+from bench.reporting.html.captions import describe_error_rates, write_score_caption
+from bench.reporting.html.filmstrips import Filmstrip, FilmstripGroup, build_filmstrips
 from bench.reporting.html.page_data import build_viewer_data, describe_broken, to_script_json
-from bench.reporting.html.previews import Previews
+from bench.reporting.html.previews import STRIP_FRAMES, Previews
 from bench.reporting.tables import formatting, protocol
 from bench.reporting.tables.breaks import describe_evidence
 from bench.reporting.tables.display import (
@@ -54,6 +57,9 @@ MAX_TABLE_ROWS = 500
 MAX_LISTED_PROMPTS = 8
 """Maximum number of prompts that are listed for each cause of missing results."""
 
+MAX_SHORT_NAME_LENGTH = 20
+"""With a longer model name than this, the page widens its column of names."""
+
 VISIBLE_CURVES = 3
 """Number of plots that are visible without a click. They fill one row on a desktop screen."""
 
@@ -64,10 +70,12 @@ HIDDEN_SETTINGS = ("table", "published")
 """The sections of a profile that the page does not list among the settings. They describe a protocol's table."""
 
 TEMPLATE_HELPERS: dict[str, object] = {
+    "column_metric": column_metric,
     "count_noun": count_noun,
     "describe_broken": describe_broken,
     "describe_evidence": describe_evidence,
     "format_mean": formatting.format_mean,
+    "is_missing": pd.isna,
     "name_kinds": name_kinds,
     "pluralize": pluralize,
     "first_seconds_caption": FIRST_SECONDS_CAPTION,
@@ -75,9 +83,7 @@ TEMPLATE_HELPERS: dict[str, object] = {
     "max_lines": MAX_LINES,
     "max_listed_prompts": MAX_LISTED_PROMPTS,
     "max_table_rows": MAX_TABLE_ROWS,
-    "not_compared": NOT_COMPARED,
-    "own_start": OWN_START,
-    "tied": TIED,
+    "strip_frames": STRIP_FRAMES,
 }
 """The functions and constants that the page's templates use."""
 
@@ -104,6 +110,7 @@ def render_page(
     templates = create_environment(autoescape=True)
     templates.filters["inline_code"] = format_inline_code
     templates.filters["keep_together"] = keep_together
+    templates.filters["percent"] = "{:.0%}".format
     filmstrips = build_filmstrips(report, previews)
     variables = {
         "report": report,
@@ -120,6 +127,7 @@ def render_page(
         "links": links,
         "filmstrips": filmstrips,
         "first_filmstrips": max(filmstrips, key=lambda group: len(group.strips), default=None),
+        "has_borderline_videos": any(strip.is_borderline for strip in _list_strips(filmstrips)),
         "videos_by_model": _group_by_model(report, sampled_keys),
         "sampling_note": sampling_note,
         "viewer": to_script_json(build_viewer_data(report, previews)),
@@ -132,24 +140,33 @@ def render_page(
 
 
 def _describe_header(report: Report) -> dict[str, object]:
-    """Return the variables of the line of facts at the top of the page."""
-    records = report.results.records
+    """Return the variables of `index.html.j2`."""
+    rows = report.rows
+    num_models = sum(row.block == "systems" for row in rows)
+    prompt_keys = {record.prompt_key for record in report.results.records if record.prompt.text}
+    counts = {
+        "models": num_models,
+        "references": len(rows) - num_models,
+        "prompts": len(prompt_keys),
+        "planned": sum(row.planned for row in rows),
+        "finished": sum(row.ok for row in rows),
+        "pending": sum(row.pending for row in rows),
+    }
     return {
-        "num_prompts": len({record.prompt_key for record in records if record.prompt.text}),
+        "counts": counts,
         "lengths": _describe_lengths(report),
+        "has_long_names": any(len(row.title) > MAX_SHORT_NAME_LENGTH for row in rows),
     }
 
 
 def _describe_score_tables(report: Report) -> dict[str, object]:
     """Return the variables of `table.html.j2` and `segments.html.j2`."""
     cells = formatting.format_all_scores(report.rows, report.columns)
-    has_medians = any(cell.median for cell in cells)
     return {
         "scored_columns": select_scored_columns(report),
         "shared_flags": find_shared_flags(report.rows),
         "has_incomparable_scores": any(cell.sign == NOT_COMPARED for cell in cells),
-        "brackets": describe_intervals(report.rows, report.results.records),
-        "far_median": MEDIAN_NOTE if has_medians else "",
+        "score_caption": write_score_caption(report),
         "first_seconds": build_first_seconds_table(report),
         "segment_tables": build_segment_tables(report.results),
     }
@@ -187,10 +204,7 @@ def describe_survival_chart(report: Report, filmstrips: Sequence[FilmstripGroup]
     if not report.stability:
         return None
     axis_seconds = choose_survival_axis(report.stability)
-    strips = {}
-    for group in filmstrips:
-        for strip in group.strips:
-            strips[strip.record.key] = strip
+    strips = {strip.record.key: strip for strip in _list_strips(filmstrips)}
     lines = []
     for model in order_survival_curves(report):
         longest = max(model.lengths)
@@ -205,7 +219,11 @@ def describe_survival_chart(report: Report, filmstrips: Sequence[FilmstripGroup]
             }
         )
     ticks = [(seconds, round(100 * seconds / axis_seconds, 2)) for seconds in choose_ticks(axis_seconds)]
-    return {"lines": lines, "ticks": ticks}
+    return {"lines": lines, "ticks": ticks, "error_rates": describe_error_rates(report.accuracies)}
+
+
+def _list_strips(groups: Sequence[FilmstripGroup]) -> list[Filmstrip]:
+    return [strip for group in groups for strip in group.strips]
 
 
 def group_figures(figures: Mapping[str, SavedFigure]) -> dict[str, list[SavedFigure]]:

@@ -6,15 +6,26 @@ if (pageData) {
   const findMetric = (name) => pageData.metrics.find((metric) => metric.name === name);
   const curveMetrics = pageData.metrics.filter(({ name }) => pageData.drawn.includes(name));
   const seeds = [...new Set(pageData.videos.map((video) => video.seed))];
-  const state = { promptIndex: 0, seed: seeds[0], methods: new Set(methodNames), metric: (curveMetrics[0] || pageData.metrics[0] || { name: "" }).name };
+  const firstMetric = curveMetrics[0] || pageData.metrics[0] || { name: "" };
+  const state = { promptIndex: 0, seed: seeds[0], methods: new Set(methodNames), metric: firstMetric.name };
   const playheads = new Map();
   const clock = new Clock(onFrame);
   let items = [];
   let sliderItems = [];
 
-  const setOptions = (element, pairs) => element.replaceChildren(...pairs.map(([value, text]) => createElement("option", { value }, text)));
   const titles = pageData.methods.map((method) => [method.name, method.title]);
-  const findVideo = (promptIndex, method, seed) => pageData.videos.find((v) => v.prompt === promptIndex && pageData.methods[v.method].name === method && v.seed === seed);
+  const listOpenStrips = () => [...document.querySelectorAll(".filmstrips[open] .filmstrip")];
+  const createItem = (video) => ({ video, element: createVideoElement(video, pageData.methods[video.method].title) });
+
+  function setOptions(element, pairs) {
+    element.replaceChildren(...pairs.map(([value, text]) => createElement("option", { value }, text)));
+  }
+
+  // Return the videos that some models have for the selected prompt and seed.
+  function findVideos(names) {
+    const candidates = pageData.videos.filter((video) => video.prompt === state.promptIndex && video.seed === state.seed);
+    return names.map((name) => candidates.find((video) => methodNames[video.method] === name)).filter(Boolean);
+  }
 
   setOptions($("curve"), curveMetrics.map((m) => [m.name, m.title]));
   $("curve").parentElement.hidden = !curveMetrics.length;
@@ -45,64 +56,103 @@ if (pageData) {
     for (const group of groups) group.open = group.dataset.prompt === $("prompt").value;
     const hasSwitches = pageData.prompts[state.promptIndex].texts.length > 0;
     $("said").hidden = hasSwitches || $("said").textContent === $("prompt").selectedOptions[0]?.textContent;
-    for (const strip of document.querySelectorAll(".filmstrips[open] .filmstrip")) strip.hidden = !state.methods.has(strip.dataset.method);
+    for (const strip of listOpenStrips()) strip.hidden = !state.methods.has(strip.dataset.method);
     for (const box of document.querySelectorAll("#methods input")) box.checked = state.methods.has(box.value);
     const existingItems = new Map(items.map((item) => [item.video.key, item]));
-    items = methodNames
-      .filter((name) => state.methods.has(name))
-      .map((name) => findVideo(state.promptIndex, name, state.seed))
-      .filter(Boolean)
-      .map((video) => existingItems.get(video.key) || { video, element: createVideoElement(video, pageData.methods[video.method].title) });
+    const videos = findVideos(methodNames.filter((name) => state.methods.has(name)));
+    items = videos.map((video) => existingItems.get(video.key) || createItem(video));
     playheads.clear();
-    const toY = createScale(items.map((item) => item.video));
+    const toY = createScale(videos);
     $("grid").replaceChildren(...items.map((item) => createPlayer(item, toY)));
     drawSlider();
   }
 
   function createPlayer({ video, element }, toY) {
     const method = pageData.methods[video.method];
+    const dot = createElement("span", { class: "dot", style: `background:${method.color}` });
+    const name = createElement("b", { title: method.title }, method.title);
+    const score = createElement("span", {}, formatScore(video));
+    const warning = createElement("span", { class: "more bad" }, video.broken);
+    const player = createElement("div", { class: "player", "data-method": method.name });
+    player.append(createElement("h3", {}, dot, name), element, createCurve(video, toY), createElement("p", {}, score, warning));
+    return player;
+  }
+
+  // Return a video's score on the selected metric, such as "MAWE 52.3", or "" if it has none.
+  function formatScore(video) {
     const metric = findMetric(state.metric);
     const value = metric && video.scores[metric.name];
-    const head = createElement("h3", {}, createElement("span", { class: "dot", style: `background:${method.color}` }), createElement("b", { title: method.title }, method.title));
-    const identical = metric && metric.unit === "dB" && value === 200;
-    const score = createElement("span", {}, value == null ? "" : `${metric.title} ${identical ? "identical" : Number(value.toPrecision(3))}`);
-    return createElement("div", { class: "player", "data-method": method.name }, head, element, createCurve(video, toY), createElement("p", {}, score, createElement("span", { class: "more bad" }, video.broken)));
+    if (value == null) return "";
+    const isPlaceholderPsnr = metric.unit === "dB" && value === 200;
+    return `${metric.title} ${isPlaceholderPsnr ? "identical" : Number(value.toPrecision(3))}`;
+  }
+
+  // Return the lowest and the highest value that the curves of some videos must show.
+  function findRange(videos) {
+    if (state.metric === "degradation") return [0, 3];
+    const points = videos.flatMap((video) => video.lines[state.metric] || []);
+    const values = points.map(([, value]) => value).filter((value) => value !== null);
+    if (!values.length) return [0, 1];
+    return [Math.min(...values), Math.max(...values)];
   }
 
   // Return the y scale that all curves share. It is logarithmic if the values span more than a factor of 20.
   function createScale(videos) {
-    const values = videos.flatMap((v) => (v.lines[state.metric] || []).map((p) => p[1])).filter((v) => v !== null);
-    const [low, high] = state.metric === "degradation" ? [0, 3] : values.length ? [Math.min(...values), Math.max(...values)] : [0, 1];
-    const map = low > 0 && high > 20 * low ? Math.log : (x) => x;
+    const [low, high] = findRange(videos);
+    const isLogarithmic = low > 0 && high > 20 * low;
+    const map = isLogarithmic ? Math.log : (x) => x;
     const span = map(high) - map(low) || 1;
-    return (value) => 36 - (32 * (map(value) - map(low))) / span;
+    return (value) => 36 - (32 * (map(value) - map(low))) / span; // A curve is 40 high, with margins of 4.
+  }
+
+  // Return the SVG path of a video's curve. A window without a value leaves a gap.
+  function traceCurve(video, toY) {
+    let path = "";
+    let isPenDown = false;
+    for (const [frame, value] of video.lines[state.metric] || []) {
+      if (value !== null) path += `${isPenDown ? "L" : "M"}${frame} ${toY(value).toFixed(1)}`;
+      isPenDown = value !== null;
+    }
+    return path;
+  }
+
+  function createVerticalLine(className, frame, top, bottom, ...children) {
+    return createElement("line", { class: className, x1: frame, x2: frame, y1: top, y2: bottom }, ...children);
   }
 
   function createCurve(video, toY) {
-    const svg = createElement("svg", { class: "curve", viewBox: `0 0 ${video.frames} 40`, preserveAspectRatio: "none", role: "img", "aria-label": `${pageData.methods[video.method].title} over time; click to seek` });
+    const method = pageData.methods[video.method];
+    const svg = createElement("svg", {
+      class: "curve",
+      viewBox: `0 0 ${video.frames} 40`,
+      preserveAspectRatio: "none",
+      role: "img",
+      "aria-label": `${method.title} over time; click to seek`,
+    });
     if (video.shared) svg.append(createElement("rect", { class: "shared", x: 0, y: 0, width: video.shared, height: 40 }));
-    for (const seam of video.seams) svg.append(createElement("line", { class: "seam", x1: seam, x2: seam, y1: 34, y2: 40 }));
-    for (const frame of video.switches) svg.append(createElement("line", { class: "switch", x1: frame, x2: frame, y1: 0, y2: 40 }));
-    for (const [frame, kind] of video.breaks) svg.append(createElement("line", { class: "cut", x1: frame, x2: frame, y1: 0, y2: 12 }, createElement("title", {}, kind)));
-    let path = "";
-    let open = false;
-    for (const [frame, value] of video.lines[state.metric] || []) {
-      if (value !== null) path += `${open ? "L" : "M"}${frame} ${toY(value).toFixed(1)}`;
-      open = value !== null;
-    }
-    svg.append(createElement("path", { d: path, stroke: pageData.methods[video.method].color }));
-    const line = createElement("line", { class: "head", x1: 0, x2: 0, y1: 0, y2: 40 });
-    svg.append(line);
-    playheads.set(line, video);
+    for (const frame of video.seams) svg.append(createVerticalLine("seam", frame, 34, 40));
+    for (const frame of video.switches) svg.append(createVerticalLine("switch", frame, 0, 40));
+    for (const [frame, kind] of video.breaks) svg.append(createVerticalLine("cut", frame, 0, 12, createElement("title", {}, kind)));
+    svg.append(createElement("path", { d: traceCurve(video, toY), stroke: method.color }));
+    const playhead = createVerticalLine("head", 0, 0, 40);
+    svg.append(playhead);
+    playheads.set(playhead, video);
     svg.addEventListener("pointerdown", (event) => {
-      const box = svg.getBoundingClientRect();
-      const frame = ((event.clientX - box.left) / box.width) * video.frames;
-      const nearbyMark = [...video.seams, ...video.switches, ...video.breaks.map(([moment]) => moment)].find((tick) => Math.abs(tick - frame) * (box.width / video.frames) <= 4);
       clock.pause();
-      clock.seek(toClockFrame(video, nearbyMark === undefined ? Math.floor(frame) : nearbyMark));
+      clock.seek(toClockFrame(video, findClickedFrame(video, svg, event)));
       saveToUrl();
     });
     return svg;
+  }
+
+  // Return the frame under the pointer. A click within 4 pixels of a seam, a switch or a break selects that frame.
+  function findClickedFrame(video, svg, event) {
+    const box = svg.getBoundingClientRect();
+    const frame = ((event.clientX - box.left) / box.width) * video.frames;
+    const pixelsPerFrame = box.width / video.frames;
+    const marks = [...video.seams, ...video.switches, ...video.breaks.map(([at]) => at)];
+    const nearbyMark = marks.find((mark) => Math.abs(mark - frame) * pixelsPerFrame <= 4);
+    return nearbyMark ?? Math.floor(frame);
   }
 
   // Convert a frame index of one video to the clock's frame index. The two can have different frame rates.
@@ -117,16 +167,25 @@ if (pageData) {
     if ($("active").hidden) return;
     const index = video.switches.filter((at) => at <= toVideoFrame(video, frame)).length;
     const label = `Prompt ${index + 1} of ${texts.length}`;
-    if ($("active").textContent !== `${label} ${texts[index]}`) $("active").replaceChildren(createElement("b", {}, label), " ", createElement("bdi", {}, texts[index]));
-    document.querySelectorAll(".filmstrips[open] .schedule li").forEach((item, number) => item.classList.toggle("active", number === index));
+    if ($("active").textContent !== `${label} ${texts[index]}`) {
+      $("active").replaceChildren(createElement("b", {}, label), " ", createElement("bdi", {}, texts[index]));
+    }
+    const listItems = document.querySelectorAll(".filmstrips[open] .schedule li");
+    listItems.forEach((item, number) => item.classList.toggle("active", number === index));
+  }
+
+  function haveSameElements(first, second) {
+    return first.length === second.length && first.every((element, index) => element === second[index]);
   }
 
   function drawSlider() {
     const names = $("wipe-box").open ? [$("wipe-b").value, $("wipe-a").value] : [];
-    const videos = names.map((name) => findVideo(state.promptIndex, name, state.seed)).filter(Boolean);
-    if (videos.length !== sliderItems.length || videos.some((video, i) => video.key !== sliderItems[i].video.key)) {
-      sliderItems = videos.map((video) => ({ video, element: createVideoElement(video, pageData.methods[video.method].title) }));
-      $("wipe").replaceChildren(...sliderItems.map((item) => item.element), ...(sliderItems.length > 1 ? [createElement("div", { class: "line" })] : []));
+    const videos = findVideos(names);
+    const shownVideos = sliderItems.map((item) => item.video);
+    if (!haveSameElements(videos, shownVideos)) {
+      sliderItems = videos.map(createItem);
+      $("wipe").replaceChildren(...sliderItems.map((item) => item.element));
+      if (sliderItems.length > 1) $("wipe").append(createElement("div", { class: "line" }));
     }
     const edge = Number($("edge").value);
     if (sliderItems.length > 1) {
@@ -134,7 +193,7 @@ if (pageData) {
       $("wipe").querySelector(".line").style.left = `${edge}%`;
     }
     const all = [...items, ...sliderItems];
-    if (all.length !== clock.items.length || all.some((item, i) => item !== clock.items[i])) clock.show(all);
+    if (!haveSameElements(all, clock.items)) clock.show(all);
     $("scrub").max = Math.max(0, (clock.frames || 1) - 1);
     saveToUrl();
     onFrame(clock.frame);
@@ -157,7 +216,8 @@ if (pageData) {
   let userInteracted = location.hash.startsWith("#compare?");
   function saveToUrl() {
     if (!userInteracted) return;
-    const params = new URLSearchParams({ p: state.promptIndex, s: state.seed, m: [...state.methods].join(","), k: state.metric, f: clock.frame });
+    const methods = [...state.methods].join(",");
+    const params = new URLSearchParams({ p: state.promptIndex, s: state.seed, m: methods, k: state.metric, f: clock.frame });
     if ($("wipe-box").open) params.set("w", [$("wipe-a").value, $("wipe-b").value, $("edge").value].join(","));
     history.replaceState(null, "", `#compare?${params}`);
   }
@@ -187,7 +247,7 @@ if (pageData) {
     clock.seek(video ? toClockFrame(video, frame) : frame);
     saveToUrl();
     if (params.has("around")) clock.playAround(Number(params.get("around")));
-    const strip = video && [...document.querySelectorAll(".filmstrips[open] .filmstrip")].find((candidate) => candidate.dataset.key === video.key);
+    const strip = video && listOpenStrips().find((candidate) => candidate.dataset.key === video.key);
     if (strip && params.has("around")) items.find((item) => item.video === video).element.scrollIntoView({ block: "center" });
     else $("compare").scrollIntoView();
     for (const other of document.querySelectorAll(".filmstrip")) other.classList.toggle("chosen", other === strip);

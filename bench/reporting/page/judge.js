@@ -65,9 +65,12 @@ if (pageData) {
     const judged = new Set(loadAnswers().map((answer) => getPairId(answer.a, answer.b)));
     const videos = pageData.videos.filter((video) => pageData.methods[video.method].block === "systems");
     const unjudged = [];
-    videos.forEach((a, i) => videos.slice(i + 1).forEach((b) => {
-      if (a.prompt === b.prompt && a.seed === b.seed && !judged.has(getPairId(a.key, b.key))) unjudged.push(shuffle([a, b]));
-    }));
+    for (const [index, a] of videos.entries()) {
+      for (const b of videos.slice(index + 1)) {
+        const isComparable = a.prompt === b.prompt && a.seed === b.seed;
+        if (isComparable && !judged.has(getPairId(a.key, b.key))) unjudged.push(shuffle([a, b]));
+      }
+    }
     return shuffle(unjudged);
   }
   function showNextPair() {
@@ -89,7 +92,8 @@ if (pageData) {
   }
   function submitAnswer(choice) {
     if (!pair) return;
-    const id = [...crypto.getRandomValues(new Uint8Array(8))].map((byte) => byte.toString(16).padStart(2, "0")).join("");
+    const randomBytes = [...crypto.getRandomValues(new Uint8Array(8))];
+    const id = randomBytes.map((byte) => byte.toString(16).padStart(2, "0")).join("");
     const seconds = Math.round((performance.now() - pairShownAt) / 100) / 10;
     idsFromThisTab.add(id);
     saveAnswers([...loadAnswers(), { id, a: pair[0].key, b: pair[1].key, answer: choice, seconds }]);
@@ -100,8 +104,9 @@ if (pageData) {
     const stored = loadAnswers();
     const last = stored.filter((answer) => idsFromThisTab.has(answer.id)).at(-1) || stored.at(-1);
     saveAnswers(stored.filter((answer) => answer !== last));
-    if (last) saveUndoneId(last.id);
-    const undone = last ? [last.a, last.b].map((key) => pageData.videos.find((video) => video.key === key)) : [];
+    if (!last) return;
+    saveUndoneId(last.id);
+    const undone = [last.a, last.b].map((key) => pageData.videos.find((video) => video.key === key));
     if (!started || !undone[0] || !undone[1]) return;
     if (pair) pairs.push(pair);
     pairs = pairs.filter(([a, b]) => getPairId(a.key, b.key) !== getPairId(last.a, last.b));
@@ -109,16 +114,26 @@ if (pageData) {
     showNextPair();
   }
   function serializeAnswers() {
-    return JSON.stringify({ format: "longvideo-bench judgements 1", run: pageData.run, judge: $("judge-name").value.trim(), answers: loadAnswers(), taken_back: loadUndoneIds().join(" ") }, null, 1);
+    const content = {
+      format: "longvideo-bench judgements 1",
+      run: pageData.run,
+      judge: $("judge-name").value.trim(),
+      answers: loadAnswers(),
+      taken_back: loadUndoneIds().join(" "),
+    };
+    return JSON.stringify(content, null, 1);
   }
   $("judge-start").addEventListener("click", () => {
     started = true;
     pairs = listUnjudgedPairs();
     showNextPair();
   });
-  for (const button of document.querySelectorAll("#judge [data-answer]")) button.addEventListener("click", () => submitAnswer(button.dataset.answer));
+  for (const button of document.querySelectorAll("#judge [data-answer]")) {
+    button.addEventListener("click", () => submitAnswer(button.dataset.answer));
+  }
   $("judge-export").addEventListener("click", () => {
-    const link = createElement("a", { href: URL.createObjectURL(new Blob([serializeAnswers()], { type: "application/json" })), download: "judgements.json" });
+    const file = new Blob([serializeAnswers()], { type: "application/json" });
+    const link = createElement("a", { href: URL.createObjectURL(file), download: "judgements.json" });
     link.click();
     URL.revokeObjectURL(link.href);
   });

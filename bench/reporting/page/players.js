@@ -14,7 +14,15 @@ function createElement(tag, attributes = {}, ...children) {
 }
 
 function createVideoElement(video, label) {
-  const element = createElement("video", { src: video.src, width: video.width, height: video.height, preload: "auto", playsinline: "", "aria-label": label, tabindex: "-1" });
+  const element = createElement("video", {
+    src: video.src,
+    width: video.width,
+    height: video.height,
+    preload: "auto",
+    playsinline: "",
+    "aria-label": label,
+    tabindex: "-1",
+  });
   element.muted = true;
   return element;
 }
@@ -103,8 +111,12 @@ class Clock {
   synchronize(element) {
     if (element.seeking || element.ended || element.readyState < 2) return;
     const ahead = element.currentTime - this.time;
-    if (Math.abs(ahead) > 0.9 / this.fps) element.currentTime = Math.min(this.time, element.duration || this.time);
-    else element.playbackRate = this.rate * (1 - Math.max(-0.2, Math.min(0.2, ahead * 2)));
+    if (Math.abs(ahead) > 0.9 / this.fps) {
+      element.currentTime = Math.min(this.time, element.duration || this.time);
+    } else {
+      const slowdown = Math.max(-0.2, Math.min(0.2, ahead * 2));
+      element.playbackRate = this.rate * (1 - slowdown);
+    }
     if (element.paused) element.play().catch(() => {});
   }
 }

@@ -10,9 +10,7 @@ for (const table of document.querySelectorAll("table.sortable")) {
     button.append(...target.childNodes);
     target.append(button);
     button.addEventListener("click", () => {
-      const previous = header.getAttribute("aria-sort");
-      const bestFirst = header.dataset.better === "higher" ? "descending" : "ascending";
-      const order = previous === bestFirst ? (bestFirst === "ascending" ? "descending" : "ascending") : bestFirst;
+      const order = chooseNextOrder(header);
       for (const other of headers) other.removeAttribute("aria-sort");
       header.setAttribute("aria-sort", order);
       for (const body of table.tBodies) sortRows(body, column, order === "ascending" ? 1 : -1);
@@ -20,25 +18,39 @@ for (const table of document.querySelectorAll("table.sortable")) {
   });
 }
 
+// The first click puts the best value first, and the second click reverses the order.
+function chooseNextOrder(header) {
+  const [bestFirst, worstFirst] = header.dataset.better === "higher" ? ["descending", "ascending"] : ["ascending", "descending"];
+  return header.getAttribute("aria-sort") === bestFirst ? worstFirst : bestFirst;
+}
+
+// Return the number of a numeric cell, null if that number is missing, or the text of any other cell.
+function getSortKey(cell) {
+  const { value } = cell.dataset;
+  if (value === undefined) return cell.textContent.trim();
+  if (value === "") return null;
+  return Number(value);
+}
+
 function sortRows(body, column, sign) {
   const rows = [...body.rows].filter((row) => !row.classList.contains("block"));
-  const key = (row) => {
-    const cell = row.cells[column];
-    return cell.dataset.value === undefined ? cell.textContent.trim() : cell.dataset.value === "" ? null : Number(cell.dataset.value);
-  };
   rows.sort((a, b) => {
-    const [x, y] = [key(a), key(b)];
-    if (x === null || y === null) return (x === null) - (y === null);
-    return sign * (typeof x === "number" && typeof y === "number" ? x - y : String(x).localeCompare(String(y), "en", { numeric: true }));
+    const x = getSortKey(a.cells[column]);
+    const y = getSortKey(b.cells[column]);
+    if (x === null || y === null) return (x === null) - (y === null); // Missing values come last in both orders.
+    if (typeof x === "number" && typeof y === "number") return sign * (x - y);
+    return sign * String(x).localeCompare(String(y), "en", { numeric: true });
   });
   body.append(...rows);
 }
 
-// Expand a collapsed section when a link points to it.
+// Expand a collapsed section when a link points to it. A hash with "?" holds the state of the players instead.
 function openTarget() {
-  const target = location.hash.length > 1 && !location.hash.includes("?") && document.getElementById(location.hash.slice(1));
-  if (target && target.tagName === "DETAILS") target.open = true;
-  if (target) target.scrollIntoView();
+  if (location.hash.length <= 1 || location.hash.includes("?")) return;
+  const target = document.getElementById(location.hash.slice(1));
+  if (!target) return;
+  if (target.tagName === "DETAILS") target.open = true;
+  target.scrollIntoView();
 }
 addEventListener("hashchange", openTarget);
 addEventListener("load", openTarget);

@@ -1,0 +1,59 @@
+"""Write the captions of the page whose wording depends on the results."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from bench.analysis.dataframes.comparisons import significant_pairs
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.sentences.footnotes import (
+    LOWER_BOUND,
+    MEDIAN_NOTE,
+    NOT_COMPARED,
+    OWN_START,
+    TIED,
+    describe_intervals,
+)
+from bench.reporting.tables.formatting import format_all_scores
+from metrics.stability.accuracy import DetectorAccuracy
+
+
+def write_score_caption(report: Report) -> str:
+    """Return the caption of the score table, which explains the signs that occur in the table."""
+    intervals = describe_intervals(report.rows, report.results.records)
+    sentences = [f"Means over videos [{intervals}]." if intervals else "Means over videos."]
+    if report.has_marked_ties:
+        sentences.append(f"{TIED} marks scores that are not significantly different from the best.")
+    elif not report.comparisons.empty and significant_pairs(report.comparisons).empty:
+        sentences.append("No difference is significant.")
+    cells = format_all_scores(report.rows, report.columns)
+    if any(cell.sign == NOT_COMPARED for cell in cells):
+        sentences.append(f"{NOT_COMPARED} marks scores that are not compared with the other models.")
+    if any(row.lower_bounds for row in report.rows):
+        sentences.append(f"{LOWER_BOUND} marks a lower bound: some videos end before they degrade.")
+    if any(cell.median for cell in cells):
+        sentences.append(f"{MEDIAN_NOTE.capitalize()}.")
+    if any(row.own_start for row in report.rows):
+        sentences.append(f"{OWN_START} marks models that generate their own first frames.")
+    return " ".join(sentences)
+
+
+def describe_error_rates(accuracies: Mapping[str, DetectorAccuracy | None]) -> str:
+    """Return the end of the sentence that defines "holds up": how often each detector was wrong in a test.
+
+    Example:
+        >>> describe_error_rates({"pixels, version 0": None})
+        '; its miss rate was not measured'
+    """
+    clauses = []
+    for name, accuracy in accuracies.items():
+        if accuracy is None:
+            continue
+        detector = f"the detector ({name})" if len(accuracies) > 1 else "the detector"
+        clauses.append(
+            f"{detector} missed {accuracy.miss_rate:.0%} of the clear failures in a test, "
+            f"and flagged {accuracy.false_alarm_rate:.0%} of the clean videos"
+        )
+    if not clauses:
+        return "; its miss rate was not measured"
+    return ": " + "; ".join(clauses)
