@@ -50,55 +50,75 @@ def format_plan(grid: Grid, videos: Sequence[VideoEntry], compact: bool = False)
         videos: The input videos from which the grid was built.
         compact: If true, abbreviate the paths and list only the first `COMPACT_MODELS` models.
     """
-    default_pairing = (videos[0].paired_by, videos[0].listed)
-    other_pairings = {
-        str(absolute_path(video.path)): (video.paired_by, video.listed)
-        for video in videos
-        if (video.paired_by, video.listed) != default_pairing
-    }
-    rows = [("model", "videos", "prompts", "first video", "its prompt", "paired by")]
+    # Most videos are paired like the first one. Resolving the paths of only the others keeps a large plan fast.
+    usual_pairing = (videos[0].paired_by, videos[0].listed)
+    exceptions = {}
+    for video in videos:
+        if (video.paired_by, video.listed) != usual_pairing:
+            exceptions[str(absolute_path(video.path))] = video
+    rows = []
     for method in grid.methods:
         cells = [cell for cell in grid.cells if cell.method == method and cell.external is not None]
         if cells:
-            pairings = dict.fromkeys(other_pairings.get(_get_external_path(cell), default_pairing) for cell in cells)
-            rows.append(
-                (
-                    grid.titles[method],
-                    str(len(cells)),
-                    _format_prompt_count(
-                        {cell.prompt.text for cell in cells} - {""}, [listed for _, listed in pairings]
-                    ),
-                    _abbreviate(_get_external_path(cells[0])) if compact else format_path(_get_external_path(cells[0])),
-                    shorten(strip_control_characters(cells[0].prompt.text), PROMPT_WIDTH, placeholder="…") or "-",
-                    "; ".join(rule for rule, _ in pairings if rule) or "-",
-                )
-            )
-    hidden = len(rows) - 1 - COMPACT_MODELS
-    if compact and hidden > 1:
-        more = f"… and {hidden} more models, {len(grid.cells)} videos in all; --dry-run lists every model"
-        return "\n".join([format_text_table(rows[:-hidden]), more, *_describe_conversion(grid)])
-    return "\n".join([format_text_table(rows), *_describe_conversion(grid)])
+            model_videos = [exceptions.get(_get_external_path(cell), videos[0]) for cell in cells]
+            rows.append((grid.titles[method], *_describe_model(cells, model_videos, compact)))
+    header = ("model", "videos", "prompts", "first video", "its prompt", "paired by")
+    num_hidden = len(rows) - COMPACT_MODELS
+    if compact and num_hidden > 1:  # Hiding a single model would save no line.
+        lines = [
+            format_text_table([header, *rows[:COMPACT_MODELS]]),
+            f"… and {num_hidden} more models, {len(grid.cells)} videos in all; --dry-run lists every model",
+        ]
+    else:
+        lines = [format_text_table([header, *rows])]
+    return "\n".join([*lines, *_describe_conversion(grid)])
+
+
+def _describe_model(cells: Sequence[Cell], videos: Sequence[VideoEntry], compact: bool) -> tuple[str, ...]:
+    """Return a model's columns after its name. `videos` tell how its `cells` were paired with prompts."""
+    first_path = _get_external_path(cells[0])
+    prompt_texts = {cell.prompt.text for cell in cells if cell.prompt.text}
+    pairing_rules = dict.fromkeys(video.paired_by for video in videos if video.paired_by)
+    return (
+        str(len(cells)),
+        _format_prompt_count(len(prompt_texts), max(video.listed for video in videos)),
+        _abbreviate(first_path) if compact else format_path(first_path),
+        shorten_prompt(cells[0].prompt.text),
+        "; ".join(pairing_rules) or "-",
+    )
+
+
+def shorten_prompt(text: str) -> str:
+    """Return the start of a prompt for a table, or a dash if there is no prompt."""
+    return shorten(strip_control_characters(text), PROMPT_WIDTH, placeholder="…") or "-"
 
 
 def _describe_conversion(grid: Grid) -> list[str]:
     """Return a line on the resolution and frame rate to which videos are converted, or no line if they are not."""
-    formats = {str(cell.external.wanted) for cell in grid.cells if cell.external and cell.external.wanted is not None}
-    return [f"videos are converted to {' and '.join(sorted(formats))} while decoding"] if formats else []
+    formats = set()
+    for cell in grid.cells:
+        if cell.external is not None and cell.external.wanted is not None:
+            formats.add(str(cell.external.wanted))
+    if not formats:
+        return []
+    return [f"videos are converted to {' and '.join(sorted(formats))} while decoding"]
 
 
 def summarize_reference_pairs(grid: Grid, pairs: ReferencePairs) -> Iterator[str]:
     """Yield a line per model with its number of reference pairs, an example pair and its unpaired videos."""
-    for method in grid.methods if pairs.row else ():
+    if not pairs.row:
+        return
+    for method in grid.methods:
         cells = [cell for cell in grid.cells if cell.method == method]
         if method == pairs.row or not cells:
             continue
         paired = [cell for cell in cells if cell.key in pairs.partners]
+        unpaired = [_format_video_label(cell) for cell in cells if cell.key not in pairs.partners]
         line = f"{grid.titles[method]}: {len(paired)} of {len(cells)} videos have a reference in {pairs.row}"
         if paired:
-            line += (
-                f", such as {_format_video_label(paired[0])} and {_format_video_label(pairs.partners[paired[0].key])}"
-            )
-        if unpaired := [_format_video_label(cell) for cell in cells if cell.key not in pairs.partners]:
+            example, partner = paired[0], pairs.partners[paired[0].key]
+            line += f", such as {_format_video_label(example)} and {_format_video_label(partner)}"
+        if unpaired:
             line += f"; no reference: {abbreviate(unpaired, 3)}"
         yield escape_text(line)
 
@@ -109,29 +129,27 @@ def format_pairs(grid: Grid, pairs: ReferencePairs | None = None) -> str:
     A long plan shows only its first and last videos.
     """
     partners = pairs.partners if pairs is not None else {}
-    lines = [("video", "prompt", "model", "seed", "scoring prompt", "compared with")]
-    is_long = len(grid.cells) > 2 * VIDEOS_AT_EACH_END
-    for cell in (*grid.cells[:VIDEOS_AT_EACH_END], *grid.cells[-VIDEOS_AT_EACH_END:]) if is_long else grid.cells:
-        prompt = cell.prompt
-        scored_by = _shorten_middle(prompt.score_prompt, PROMPT_WIDTH)
+    cells = list(grid.cells)
+    num_hidden = len(cells) - 2 * VIDEOS_AT_EACH_END
+    if num_hidden > 0:
+        del cells[VIDEOS_AT_EACH_END:-VIDEOS_AT_EACH_END]
+    rows = [("video", "prompt", "model", "seed", "scoring prompt", "compared with")]
+    for cell in cells:
+        video = _format_video_label(cell)
+        prompt = _format_schedule(cell.prompt)
+        scoring_prompt = _shorten_middle(cell.prompt.score_prompt, PROMPT_WIDTH)
         partner = _format_video_label(partners[cell.key]) if cell.key in partners else ""
-        lines.append(
-            (
-                _format_video_label(cell),
-                _format_schedule(prompt),
-                grid.titles[cell.method],
-                str(cell.seed),
-                scored_by,
-                partner,
-            )
-        )
-    filled_columns = [column for column in zip(*lines, strict=True) if any(column[1:])]
-    table = format_text_table(list(zip(*filled_columns, strict=True)))
-    if not is_long:
-        return table
-    table_lines = table.splitlines()
-    table_lines.insert(1 + VIDEOS_AT_EACH_END, f"… {len(grid.cells) - 2 * VIDEOS_AT_EACH_END} more …")
-    return "\n".join(table_lines)
+        rows.append((video, prompt, grid.titles[cell.method], str(cell.seed), scoring_prompt, partner))
+    lines = format_text_table(_drop_empty_columns(rows)).splitlines()
+    if num_hidden > 0:
+        lines.insert(1 + VIDEOS_AT_EACH_END, f"… {num_hidden} more …")
+    return "\n".join(lines)
+
+
+def _drop_empty_columns(rows: Sequence[tuple[str, ...]]) -> list[tuple[str, ...]]:
+    """Return a table without the columns that have only a header."""
+    columns = [column for column in zip(*rows, strict=True) if any(column[1:])]
+    return list(zip(*columns, strict=True))
 
 
 def _format_schedule(prompt: Prompt) -> str:
@@ -142,8 +160,9 @@ def _format_schedule(prompt: Prompt) -> str:
     for frame, text in zip(frames, prompt.texts[1:], strict=False):
         words.append(f"[{frame} cut]" if frame in prompt.cuts else f"[{frame}]")
         words.append(_shorten_middle(text, width))
-    if hidden := len(prompt.switch_frames) - len(frames):
-        words.append(f"and {hidden} more")
+    num_hidden = len(prompt.switch_frames) - len(frames)
+    if num_hidden:
+        words.append(f"and {num_hidden} more")
     return " ".join(words)
 
 
@@ -164,24 +183,33 @@ def _shorten_middle(text: str, width: int) -> str:
 def format_path(path: str) -> str:
     """Return a path relative to the working directory, unless it is outside and the absolute path is shorter."""
     relative = os.path.relpath(path)
-    return path if relative.startswith("..") and len(path) <= len(relative) else relative
+    is_outside = relative.startswith("..")
+    if is_outside and len(path) <= len(relative):
+        return path
+    return relative
 
 
 def _abbreviate(path: str) -> str:
     """Return the last two components of a long path."""
     parts = PurePath(format_path(path)).parts
-    return str(PurePath(*parts) if len(parts) <= 3 else PurePath("…", *parts[-2:]))
+    if len(parts) > 3:
+        parts = ("…", *parts[-2:])
+    return str(PurePath(*parts))
 
 
 def _format_video_label(cell: Cell) -> str:
     """Return the path of an external video, or the prompt id and the seed of a generated one."""
-    return format_path(cell.external.path) if cell.external is not None else f"{cell.prompt.id}, seed {cell.seed}"
+    if cell.external is None:
+        return f"{cell.prompt.id}, seed {cell.seed}"
+    return format_path(cell.external.path)
 
 
 def _get_external_path(cell: Cell) -> str:
     return cell.external.path if cell.external is not None else ""
 
 
-def _format_prompt_count(texts: set[str], listed: list[int]) -> str:
+def _format_prompt_count(num_used: int, num_listed: int) -> str:
     """Return the number of prompts in use, as "N of M" if the prompt list has more."""
-    return f"{len(texts)} of {max(listed)}" if max(listed) > len(texts) else str(len(texts) or "-")
+    if num_listed > num_used:
+        return f"{num_used} of {num_listed}"
+    return str(num_used or "-")

@@ -9,10 +9,9 @@ Example:
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, replace
 from pathlib import Path
-from textwrap import shorten
 from typing import Any
 
 from bench._system.console import join_words
@@ -23,12 +22,11 @@ from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
 from bench.analysis.titles import display_title
 from bench.config.provenance import current_release
-from bench.reporting.export.csv_text import strip_control_characters
 from bench.reporting.tables.formatting import format_header, is_identical
-from bench.reporting.terminal.plan_table import PROMPT_WIDTH, VIDEOS_AT_EACH_END, format_path
+from bench.reporting.terminal.plan_table import VIDEOS_AT_EACH_END, format_path, shorten_prompt
 from bench.reporting.terminal.text_table import format_text_table
 from bench.store.files import write_json
-from bench.store.records import Record
+from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
 from metrics.content import KINDS
 from metrics.features.hub_models import HUB_PREFIX
@@ -46,11 +44,13 @@ SIGLIP_OPTION = "--set metrics.clip.model=hub:google/siglip-base-patch16-224"
 
 def format_score_tables(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
     """Return the per-video table and the per-model table. A long list shows only its first and last videos."""
-    is_long = len(records) > MAX_LISTED_VIDEOS
-    listed = [*records[:VIDEOS_AT_EACH_END], *records[-VIDEOS_AT_EACH_END:]] if is_long else records
+    listed = list(records)
+    if len(records) > MAX_LISTED_VIDEOS:
+        del listed[VIDEOS_AT_EACH_END:-VIDEOS_AT_EACH_END]
     lines = format_video_table(listed, metrics).splitlines()
-    if is_long:
-        lines.insert(1 + VIDEOS_AT_EACH_END, f"… {len(records) - len(listed)} more; see `load` or the report …")
+    num_hidden = len(records) - len(listed)
+    if num_hidden:
+        lines.insert(1 + VIDEOS_AT_EACH_END, f"… {num_hidden} more; see `load` or the report …")
     return "\n".join(lines) + "\n\n" + format_model_table(records, metrics)
 
 
@@ -58,43 +58,44 @@ def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo])
     """Return a text table with the scores and the status of each video."""
     names = [metric.name for metric in metrics]
     columns = _select_columns(records, metrics)
-    header = ("video", "prompt", "model", "frames", *map(format_header, columns), "status")
-    videos = [
-        (
-            format_path(record.source),
-            shorten(strip_control_characters(record.prompt.text), PROMPT_WIDTH, placeholder="…") or "-",
-            record.title,
-            str(record.num_frames or "-"),
-            *(_format_score(_get_value(record, metric.name), metric, [record]) for metric in columns),
-            "; ".join((_describe_status(record, names), *record.flags)),
-        )
-        for record in map(fail_if_broken, records)
-    ]
-    return format_text_table([header, *videos])
+    rows = [("video", "prompt", "model", "frames", *map(format_header, columns), "status")]
+    for record in map(fail_if_broken, records):
+        prompt = shorten_prompt(record.prompt.text)
+        frames = str(record.num_frames or "-")
+        scores = [_format_score(_get_value(record, metric.name), metric, [record]) for metric in columns]
+        status = "; ".join([_describe_status(record, names), *record.flags])
+        rows.append((format_path(record.source), prompt, record.title, frames, *scores, status))
+    return format_text_table(rows)
 
 
 def format_model_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
     """Return a text table with the number of videos and the mean scores of each model."""
     columns = _select_columns(records, metrics)
+    by_method = _group_by_method(map(fail_if_broken, records))
+    count_names = ("videos", "scored", "excluded")
+    rows = [("model", *count_names, *map(format_header, columns))]
+    for model in summarize_models(records, metrics):
+        counts = [str(model[name]) for name in count_names]
+        videos = by_method[model["method"]]
+        means = [_format_score(model["mean"][metric.name], metric, videos) for metric in columns]
+        rows.append((model["title"], *counts, *means))
+    return format_text_table(rows)
+
+
+def _group_by_method(records: Iterable[Record]) -> dict[str, list[Record]]:
     by_method: dict[str, list[Record]] = {}
-    for record in map(fail_if_broken, records):
+    for record in records:
         by_method.setdefault(record.method, []).append(record)
-    header = ("model", "videos", "scored", "excluded", *map(format_header, columns))
-    rows = [
-        (
-            row["title"],
-            *(str(row[name]) for name in ("videos", "scored", "excluded")),
-            *(_format_score(row["mean"][metric.name], metric, by_method[row["method"]]) for metric in columns),
-        )
-        for row in summarize_models(records, metrics)
-    ]
-    return format_text_table([header, *rows])
+    return by_method
 
 
 def _select_columns(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[MetricInfo]:
     """Return the metrics for which a video has a value, with the titles of the page."""
-    measured = [metric for metric in metrics if any(_get_value(record, metric.name) is not None for record in records)]
-    return [replace(metric, title=display_title(metric)) for metric in measured]
+    columns = []
+    for metric in metrics:
+        if any(_get_value(record, metric.name) is not None for record in records):
+            columns.append(replace(metric, title=display_title(metric)))
+    return columns
 
 
 def list_failed_videos(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[str]:
@@ -115,15 +116,19 @@ def summarize_models(records: Sequence[Record], metrics: Sequence[MetricInfo]) -
     summaries = summarize_records(records, metrics)
     names = [metric.name for metric in metrics]
     entries = []
-    for method in dict.fromkeys(record.method for record in records):
-        model_records = [record for record in records if record.method == method]
-        num_scored = sum(_get_status(record, names) == "ok" for record in model_records)
-        counts = {"videos": len(model_records), "scored": num_scored, "excluded": len(model_records) - num_scored}
+    for method, videos in _group_by_method(records).items():
+        num_scored = sum(_get_status(record, names) == "ok" for record in videos)
         model_summaries = {name: summaries.get((name, method), NO_SUMMARY) for name in names}
-        means = {name: summary.mean for name, summary in model_summaries.items()}
-        undefined = {name: summary.undefined for name, summary in model_summaries.items()}
         entries.append(
-            {"method": method, "title": model_records[0].title, **counts, "mean": means, "undefined": undefined}
+            {
+                "method": method,
+                "title": videos[0].title,
+                "videos": len(videos),
+                "scored": num_scored,
+                "excluded": len(videos) - num_scored,
+                "mean": {name: summary.mean for name, summary in model_summaries.items()},
+                "undefined": {name: summary.undefined for name, summary in model_summaries.items()},
+            }
         )
     return entries
 
@@ -135,9 +140,7 @@ def write_results(path: Path, records: Sequence[Record], metrics: Sequence[Metri
     `seconds`.
     """
     rows = summarize_models(records, metrics)
-    skip_reasons = {
-        name: score.reason for record in records for name, score in record.scores.items() if score.status == "skipped"
-    }
+    skip_reasons = {name: score.reason for name, score in _find_skipped_scores(records).items()}
     content = {
         "format": RESULTS_FORMAT,
         "release": current_release(),
@@ -163,33 +166,47 @@ def _build_legacy_fields(record: Record) -> dict[str, Any]:
 
 def suggest_weightless_options(records: Sequence[Record]) -> list[str]:
     """Suggest options with which the skipped metrics can run without their usual weights."""
-    skipped = {
-        name: score.settings for record in records for name, score in record.scores.items() if score.status == "skipped"
-    }
-    return suggest_substitutes(skipped)
+    settings = {name: score.settings for name, score in _find_skipped_scores(records).items()}
+    return suggest_substitutes(settings)
+
+
+def _find_skipped_scores(records: Sequence[Record]) -> dict[str, StoredScore]:
+    """Return one skipped score for each metric that was skipped on some video, by metric name."""
+    skipped = {}
+    for record in records:
+        for name, score in record.scores.items():
+            if score.status == "skipped":
+                skipped[name] = score
+    return skipped
 
 
 def suggest_substitutes(skipped: Mapping[str, Mapping[str, Any]]) -> list[str]:
     """Suggest other models for metrics that lack their weights. `skipped` has their settings by metric name."""
     hints = []
-    entry_points = metric_entry_points()
-    flow_metrics = [
-        name
-        for name, settings in skipped.items()
-        if settings.get("flow", "dis") != "dis"
-        and "dis" in getattr(entry_points[name].load() if name in entry_points else None, "flows", ["dis"])
-    ]
+    flow_metrics = [name for name, settings in skipped.items() if _can_switch_to_dis(name, settings)]
     if flow_metrics:
         options = "--flow-weights FILE with any RAFT checkpoint, or else " if is_torch_installed() else ""
         hints.append(
             f"To score {join_words(sorted(flow_metrics))} without that download, use {options}--flow dis. DIS mistakes "
             "flicker for motion, so it can rank models differently."
         )
-    if "clip" in skipped and not str(skipped["clip"].get("model")).startswith(HUB_PREFIX) and is_torch_installed():
+    lacks_openai_clip = "clip" in skipped and not str(skipped["clip"].get("model")).startswith(HUB_PREFIX)
+    if lacks_openai_clip and is_torch_installed():
         hints.append(
             f"To score clip with SigLIP instead, on another scale, pass `{SIGLIP_OPTION}` to `fetch clip` and `score`."
         )
     return hints
+
+
+def _can_switch_to_dis(metric: str, settings: Mapping[str, Any]) -> bool:
+    """Return whether a metric was set to use a flow network, and also accepts DIS, which needs no weights."""
+    if settings.get("flow", "dis") == "dis":
+        return False
+    entry_point = metric_entry_points().get(metric)
+    if entry_point is None:
+        return True
+    supported_flows = getattr(entry_point.load(), "flows", None)  # A metric without this attribute accepts all.
+    return supported_flows is None or "dis" in supported_flows
 
 
 def describe_corrupt_videos(records: Sequence[Record]) -> list[str]:
@@ -212,10 +229,12 @@ def has_any_score(records: Sequence[Record]) -> bool:
 
 def _get_status(record: Record, metrics: Sequence[str]) -> str:
     """Return a video's status, or "no score" if metrics ran on it but none gave a value."""
-    values = [record.scores[name].value for name in metrics if name in record.scores]
-    if record.status != "ok" or not values or any(map(is_defined, values)):
+    if record.status != "ok":
         return record.status
-    return "no score"
+    values = [record.scores[name].value for name in metrics if name in record.scores]
+    if values and not any(map(is_defined, values)):
+        return "no score"
+    return "ok"
 
 
 def _describe_status(record: Record, metrics: Sequence[str]) -> str:
@@ -234,6 +253,9 @@ def _format_score(value: float | None, metric: MetricInfo, records: Sequence[Rec
     """Format the score or the mean score of some videos. It is a lower bound if a video ends before it degrades."""
     if value is None:
         return "-"
-    scores = (record.scores[metric.name] for record in records if metric.name in record.scores)
-    bound = LOWER_BOUND if is_stable_time(metric) and any(score.parts.get("capped") for score in scores) else ""
-    return "identical" if is_identical(value, metric.unit) else f"{bound}{value:.4g}"
+    if is_identical(value, metric.unit):
+        return "identical"
+    scores = [record.scores[metric.name] for record in records if metric.name in record.scores]
+    if is_stable_time(metric) and any(score.parts.get("capped") for score in scores):
+        return f"{LOWER_BOUND}{value:.4g}"
+    return f"{value:.4g}"
