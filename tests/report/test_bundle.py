@@ -28,6 +28,7 @@ from bench.cli import main
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
 from bench.reporting import write_report
+from bench.reporting.export.redact_paths import PathRedactor
 from bench.reporting.folder import FILE_LIST
 from bench.reporting.html.page_data import to_script_json
 from bench.reporting.html.previews import compute_preview_size
@@ -505,3 +506,9 @@ def test_judgements_from_a_combined_report_are_added_to_both_runs(
     assert "One: +" in capsys.readouterr().out
     main(["report", *map(str, split), "--out", str(page.parent)])
     assert "1 pairwise judgements" in page.read_text()
+
+
+@pytest.mark.parametrize("others", [{}, {"executor": "ray"}])
+def test_a_bundle_drops_the_cluster_address(store: Store, others: dict[str, str]) -> None:
+    info = replace(store.info(), settings={"run": {"address": "cluster.example:10001", **others}})
+    assert PathRedactor([]).redact_run_info(info).settings == {"run": others}
