@@ -122,8 +122,18 @@ def without_downloaded_weights(tmp_path_factory: pytest.TempPathFactory, monkeyp
 
 @pytest.fixture
 def blank_figures(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Write empty figures, because drawing them takes most of a report's time."""
-    monkeypatch.setattr("matplotlib.figure.Figure.savefig", lambda figure, path, **options: path.write_text("<svg/>"))
+    """Lay out each figure but write empty files, because rendering takes most of a report's time.
+
+    The layout raises the errors and warnings of a real drawing. It runs once per figure, for the PDF, which has
+    everything that the SVG has, and also a legend and markers.
+    """
+
+    def save_blank(figure, path, **options):
+        if path.suffix == ".pdf":
+            figure.draw_without_rendering()
+        path.write_text("<svg/>")
+
+    monkeypatch.setattr("matplotlib.figure.Figure.savefig", save_blank)
 
 
 def golden(*parts: str, bundled: bool = True) -> Path:
