@@ -9,14 +9,17 @@ import subprocess
 from dataclasses import replace
 
 import pytest
+from matplotlib.colors import to_hex
 
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
 from bench.analysis.records.sources import gather
 from bench.errors import ConfigError
 from bench.reporting import write_report
-from bench.reporting.figures import filmstrip
+from bench.reporting.figures import filmstrip, saving
+from bench.reporting.figures.paper_layout import HIGHLIGHT_COLOR
 from bench.reporting.figures.saving import save_figure
 from bench.reporting.figures.style import COLORS, create_plot, report_style
+from bench.reporting.figures.survival_chart import draw_survival
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews
@@ -24,6 +27,7 @@ from bench.reporting.tables.display import arrange_for_display
 from bench.reporting.tables.latex import format_results_latex, format_scores_latex
 from bench.reporting.tables.paper_table import format_paper_table
 from bench.reporting.templates import format_results_markdown
+from metrics.stability.degradation import Degradation
 from tests.report.stable_runs import stability_report, stability_scores
 
 pytestmark = pytest.mark.slow
@@ -33,7 +37,7 @@ DOCUMENT = r"""
 \usepackage[textwidth=6.875in,columnsep=0.375in]{geometry}
 \usepackage{booktabs,graphicx,textcomp}
 \begin{document}\setlength\parindent{0pt}
-\input{decided}\input{paper-table}\includegraphics{window-wobble}\par\includegraphics{filmstrip}
+\input{decided}\input{partial}\input{paper-table}\includegraphics{window-wobble}\par\includegraphics{filmstrip}
 \end{document}
 """
 
@@ -64,9 +68,58 @@ def test_plain_table_has_one_number_per_cell_and_one_sentence():
         ["Middle", r"\underline{6.50}", "3.00", "0.00"],
         ["Early", "2.50", "3.00", "0.00"],
     ]
-    (caption,) = re.findall(r"\\caption\{(.*)\}", tex)
+    caption = read_caption(tex)
     assert caption.count(".") == 1
     assert "12 videos" in caption
+
+
+def read_caption(tex):
+    (caption,) = re.findall(r"\\caption\{(.*)\}", tex)
+    return caption
+
+
+def read_comments(tex):
+    return "\n".join(line for line in tex.splitlines() if line.startswith("%"))
+
+
+def make_partial_contest():
+    """Only one of the four videos of Early has a stagnation score."""
+    scores = stability_scores(2.0)
+    undefined = {**scores, "stagnation": replace(scores["stagnation"], value=None)}
+    return stability_report({"late": [stability_scores(9.0)] * 4, "early": [scores, *[undefined] * 3]})
+
+
+def test_plain_table_marks_a_mean_over_fewer_videos():
+    tex = format_paper_table(make_partial_contest())
+    assert read_rows(tex) == [
+        ["Late", "9.00", "3.00", "0.00"],
+        ["Early", "2.00", "3.00", r"0.00\rlap{\textsuperscript{\S}}"],
+    ]
+    assert "over 4 videos per model" in read_caption(tex)
+    assert r"\textsuperscript{\S}: mean over 1 of 4 videos" in read_caption(tex)
+    assert "§: Early has a score in 1 of 4 videos for Stagnation." in read_comments(tex)
+
+
+def test_plain_table_names_the_detector_if_a_column_depends_on_it():
+    report = make_contest(3)
+    assert f"detector: pixels, version {Degradation.info.version}" in read_caption(format_paper_table(report))
+    only_stagnation = replace(report, columns=(report.by_name["stagnation"],))
+    assert "detector" not in read_caption(format_paper_table(only_stagnation))
+
+
+@pytest.mark.parametrize("format_table", [format_paper_table, format_scores_latex])
+@pytest.mark.parametrize("column", ["stable_time", "stagnation"])
+def test_comments_and_captions_explain_only_the_marks_that_occur(format_table, column):
+    onsets = {"a": [None, 11.0, 10.0] * 4, "b": [11.0, None, 10.0] * 4, "c": [2.0, 3.0] * 6}
+    report = stability_report({name: [*map(stability_scores, seconds)] for name, seconds in onsets.items()})
+    tex = format_table(replace(report, columns=(report.by_name[column],)))
+    body = tex.partition(r"\midrule")[2]
+    comments = read_comments(tex)
+    for sign, source in {"≈": r"$\approx$", "≥": r"$\geq$", "≠": r"$\neq$", "§": r"\S"}.items():
+        assert (sign in comments) == (source in read_caption(tex)) == (source in body), sign
+    assert ("Brackets" in comments) == (r"\tiny [" in body)
+    assert (r"$\geq$" in body) == (column == "stable_time")
+    assert "paired sign-flip test" in comments
 
 
 def test_plain_table_spans_both_columns_only_if_it_must():
@@ -98,6 +151,7 @@ def test_page_has_the_title_and_links_five_files(paper):
 @pytest.mark.skipif(shutil.which("pdflatex") is None, reason="no pdflatex here (texlive-latex-recommended)")
 def test_table_and_figures_fit_a_column_at_their_natural_size(paper):
     (paper / "decided.tex").write_text(format_paper_table(make_contest(12)).replace("tab:paper", "tab:other"))
+    (paper / "partial.tex").write_text(format_paper_table(make_partial_contest()).replace("tab:paper", "tab:partial"))
     (paper / "all.tex").write_text(DOCUMENT)
     command = ["pdflatex", "-interaction=nonstopmode", "-halt-on-error", "-no-shell-escape", "-draftmode", "all.tex"]
     environment = {**os.environ, "TEXMFVAR": str(paper), "HOME": str(paper)}
@@ -122,6 +176,20 @@ def test_highlighted_model_stands_out_and_a_long_legend_stays_inside(tmp_path):
     box = legend.get_window_extent()
     assert 0 <= box.x0 < box.x1 <= figure.bbox.width
     assert box.y1 < axes.get_window_extent().y0
+
+
+@pytest.mark.parametrize("num_models", [3, 5], ids=["one plot", "a panel per model"])
+def test_highlighted_model_has_one_color_for_line_and_band(num_models, tmp_path, monkeypatch):
+    figures = []
+    monkeypatch.setattr(saving, "save_pdf", lambda figure, *_: figures.append(figure))
+    report = stability_report({f"m{n}": [stability_scores(2.0 + n), stability_scores()] for n in range(num_models)})
+    draw_survival(replace(report, highlight="m1"), ReportFolder(tmp_path))
+    line_colors, band_colors = [], []
+    for axes in figures[0].axes:
+        line_colors += [to_hex(line.get_color()) for line in axes.lines if line.get_linestyle() == "-"]
+        band_colors += [to_hex(band.get_facecolor()[0]) for band in axes.collections]
+    assert band_colors == line_colors
+    assert line_colors.count(HIGHLIGHT_COLOR) == 1
 
 
 def test_filmstrip_shows_the_frames_at_its_time_labels(store, tmp_path, monkeypatch, blank_figures):

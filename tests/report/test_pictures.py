@@ -3,19 +3,30 @@
 from __future__ import annotations
 
 import math
+import re
 import shutil
 from dataclasses import replace
+from importlib import resources
+from itertools import product
 from pathlib import Path
 
 import matplotlib as mpl
+import pandas as pd
+import pytest
+from matplotlib.colors import rgb_to_hsv, to_rgb
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.report import Report, build_short_report
+from bench.analysis.results import Results
+from bench.config.catalog import find_plugins
 from bench.reporting import write_report
 from bench.reporting.figures.saving import list_labeled_lines, save_figure
 from bench.reporting.figures.style import COLORS, create_figure, report_style
+from bench.reporting.figures.timelines import draw_timelines
 from bench.reporting.folder import ReportFolder
 from bench.reporting.write import label_toy_models
 from bench.store.store import Store
+from tests.report.sample import PROMPTS, record, run_info
+from tests.support.reports import make_sources
 
 
 def test_a_report_replaces_links_and_follows_none(store: Store, tmp_path: Path, blank_figures: None) -> None:
@@ -73,3 +84,47 @@ def test_a_model_without_any_value_is_drawn_among_many(tmp_path: Path) -> None:
         save_figure(figure, "curves", "", "", ReportFolder(tmp_path))
     assert (tmp_path / "curves.pdf").read_bytes().startswith(b"%PDF")
     assert len({line.get_marker() for line in axes.get_lines()}) == 6
+
+
+def test_markers_are_placed_on_points_that_have_a_value(tmp_path: Path, blank_figures: None) -> None:
+    values = [1.0 if index in (7, 8, 13) else math.nan for index in range(60)]  # Every tenth point is a gap.
+    with report_style():
+        figure = create_figure(4, 3)
+        axes = figure.subplots()
+        for number, color in enumerate(COLORS[:6]):
+            axes.plot(values, color=color, label=f"model {number}")
+        save_figure(figure, "curves", "", "", ReportFolder(tmp_path))
+    assert [line.get_markevery() for line in axes.get_lines()] == [[7, 8, 13]] * 6
+
+
+def test_blank_figures_still_raise_the_errors_of_drawing(tmp_path: Path, blank_figures: None) -> None:
+    figure = create_figure(4, 3)
+    figure.subplots().plot([1, 2], marker="o", markevery=[5])
+    with pytest.raises(ValueError, match="markevery"):
+        save_figure(figure, "curves", "", "", ReportFolder(tmp_path))
+
+
+def test_no_model_has_the_hue_of_a_verdict() -> None:
+    css = resources.files("bench.reporting").joinpath("page", "page.css").read_text()
+    verdicts = re.findall(r"--(?:good|warn|bad)(?:-fill)?: (#\w{6})", css)
+    assert len(verdicts) == 12  # three verdicts, as text and as fill, in light and dark mode
+    for color, verdict in product(COLORS, verdicts):
+        hue, saturation, _ = rgb_to_hsv(to_rgb(color))
+        distance = abs(hue - rgb_to_hsv(to_rgb(verdict))[0])
+        assert saturation < 0.3 or 360 * min(distance, 1 - distance) > 30, (color, verdict)
+
+
+@pytest.mark.parametrize(
+    ("changes", "label"),
+    [
+        ({}, "frame (ticks: seams; hatched: the shared first chunk)"),
+        ({"start": ""}, "frame (ticks: seams)"),
+        ({"seams": (), "start": ""}, "frame"),
+    ],
+)
+def test_timelines_explain_only_the_marks_that_they_show(changes: dict[str, object], label: str) -> None:
+    sources = make_sources(run_info(("pan",), Path()), [record("pan", PROMPTS[0], 1.0, **changes)])
+    report = build_short_report(Results(sources, {}, {"pan": find_plugins().methods["pan"].info}))
+    windows = pd.DataFrame({"start": [0, 8], "mean": [1.0, 2.0], "n": [1, 1]})
+    figure = draw_timelines(report, {"wobble": {"pan": windows}})
+    assert figure.axes[0].get_xlabel() == label

@@ -99,7 +99,7 @@ def write_footnotes(
     scored = [column for column in columns if any(row.scores[column.name].n for row in rows)]
     yield from _explain_marks(rows, records)
     if len(comparisons):
-        yield _explain_tests(comparisons)
+        yield _explain_ties(comparisons)
     yield from _warn_of_frozen_winners(scored)
     yield from _explain_settings(rows, columns, records)
     yield from _explain_flags(rows)
@@ -169,15 +169,30 @@ def _explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
         yield Note(NoteKind.FLAG, f"{subject}: {sentence}")
 
 
-def _explain_tests(comparisons: pd.DataFrame) -> Note:
+def _explain_ties(comparisons: pd.DataFrame) -> Note:
+    text = f"{TIED}: no significant difference from the best ({_name_test(comparisons)})."
+    return Note(NoteKind.TESTS, text + _warn_of_few_prompts(comparisons))
+
+
+def describe_tests(comparisons: pd.DataFrame) -> Note:
+    """Return the note on the significance tests for a table that marks no ties."""
+    text = f"Significance: {_name_test(comparisons)}."
+    return Note(NoteKind.TESTS, text + _warn_of_few_prompts(comparisons))
+
+
+def _name_test(comparisons: pd.DataFrame) -> str:
     num_tests, family = holm_family_size(comparisons)
     test = "paired sign-flip test"
     if num_tests > 1:
         test += f", Holm-corrected over the {num_tests} tested {family}"
-    note = f"{TIED}: no significant difference from the best ({test})."
-    if has_too_few_prompts(comparisons):
-        note += f" With {describe_tested_prompts(comparisons)}, no difference can be significant."
-    return Note(NoteKind.TESTS, note)
+    return test
+
+
+def _warn_of_few_prompts(comparisons: pd.DataFrame) -> str:
+    """Return a sentence to append, with a leading space, if there are too few prompts for a test. Otherwise ""."""
+    if not has_too_few_prompts(comparisons):
+        return ""
+    return f" With {describe_tested_prompts(comparisons)}, no difference can be significant."
 
 
 def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[Note]:

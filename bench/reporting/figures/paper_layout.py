@@ -7,6 +7,8 @@ import re
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+import numpy as np
+
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
     from matplotlib.lines import Line2D
@@ -103,12 +105,18 @@ def _add_legend(figure: Figure, lines: Sequence[Line2D], num_columns: int) -> No
 
 def _highlight_line(figure: Figure, lines: Sequence[Line2D], highlight: str) -> None:
     """If the models share one plot, draw the highlighted model thick, black and on top, and mute the other models."""
+    from matplotlib.colors import to_hex
+
     matches = [line for line in lines if _is_label_of(str(line.get_label()), highlight)]
     if not matches:
         return
     chosen = matches[0]
     model_color = chosen.get_color()
-    for line in figure.axes[0].lines:
+    axes = figure.axes[0]
+    for band in axes.collections:
+        if to_hex(tuple(np.ravel(band.get_facecolor()))) == to_hex(model_color):
+            band.set_facecolor(HIGHLIGHT_COLOR)
+    for line in axes.lines:
         if line is chosen:
             line.set(color=HIGHLIGHT_COLOR, linewidth=HIGHLIGHT_WIDTH, zorder=3)
         elif line not in lines and line.get_color() == model_color:
@@ -128,6 +136,8 @@ def _highlight_panel(figure: Figure, highlight: str) -> None:
         if axes in chosen:
             for line in axes.lines:
                 line.set(color=HIGHLIGHT_COLOR, linewidth=HIGHLIGHT_WIDTH)
+            for band in axes.collections:
+                band.set_facecolor(HIGHLIGHT_COLOR)
         else:
             for line in axes.lines:
                 line.set_alpha(MUTED_ALPHA)

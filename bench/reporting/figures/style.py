@@ -20,10 +20,13 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 COLORS = (
-    *("#2563eb", "#dc2626", "#059669", "#e69f00", "#7c3aed", "#56b4e9", "#e377c2", "#64748b"),
-    *("#92400e", "#a3b000", "#17becf", "#be185d", "#f97316", "#a78bfa", "#155e75", "#7f1d1d"),
+    *("#2563eb", "#e0479e", "#29b6e8", "#4c1d95", "#786656", "#c9a0f5", "#155e85", "#969ca6"),
+    *("#a21caf", "#f5a3d0", "#7d1f52", "#a855f7", "#cdb79e", "#8fd3f4", "#453a31", "#7479b8"),
 )
-"""One color per model. The first eight differ clearly in hue. Models that share a color have different markers."""
+"""One color per model. None is green, amber or red, because these colors stand for verdicts.
+
+The first colors differ the most, also in lightness. Models that share a color have different markers.
+"""
 
 MARKERS = "osD^vPX*<>p"
 

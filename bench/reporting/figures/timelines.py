@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from bench.analysis.leaderboard.report import Report
@@ -45,8 +45,10 @@ def draw_timelines(report: Report, timelines: Mapping[str, ModelCurves]) -> Figu
     panel_height = 0.2 + 0.24 * num_models  # All sizes are in inches.
     height = (panel_height + PANEL_GAP) * num_panels + 0.15
     figure = create_figure(TIMELINE_WIDTH, height)
+    x_label = _write_x_label(report, {method for curves in timelines.values() for method in curves})
     for position, (name, curves) in enumerate(timelines.items(), 1):
         axes = figure.add_subplot(num_panels, 1, position)
+        axes.set_xlabel(x_label)
         _draw_panel(figure, axes, report, report.by_name[name], curves)
         axes.xaxis.label.set_visible(position == num_panels)
     labels = [label.get_text() for axes in figure.axes for label in axes.get_yticklabels()]
@@ -61,6 +63,18 @@ def draw_timelines(report: Report, timelines: Mapping[str, ModelCurves]) -> Figu
     return figure
 
 
+def _write_x_label(report: Report, methods: Collection[str]) -> str:
+    """Return the label of the x axis, which explains the marks that the rows of these models have."""
+    legend = []
+    if any(_get_seams(report, method) for method in methods):
+        legend.append("ticks: seams")
+    if any(_count_shared_frames(report, method) for method in methods):
+        legend.append("hatched: the shared first chunk")
+    if not legend:
+        return "frame"
+    return f"frame ({'; '.join(legend)})"
+
+
 def _draw_panel(figure: Figure, axes: Axes, report: Report, column: MetricInfo, curves: ModelCurves) -> None:
     """Draw one metric as a colored row per model."""
     norm = _choose_color_scale(curves)
@@ -73,7 +87,6 @@ def _draw_panel(figure: Figure, axes: Axes, report: Report, column: MetricInfo, 
         _mark_seams_and_first_chunk(axes, report, method, position)
         labels.append(format_legend_label(find_row(report, method), windows["n"]))
     last_start = max(windows["start"].max() for windows in curves.values())
-    axes.set_xlabel("frame (ticks: seams; hatched: the shared first chunk)")
     axes.set_xlim(0, last_start + SLIDING_FRAMES)
     cut_long_videos(axes, list_frame_counts(report))
     axes.set_ylim(len(curves) - 0.4, -0.6)
@@ -107,11 +120,21 @@ def _find_window_edges(windows: pd.DataFrame) -> list[float]:
 
 def _mark_seams_and_first_chunk(axes: Axes, report: Report, method: str, position: int) -> None:
     """Put a tick below a model's row at each seam, and hatch the frames of the shared first chunk."""
-    videos = report.results.finished(method)
-    seams = videos[0].seams if videos else ()
     tick_top, tick_bottom = TICK_EXTENT
+    seams = _get_seams(report, method)
     axes.vlines(seams, position + tick_top, position + tick_bottom, color="#334155", linewidth=0.8)
-    shared_frames = max(map(report.results.shared_frames, videos), default=0)
+    shared_frames = _count_shared_frames(report, method)
     if shared_frames:
         top, bottom = STRIP_EXTENT
         axes.broken_barh([(0, shared_frames)], (position + top, bottom - top), **FIRST_CHUNK_STYLE)
+
+
+def _get_seams(report: Report, method: str) -> Sequence[int]:
+    """Return the seams of a model's first video, which stands for all its videos."""
+    videos = report.results.finished(method)
+    return videos[0].seams if videos else ()
+
+
+def _count_shared_frames(report: Report, method: str) -> int:
+    videos = report.results.finished(method)
+    return max(map(report.results.shared_frames, videos), default=0)

@@ -23,6 +23,9 @@ from metrics.reference.fidelity import IDENTICAL_PSNR
 
 ARROWS = {"lower": "↓", "higher": "↑", "neither": ""}
 
+FEWER_VIDEOS = "§"
+"""Marks a mean that leaves out some of the model's videos, in a table that has no room for the count."""
+
 BLOCK_TITLES = {"systems": "Models", "floors": "Trivial baselines", "ceiling": "Upper bound"}
 """The heading of each block of rows in the Markdown and LaTeX tables."""
 

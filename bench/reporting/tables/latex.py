@@ -23,7 +23,8 @@ from bench.analysis.ranking.flags import Flag
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import STORED_LABELS
 from bench.analysis.sentences.caveats import write_caveats
-from bench.analysis.sentences.footnotes import NOT_COMPARED, NoteKind
+from bench.analysis.sentences.footnotes import NOT_COMPARED, TIED, Note, NoteKind, describe_tests
+from bench.analysis.temporal.windows import column_metric
 from bench.reporting.tables.display import (
     arrange_for_display,
     find_shared_flags,
@@ -46,7 +47,7 @@ from bench.reporting.tables.formatting import (
 )
 from bench.reporting.tables.tex_source import SmallPrint, TexRow, TexTable, escape_latex, render_tex_tables
 from metrics.api import MetricInfo
-from metrics.stability import DEGRADATION, STABLE_TIME
+from metrics.stability import ONSET_METRICS
 
 MAX_ROWS_WITH_INTERVALS = 24
 """Maximum number of models for which confidence intervals are shown. A longer table would not fit on a page.
@@ -56,6 +57,15 @@ A row of medians counts as half a model.
 
 MAX_NAMED_COLUMNS = 3
 """Maximum number of columns that a caption lists by title."""
+
+CAPTION_NOTES = (
+    NoteKind.OWN_START,
+    NoteKind.OUTDATED_FRAMES,
+    NoteKind.LOWER_BOUND,
+    NoteKind.INTERVALS,
+    NoteKind.MEDIAN,
+)
+"""The kinds of notes that a caption repeats."""
 
 
 @dataclass(frozen=True)
@@ -111,7 +121,8 @@ def build_score_table(report: Report, label: str, *, with_units: bool = False) -
         *_list_caveats(report, layout),
         *_explain_marks(report, layout),
     ]
-    return TexTable(" ".join(sentences), headers, groups, list_comments(report), label, units if with_units else ())
+    comments = list_comments(report, _list_printed_scores(report, layout))
+    return TexTable(" ".join(sentences), headers, groups, comments, label, units if with_units else ())
 
 
 def _choose_layout(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> _ScoreLayout:
@@ -146,11 +157,39 @@ def _format_model(row: TableRow, layout: _ScoreLayout) -> list[TexRow]:
     return lines
 
 
-def list_comments(report: Report) -> list[str]:
-    """Return the notes to write as comments above a score table."""
+def _list_printed_scores(report: Report, layout: _ScoreLayout) -> list[FormattedScore]:
+    """Return every cell of a score table, without the parts that the layout omits."""
+    cells = format_all_scores(report.rows, layout.columns)
+    if layout.show_intervals:
+        return cells
+    return [replace(cell, interval="", median="") for cell in cells]
+
+
+def list_comments(report: Report, cells: Sequence[FormattedScore]) -> list[str]:
+    """Return the notes to write as comments above a table. Marks that its `cells` do not have are not explained."""
     seeds = ", ".join(map(str, report.results.seeds))
-    comments = [f"Profile {report.profile}; seeds {seeds}.", *report.caveats, *report.notes]
+    comments = [f"Profile {report.profile}; seeds {seeds}.", *report.caveats]
+    comments += [note.full_text for note in _select_notes(report, cells)]
     return list(dict.fromkeys(comments))
+
+
+def _select_notes(report: Report, cells: Sequence[FormattedScore]) -> list[Note]:
+    """Return the report's notes, except those on marks that do not occur in `cells`."""
+    occurs = {
+        NoteKind.INTERVALS: any(cell.interval for cell in cells),
+        NoteKind.NO_INTERVALS: False,
+        NoteKind.MEDIAN: any(cell.median for cell in cells),
+        NoteKind.LOWER_BOUND: any(cell.bound for cell in cells),
+        NoteKind.NOT_COMPARED: any(cell.sign == NOT_COMPARED for cell in cells),
+    }
+    has_ties = any(cell.sign == TIED for cell in cells)
+    notes = []
+    for note in report.footnotes:
+        if note.kind is NoteKind.TESTS and not has_ties:
+            notes.append(describe_tests(report.comparisons))  # The same facts, without the sign for a tie.
+        elif occurs.get(note.kind, True):
+            notes.append(note)
+    return notes
 
 
 def _build_first_seconds_tables(report: Report, main_label: str) -> list[TexTable]:
@@ -276,7 +315,7 @@ def _list_caveats(report: Report, layout: _ScoreLayout) -> Iterator[str]:
 
 def has_detector_column(columns: Sequence[MetricInfo]) -> bool:
     """Return whether a table shows a score that depends on the degradation detector."""
-    return any(column.name in (STABLE_TIME, DEGRADATION) for column in columns)
+    return any(column_metric(column.name) in ONSET_METRICS for column in columns)
 
 
 def _describe_unmarked(report: Report, columns: Sequence[MetricInfo]) -> str:
@@ -294,7 +333,7 @@ def _describe_unmarked(report: Report, columns: Sequence[MetricInfo]) -> str:
 
 def _explain_marks(report: Report, layout: _ScoreLayout) -> Iterator[str]:
     """Yield an explanation of every mark that appears in the table."""
-    cells = format_all_scores(report.rows, layout.columns)
+    cells = _list_printed_scores(report, layout)
     has_marks = any(cell.mark for cell in cells)
     if has_marks:
         exceptions = _describe_unmarked(report, layout.columns)
@@ -303,14 +342,7 @@ def _explain_marks(report: Report, layout: _ScoreLayout) -> Iterator[str]:
         yield "No metric has a significant winner."
     if any(cell.sign == NOT_COMPARED for cell in cells):
         yield escape_latex(f"{NOT_COMPARED}: not compared with the other models.")
-    is_in_caption = {
-        NoteKind.OWN_START: True,
-        NoteKind.OUTDATED_FRAMES: True,
-        NoteKind.TESTS: has_marks,
-        NoteKind.LOWER_BOUND: any(cell.bound for cell in cells),
-        NoteKind.INTERVALS: layout.show_intervals and any(cell.interval for cell in cells),
-        NoteKind.MEDIAN: layout.show_intervals and any(cell.median for cell in cells),
-    }
-    for note in report.footnotes:
-        if is_in_caption.get(note.kind):
+    for note in _select_notes(report, cells):
+        explains_winner = has_marks and note.kind is NoteKind.TESTS
+        if explains_winner or note.kind in CAPTION_NOTES:
             yield escape_latex(note.text.replace("`", ""))

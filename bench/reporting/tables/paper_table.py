@@ -5,13 +5,21 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from bench._system.console import count_noun
+from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.ranking.rows import TableRow
+from bench.analysis.sentences.detector import find_detector_accuracies
 from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, TIED
 from bench.reporting.tables.display import arrange_for_display, select_scored_columns
-from bench.reporting.tables.formatting import ARROWS, BLOCK_TITLES, format_all_scores, format_model_name, format_score
-from bench.reporting.tables.latex import format_marked_mean, list_comments
+from bench.reporting.tables.formatting import (
+    ARROWS,
+    BLOCK_TITLES,
+    FEWER_VIDEOS,
+    FormattedScore,
+    format_model_name,
+    format_score,
+)
+from bench.reporting.tables.latex import format_marked_mean, has_detector_column, list_comments
 from bench.reporting.tables.tex_source import TexRow, TexTable, escape_latex, render_tex_tables
 from metrics.api import MetricInfo
 
@@ -27,12 +35,13 @@ def format_paper_table(report: Report) -> str:
     """Return `paper-table.tex`. It has the ranking metrics, or the metrics that the user chose."""
     report = arrange_for_display(report)
     columns = _select_columns(report)
+    cells = [_format_cell(row, column) for row in report.rows for column in columns]
     table = TexTable(
-        caption=_write_caption(report, columns),
+        caption=_write_caption(report, columns, cells),
         headers=[column.title for column in columns],
         units=[_format_unit(column) for column in columns],
         groups=_group_rows(report.rows, columns),
-        notes=list_comments(report),
+        notes=[*list_comments(report, cells), *_list_partial_means(report.rows, columns)],
         label="paper-table",
         is_plain=True,
     )
@@ -72,18 +81,44 @@ def _format_unit(column: MetricInfo) -> str:
 
 
 def _format_row(row: TableRow, columns: Sequence[MetricInfo]) -> TexRow:
-    cells = [escape_latex(format_model_name(row))]
-    for column in columns:
-        score = format_score(row, column)
-        if score.sign == TIED:
-            score = replace(score, sign="")
-        cells.append(format_marked_mean(score))
-    return cells
+    means = [_format_mean(_format_cell(row, column)) for column in columns]
+    return [escape_latex(format_model_name(row)), *means]
 
 
-def _write_caption(report: Report, columns: Sequence[MetricInfo]) -> str:
-    """Return one sentence on the number of videos, the marks, and the signs that the table contains."""
-    sentence = f"Mean scores over {_count_videos(report.rows, columns)} per model"
+def _format_cell(row: TableRow, column: MetricInfo) -> FormattedScore:
+    """Return the parts of a score that this table prints. It has no confidence intervals, medians or ties."""
+    score = format_score(row, column)
+    sign = "" if score.sign == TIED else score.sign
+    return replace(score, sign=sign, interval="", median="")
+
+
+def _format_mean(cell: FormattedScore) -> str:
+    """Return the source of a cell. A sign replaces the count of a mean over fewer videos."""
+    if cell.count:
+        cell = replace(cell, sign=FEWER_VIDEOS + cell.sign)
+    return format_marked_mean(cell)
+
+
+def _list_partial_means(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[str]:
+    """Return a comment for each model that has means over fewer videos, with the number of videos in each."""
+    comments = []
+    for row in rows:
+        counts = []
+        for column in columns:
+            count = format_score(row, column).count
+            if count:
+                counts.append(f"{count} videos for {column.title}")
+        if counts:
+            comments.append(f"{FEWER_VIDEOS}: {row.title} has a score in {join_words(counts)}.")
+    return comments
+
+
+def _write_caption(report: Report, columns: Sequence[MetricInfo], cells: Sequence[FormattedScore]) -> str:
+    """Return one sentence on the number of videos, the detector, and the marks and signs that the table contains."""
+    sentence = f"Mean scores over {_count_videos(report.rows)} per model"
+    detectors = list(find_detector_accuracies(report.results.records))
+    if detectors and has_detector_column(columns):
+        sentence += escape_latex(f" (degradation {pluralize(len(detectors), 'detector')}: {'; '.join(detectors)})")
     has_winner = [report.has_winner(column.name) for column in columns]
     if any(has_winner):
         sentence += r", with the best in \textbf{bold} and the second \underline{underlined}"
@@ -91,28 +126,31 @@ def _write_caption(report: Report, columns: Sequence[MetricInfo]) -> str:
             sentence += " where a metric has a significant winner"
     elif len(report.comparisons):
         sentence += "; no metric has a significant winner"
-    legend = _list_legend(report.rows, columns)
+    legend = _list_legend(report.rows, cells)
     if legend:
         sentence += escape_latex(f" ({'; '.join(legend)})")
     return f"{sentence}."
 
 
-def _count_videos(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> str:
-    """Return the number of videos in a mean, such as "4 videos" or "3 to 8 videos"."""
-    counts = [row.scores[column.name].n for row in rows for column in columns]
-    fewest = min((count for count in counts if count), default=0)
-    most = max(counts, default=0)
+def _count_videos(rows: Sequence[TableRow]) -> str:
+    """Return the number of videos per model, such as "4 videos" or "3 to 8 videos"."""
+    counts = [row.ok for row in rows if row.ok]
+    fewest, most = min(counts, default=0), max(counts, default=0)
     if fewest == most:
         return count_noun(most, "video")
     return f"{fewest} to {most} videos"
 
 
-def _list_legend(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[str]:
+def _list_legend(rows: Sequence[TableRow], cells: Sequence[FormattedScore]) -> list[str]:
     """Return a few words on each sign that occurs in the table."""
-    cells = format_all_scores(rows, columns)
     legend = []
     if any(cell.bound for cell in cells):
         legend.append(f"{LOWER_BOUND}: lower bound")
+    partial_counts = sorted({cell.count for cell in cells if cell.count})
+    if len(partial_counts) == 1:
+        legend.append(f"{FEWER_VIDEOS}: mean over {partial_counts[0]} videos")
+    elif partial_counts:
+        legend.append(f"{FEWER_VIDEOS}: mean over fewer videos")
     if any(cell.sign == NOT_COMPARED for cell in cells):
         legend.append(f"{NOT_COMPARED}: not comparable")
     if any(row.own_start for row in rows):

@@ -22,6 +22,7 @@ from itertools import zip_longest
 
 from bench._system.console import escape_text, to_one_line
 from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, TIED
+from bench.reporting.tables.formatting import FEWER_VIDEOS
 
 PREAMBLE = r"% \usepackage[T1]{fontenc} \usepackage{booktabs,graphicx,textcomp}"
 
@@ -34,7 +35,7 @@ COLUMN_CHARACTERS = 72
 PLAIN_GAP = 1.5
 """The space between two columns of a plain table, in characters."""
 
-_MARKUP_PATTERN = re.compile(r"\\[a-z]+|[\\{}$]")
+_MARKUP_PATTERN = re.compile(r"\\[A-Za-z]+|[\\{}$]")
 """Commands and delimiters, which take no space in print."""
 
 _LATEX_ESCAPES = str.maketrans(
@@ -62,6 +63,7 @@ _LATEX_ESCAPES = str.maketrans(
         TIED: r"$\approx$",
         LOWER_BOUND: r"$\geq$",
         NOT_COMPARED: r"$\neq$",
+        FEWER_VIDEOS: r"\textsuperscript{\S}",
         "²": r"\textsuperscript{2}",
         "↓": r"$\downarrow$",
         "↑": r"$\uparrow$",
