@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
-from bench._system.console import abbreviate, escape_text, join_words
+from bench._system.console import abbreviate, count_noun, escape_text, join_words, pluralize
 from bench._system.garbage_collection import gc_disabled
 from bench.planning.grid import Grid
 from bench.planning.metric_weights import explain_missing_models
@@ -73,13 +73,13 @@ class RunSummary:
 
     def sentence(self) -> str:
         """Return a one-line summary of the nonzero counts."""
-        parts = [f"{self.ok} video{'s' * (self.ok != 1)} ok"]
+        parts = [f"{count_noun(self.ok, 'video')} ok"]
         for count, label in (
             (self.failed, "failed"),
             (self.skipped, "skipped"),
             (self.missing, "without a record"),
             (self.failed_scores, "scores failed"),
-            (len(self.damage), f"corrupt file{'s' * (len(self.damage) != 1)} regenerated"),
+            (len(self.damage), f"corrupt {pluralize(len(self.damage), 'file')} regenerated"),
         ):
             if count:
                 parts.append(f"{count} {label}")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
-from bench._system.console import join_words
+from bench._system.console import count_noun, join_words
 from bench.config.catalog import Plugin
 from bench.config.profile import Settings
 from bench.config.settings import construct, with_local_weights
@@ -64,7 +64,7 @@ def explain_missing_models(
 
     skipped_covered = [name for name in covered if name in skipped]
     parts = [f"the {omitted[name]} of {name}" for name in covered if name not in skipped]
-    videos = [f"{skipped_videos} video{'s' * (skipped_videos != 1)}"] if skipped_videos else []
+    videos = [count_noun(skipped_videos, "video")] if skipped_videos else []
     commands = [FULL_INSTALL_COMMAND] if lacks_torch else []
     if to_fetch := _choose_fetch_arguments(downloads):
         commands.append(fetch_command(to_fetch, weights_dir))

@@ -69,7 +69,7 @@ def keep_first_frames(sources: Sources, frames: int, classes: Mapping[str, type[
     rates = _list_rates(sources.records)
     if not rates or nearly_equal(rates[0], rates[-1]):
         limits = {record.key: frames for record in sources.records}
-        return _shorten_sources(sources, limits, classes, extent=f"{frames} frames", option=f"--frames {frames}")
+        return _shorten_sources(sources, limits, classes, extent=f"{frames} frames")
 
     seconds = frames / rates[-1]
     note = (
@@ -80,7 +80,7 @@ def keep_first_frames(sources: Sources, frames: int, classes: Mapping[str, type[
     limits = {record.key: frames for record in sources.records}  # for the videos without a frame rate
     limits |= _count_frames(sources.records, seconds, f"--frames {frames}")
     sources = replace(sources, notes=(*sources.notes, note))
-    return _shorten_sources(sources, limits, classes, extent=f"{seconds:.4g} s", option=_format_score_options(limits))
+    return _shorten_sources(sources, limits, classes, extent=f"{seconds:.4g} s")
 
 
 def keep_first_seconds(sources: Sources, seconds: float, classes: Mapping[str, type[Any]]) -> Sources:
@@ -98,7 +98,7 @@ def keep_first_seconds(sources: Sources, seconds: float, classes: Mapping[str, t
         models = join_words([*dict.fromkeys(without_rate)], most=3)
         raise ConfigError(f"{option}: videos of {models} state no frame rate. Score them with --fps, or use --frames")
     limits = _count_frames(sources.records, seconds, option)
-    return _shorten_sources(sources, limits, classes, extent=f"{seconds:g} s", option=_format_score_options(limits))
+    return _shorten_sources(sources, limits, classes, extent=f"{seconds:g} s")
 
 
 def _list_rates(records: Sequence[Record]) -> list[float]:
@@ -122,15 +122,10 @@ def _count_frames(records: Sequence[Record], seconds: float, option: str) -> dic
     return {record.key: frames_by_rate[stated_rate(record)] for record in finished if stated_rate(record)}
 
 
-def _format_score_options(limits: Mapping[str, int]) -> str:
-    """Return the option with which `score` reads the same frames. It has several values if the frame rates differ."""
-    return "--frames " + join_words([str(frames) for frames in sorted(set(limits.values()))], "or")
-
-
 def _shorten_sources(
-    sources: Sources, limits: Mapping[str, int], classes: Mapping[str, type[Any]], *, extent: str, option: str
+    sources: Sources, limits: Mapping[str, int], classes: Mapping[str, type[Any]], *, extent: str
 ) -> Sources:
-    """Shorten each video to its number of frames in `limits`, and add notes that name the `extent` and the `option`."""
+    """Shorten each video to its number of frames in `limits`, and add notes that name the `extent`."""
     frame_limits = [limits.get(record.key, record.num_frames) for record in sources.records]
     if all(record.num_frames <= frames for record, frames in zip(sources.records, frame_limits, strict=True)):
         return sources
@@ -144,13 +139,20 @@ def _shorten_sources(
         lost_metrics.update(name for name, score in shortened.scores.items() if score.reason == reason)
 
     metrics = tuple(metric for metric in sources.info.metrics if metric.name not in derived)
+    frame_counts = set(limits.values())
+    if len(frame_counts) == 1:
+        option = f"--frames {frame_counts.pop()}"
+        explanation = ""
+    else:
+        option = "--frames N"
+        explanation = f", where N is the number of frames in {extent} of a video"
     notes = [
         f"The scores of longer videos cover their first {extent}, and come from the stored series. A metric "
         f"that looks ahead can differ slightly from `score {option}`. Costs cover the whole videos."
     ]
     lost_titles = [without_backticks(display_title(metric)) for metric in metrics if metric.name in lost_metrics]
     if lost_titles:
-        notes.append(f"For {join_words(lost_titles)}, score the videos again with `{option}`.")
+        notes.append(f"For {join_words(lost_titles)}, score the videos again with `{option}`{explanation}.")
     info = replace(sources.info, metrics=metrics)
     return replace(sources, info=info, records=tuple(records), notes=(*sources.notes, *notes)).with_derived_scores()
 

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from bench._system.console import count_noun, join_words
 from bench.analysis.inline_code import without_backticks
+from bench.analysis.metric_names import EXPOSURE
 from bench.analysis.ranking import mismatches
 from bench.analysis.records.seeds import use_name_as_prompt
 from bench.analysis.records.sources import Sources, gather
@@ -196,7 +197,7 @@ def add_derived_metrics(versions: Sources) -> Sources:
     Otherwise add a note, because a noisy or frozen version could pass unnoticed. Runs that never scored `exposure` are
     returned unchanged.
     """
-    if not any(derived.EXPOSURE in record.scores for record in versions.records):
+    if not any(EXPOSURE in record.scores for record in versions.records):
         return versions
     # Breaks are counted without the metrics whose versions differ, so that both sides follow the same rules.
     mixed = {name for name in ADDED_METRICS if len(list_versions(versions.records, name)) > 1}
@@ -294,7 +295,7 @@ def why_incomparable(records: Sequence[Record], metric: str) -> str:
     if "start" in differences:
         return "the videos continue different first chunks"
     if "length" in differences:
-        return "the videos have different lengths; use `score --frames` to score the same number of frames"
+        return "the videos have different lengths; score both with the same --frames, and the same --rate if needed"
     if mismatches.find_other_settings(records, metric):
         labels = " / ".join(mismatches.settings_labels(records, metric))
         return f"computed with different settings ({labels}); rerun the command that produced the older scores"

@@ -65,12 +65,9 @@ class _Ramps(NamedTuple):
 def _candidate_ramps(num_points: int, lengths: tuple[float, ...]) -> _Ramps:
     onsets = np.arange(num_points - MIN_RAMP_POINTS)
     rising = np.maximum(0, np.arange(num_points) - onsets[:, None] + 1).astype(np.float64)
-    values = np.concatenate(
-        [
-            np.minimum(rising, np.maximum(MIN_RAMP_POINTS, fraction * (num_points - onsets[:, None])))
-            for fraction in lengths
-        ]
-    )
+    points_to_end = num_points - onsets[:, None]
+    heights = [np.maximum(MIN_RAMP_POINTS, fraction * points_to_end) for fraction in lengths]
+    values = np.concatenate([np.minimum(rising, height) for height in heights])
     level = _ar1_innovations(np.ones(num_points))
     innovations = _ar1_innovations(values)
     innovations -= np.outer(innovations @ level, level) / (level @ level)  # project out the intercept

@@ -77,9 +77,8 @@ def find_trend(rule: DriftRule, series: SeriesByMetric, fps: float, jumps: Seque
         return None
     values = np.log2(stored) if rule.relative else rule.scale * stored
     level = _suppress_jumps(values, jumps)
-    onset, change, explained = fit_ramp(
-        level, SATURATING_RAMPS if rule.saturates or len(jumps) >= MANY_JUMPS else SUSTAINED_RAMPS
-    )
+    may_level_off = rule.saturates or len(jumps) >= MANY_JUMPS
+    onset, change, explained = fit_ramp(level, SATURATING_RAMPS if may_level_off else SUSTAINED_RAMPS)
     threshold = rule.least * max(1.0, STEADY_SECONDS * (fps or ASSUMED_FPS) / len(values))
     if abs(change) < threshold or explained < MIN_EXPLAINED or change * rule.worse < 0:
         return None
@@ -119,4 +118,5 @@ def _suppress_jumps(values: Array, jumps: Sequence[int]) -> Array:
     """Remove the steps at a few jumps. With many jumps, return the running median over a twelfth of the series."""
     if len(jumps) < MANY_JUMPS:
         return remove_steps(values, jumps)
-    return np.asarray(pd.Series(values).rolling(len(values) // 12 | 1, min_periods=1, center=True).median())
+    odd_width = len(values) // 12 | 1
+    return np.asarray(pd.Series(values).rolling(odd_width, min_periods=1, center=True).median())

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Sequence
 
+from bench._system.console import count_noun
 from bench.config.profile import RunSettings
 from bench.errors import ConfigError
 
@@ -44,7 +45,7 @@ def assign_gpus(gpus: Sequence[str], per_worker: float, workers: int) -> list[st
     if per_worker > 1 and any(map(is_mig_instance, gpus)):
         raise ConfigError(f"--gpus-per-worker {per_worker:g}: a process can use only one MIG instance")
     if per_worker > len(gpus):
-        raise ConfigError(f"--gpus-per-worker {per_worker:g}: this machine has only {_format_gpu_count(len(gpus))}")
+        raise ConfigError(f"--gpus-per-worker {per_worker:g}: this machine has only {count_noun(len(gpus), 'GPU')}")
     if per_worker >= 1:
         size = int(per_worker)
         slots = [",".join(gpus[first : first + size]) for first in range(0, len(gpus) - size + 1, size)]
@@ -52,7 +53,7 @@ def assign_gpus(gpus: Sequence[str], per_worker: float, workers: int) -> list[st
         slots = list(gpus) * int(1 / per_worker + 1e-9)
     if workers > len(slots):
         raise ConfigError(
-            f"--workers {workers} with {per_worker:g} GPUs each do not fit on {_format_gpu_count(len(gpus))}. "
+            f"--workers {workers} with {per_worker:g} GPUs each do not fit on {count_noun(len(gpus), 'GPU')}. "
             f"Use --workers {len(slots)} or fewer, or a smaller --gpus-per-worker"
         )
     return slots[: workers or len(slots)]
@@ -68,14 +69,10 @@ def check_gpu_index(run: RunSettings, gpus: Callable[[], Sequence[str]]) -> None
     count = len(gpus())
     if count and int(number) >= count:
         raise ConfigError(
-            f'device = "{run.device}", but this process sees {_format_gpu_count(count)}. Indices start at 0.'
+            f'device = "{run.device}", but this process sees {count_noun(count, "GPU")}. Indices start at 0.'
         )
 
 
 def is_mig_instance(gpu: str) -> bool:
     """Return whether an entry of `CUDA_VISIBLE_DEVICES` names a Multi-Instance GPU (MIG) partition."""
     return gpu.startswith("MIG-")
-
-
-def _format_gpu_count(gpus: int) -> str:
-    return f"{gpus} GPU" + ("s" if gpus != 1 else "")
