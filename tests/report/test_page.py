@@ -21,7 +21,8 @@ from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.reporting.figures.contact_sheets import MARGIN, TEXT_WIDTH
 from bench.reporting.figures.style import can_draw, create_figure, escape_label
-from bench.reporting.html.previews import STRIP_GAP, STRIP_HEIGHT, choose_strip_frames
+from bench.reporting.html.page import render_page
+from bench.reporting.html.previews import STRIP_GAP, STRIP_HEIGHT, Previews, choose_strip_frames
 from bench.reporting.tables.latex import escape_latex
 from bench.store.records import StoredScore
 from bench.store.store import Store
@@ -195,3 +196,9 @@ class Links(HTMLParser):
         assert self.open, f"</{tag}> closes nothing"
         while (last := self.open.pop()) != tag:
             assert last in {"p", "li", "td", "tr"}, f"<{last}> is not closed before </{tag}>"
+
+
+def test_a_video_without_a_prompt_is_listed_by_its_id() -> None:
+    video = record("a", Prompt("clip-7", ""), 1.0)
+    page = render_page(make_report(run_info(("a",), Path()), [video]), {}, Previews({}, ()), ([video.key], ""), {})
+    assert ">clip-7<" in page.partition('<details id="videos">')[2].partition("</details>")[0]
