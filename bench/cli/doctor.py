@@ -41,7 +41,7 @@ def doctor(
     from bench.cli import machine_report
     from bench.config.catalog import find_plugins
     from bench.config.profile import load_profile, merge_overrides
-    from bench.planning.scoring_settings import DEFAULT_PROFILE
+    from bench.planning.scoring_settings import scoring_profile
 
     changes = merge_overrides(overrides, {"run.weights_dir": weights_dir} if weights_dir else {})
     settings = load_profile(profile, changes)
@@ -51,7 +51,10 @@ def doctor(
         return
     has_profile = click.get_current_context().get_parameter_source("profile") is not ParameterSource.DEFAULT
     scoring_changes = {key: value for key, value in changes.items() if key.startswith(("metrics.", "run."))}
-    scoring = settings if has_profile else load_profile(DEFAULT_PROFILE, scoring_changes)
+    if has_profile:
+        scoring = scoring_profile(None, profile, changes, device=None)
+    else:
+        scoring = scoring_profile(None, None, scoring_changes, device=None)
     print_output("\n".join(machine_report.describe_scoring(catalog, scoring, changes)) + "\n")
     if show_all:
         print_output("\n".join(machine_report.describe_machine(catalog, settings)))

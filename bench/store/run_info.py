@@ -156,8 +156,10 @@ def _add_external_videos(old: RunInfo, new: RunInfo) -> RunInfo:
     metrics = {metric.name: metric for metric in (*old.metrics, *new.metrics)}  # Existing metrics keep their order.
     settings = {**_section(old, "metrics"), **_section(new, "metrics")}
     if generated_methods(old):
-        run = {**_section(old, "run"), "color_conversion": get_run_color_conversion(new)}
-        return replace(old, metrics=tuple(metrics.values()), settings={**old.settings, "run": run, "metrics": settings})
+        sections = {**old.settings, "metrics": settings}
+        if (conversion := get_run_color_conversion(new)) != get_run_color_conversion(old):
+            sections["run"] = {**_section(old, "run"), "color_conversion": conversion}
+        return replace(old, metrics=tuple(metrics.values()), settings=sections)
     prompts = {prompt.text_hash: prompt for prompt in (*old.prompts, *new.prompts)}
     return replace(
         new,

@@ -298,9 +298,9 @@ def _download_error(error: Exception, entry: Weights, destination: Path, weights
         steps = download_instructions(entry, weights_dir, gated=True)
         return MissingWeightsError(f"the Hub denied access to {entry.repository}: {steps}", entry)
     if isinstance(cause, HfHubHTTPError):
-        problem = _describe_http_status(cause.response.status_code, cause.response.reason_phrase, destination)
+        problem = _describe_http_status(cause.response.status_code, cause.response.reason_phrase, entry, destination)
     elif isinstance(cause, urllib.error.HTTPError):
-        problem = _describe_http_status(cause.code, cause.reason, destination)
+        problem = _describe_http_status(cause.code, cause.reason, entry, destination)
     elif isinstance(error, RuntimeError):
         problem = f"{error}; set HF_HUB_DISABLE_XET=1 to download without the Hub's Xet storage, or {RETRY_HINT}"
     else:
@@ -308,12 +308,13 @@ def _download_error(error: Exception, entry: Weights, destination: Path, weights
     return MissingWeightsError(f"could not fetch {entry.repository}: {problem}", entry)
 
 
-def _describe_http_status(status: int, reason: str, destination: Path) -> str:
+def _describe_http_status(status: int, reason: str, entry: Weights, destination: Path) -> str:
     """Describe an HTTP error status and suggest a remedy."""
     response = f'the server responded with "{status} {reason}"'
     if status == HTTPStatus.TOO_MANY_REQUESTS or status >= HTTPStatus.INTERNAL_SERVER_ERROR:
         return f"{response}: it is busy, so {RETRY_HINT}"
+    login = ", requires a login (`hf auth login`)," if entry.source == "hub" else ""
     return (
-        f"{response}. The file was removed, requires a login (`hf auth login`), or is missing from this network's "
+        f"{response}. The file was removed{login} or is missing from this network's "
         f"mirror. If the mirror lacks it, run the same command on another machine and copy its {destination} here"
     )
