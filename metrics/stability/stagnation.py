@@ -23,7 +23,7 @@ from metrics.api import AssumedFps, Part, Score, Series, metric
 from metrics.decoding import DEFAULT_FPS
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.stability.calibration import load_calibration
-from metrics.stability.image_statistics import ImageStatistics, list_picture_notes
+from metrics.stability.image_statistics import THUMBNAIL_SIZE, TILES_PER_SIDE, ImageStatistics, list_picture_notes
 from metrics.stability.layout import layout_vectors
 from metrics.stability.sampling import SAMPLES_PER_SECOND, Curve, window_values
 
@@ -47,6 +47,27 @@ ACTION_TILES = 8
 FLAT_COLOR_AMPLITUDE = 2.0
 """Color variation in CIELAB that is barely visible. Changes in flatter images are not amplified further."""
 
+CROSSING_TRAVEL = 0.09
+"""The result of `_measure_travel` that counts as progress: a distinct subject crosses 30 % of the frame in a segment.
+
+At this value, no static training video loses its onset.
+"""
+
+FOREGROUND_SIGMA = 1.0
+"""Blur of the differences from the background, in thumbnail pixels. It suppresses sparks, rain and shifting edges."""
+
+RESTLESS_FACTOR = 2.0
+"""A difference must exceed this multiple of the median difference at its place, so that moving water is background."""
+
+FOREGROUND_CONTRAST = 6.0
+"""A difference must exceed that level by this distance in CIELAB."""
+
+FULL_FOREGROUND = 80.0
+"""The sum of the foreground from which a subject counts fully. Fainter subjects count in proportion."""
+
+SUBJECT_RADIUS = 0.15
+"""The RMS radius, as a fraction of the frame, above which the foreground is scattered change and not one subject."""
+
 STAGNANT = 0.5
 """A sampled frame counts as stagnant if its value in the series `stagnant` is at least this."""
 
@@ -68,10 +89,10 @@ TOO_SHORT = f"the video is too short: stagnation compares frames {HORIZON_SECOND
     title="Stagnation",
     unit="% of the video",
     better="lower",
-    version="2",
+    version="3",
     definition="Percentage of the video in which the layout of the image does not change over several seconds.",
     reads="fps",
-    same_series=("1",),
+    same_series=("1", "2"),
 )
 @dataclass
 class Stagnation(FeatureReader):
@@ -114,26 +135,35 @@ def score_stagnation(statistics: Arrays, threshold: float, video: VideoFacts) ->
         return Score(None, reason=UNKNOWN_RATE)
     if video.num_frames < max(2, MIN_SECONDS * video.fps):
         return Score(None, reason=TOO_SHORT)
-    similarity = measure_similarity(statistics, video.fps)
+    # At `CROSSING_TRAVEL`, a segment is exactly at the threshold.
+    crossing_change = (1 - threshold) * _measure_segment_travel(statistics, video.fps) / CROSSING_TRAVEL
+    similarity = measure_similarity(statistics, video.fps, min_change=crossing_change)
     score = Stagnation().build_score(statistics["frame"].tolist(), similarity, threshold, video)
     return replace(score, parts={**score.parts, "notes": ",".join(list_picture_notes(statistics))})
 
 
-def measure_similarity(statistics: Arrays, fps: float) -> Curve:
+def measure_similarity(statistics: Arrays, fps: float, min_change: Curve | float = 0.0) -> Curve:
     """Return, for each sample, the similarity (at most 1) within the segment that starts or ends at that sample.
 
     A segment's similarity is 1 minus the geometric mean of the layout change and the local color change. Rippling
     water changes the layout, but hardly the colors. A subject that moves in a fixed shot changes the colors strongly.
+    `min_change` is a lower bound on that mean for each segment.
 
     Of the two segments, the higher similarity counts, so a stagnant segment is recognized from its first sample to its
     last. For the last samples, the last segment takes the place of the one that would start there.
     """
-    horizon = max(1, int(HORIZON_SECONDS * min(fps, SAMPLES_PER_SECOND)))
+    horizon = _count_horizon_samples(fps)
     layout_change = _measure_layout_change(layout_vectors(statistics["thumbnail"]), horizon)
-    segments = 1 - np.sqrt(layout_change * _measure_local_color_change(statistics["colors"], horizon))
+    change = np.sqrt(layout_change * _measure_local_color_change(statistics["colors"], horizon))
+    segments = 1 - np.maximum(change, min_change)
     starting = np.pad(segments, (0, horizon), mode="edge")
     ending = np.pad(segments, (horizon, 0), constant_values=-np.inf)
     return np.asarray(np.maximum(starting, ending))
+
+
+def _count_horizon_samples(fps: float) -> int:
+    """Return the number of samples between the first and the last sample of a segment."""
+    return max(1, int(HORIZON_SECONDS * min(fps, SAMPLES_PER_SECOND)))
 
 
 def _measure_layout_change(layouts: NDArray[np.float64], horizon: int) -> Curve:
@@ -167,6 +197,60 @@ def _measure_local_trend(layouts: NDArray[np.float64], horizon: int) -> Curve:
     times = np.linspace(-0.5, 0.5, horizon + 1)
     slopes = sliding_window_view(layouts[:, :-1], horizon + 1, axis=0) @ (times / (times @ times))
     return np.asarray(np.sort(np.abs(slopes), axis=1)[:, -TREND_PIXELS:].mean(axis=1))
+
+
+def _measure_segment_travel(statistics: Arrays, fps: float) -> Curve:
+    """Return, for each segment, how far a subject travels in front of the background."""
+    horizon = _count_horizon_samples(fps)
+    images = _restore_color_thumbnails(statistics)
+    return np.array([_measure_travel(images[start : start + horizon + 1]) for start in range(len(images) - horizon)])
+
+
+def _restore_color_thumbnails(statistics: Arrays) -> NDArray[np.float32]:
+    """Combine the lightness thumbnails and the tile colors of `ImageStatistics` into [samples, 28, 28, 3] in CIELAB."""
+    scale = THUMBNAIL_SIZE // TILES_PER_SIDE
+    tiles = statistics["colors"].reshape(-1, TILES_PER_SIDE, TILES_PER_SIDE, 3).astype(np.float32)
+    images = tiles.repeat(scale, axis=1).repeat(scale, axis=2)
+    images[..., 0] = statistics["thumbnail"]
+    return np.asarray(images)
+
+
+def _measure_travel(images: NDArray[np.float32]) -> float:
+    """Return the standard deviation of the subject's position over time, as a fraction of the frame.
+
+    A small subject hardly changes the image as a whole. Unlike water, fire or a talking head, however, it stands out
+    from the background in a place that moves. An image counts less if its foreground is faint or scattered, so the
+    result is 0 without a subject.
+
+    Args:
+        images: [samples, size, size, 3] The color thumbnails of one segment.
+    """
+    count, size = images.shape[:2]
+    foreground = _find_foreground(images).reshape(count, -1)
+    positions = np.indices((size, size)).reshape(2, -1).T / size
+    totals = foreground.sum(axis=1)
+    distributions = foreground / np.maximum(totals, 1e-9)[:, None]
+    centers = distributions @ positions
+    squared_radii = distributions @ np.sum(positions**2, axis=1) - np.sum(centers**2, axis=1)
+
+    visibility = np.minimum(totals / FULL_FOREGROUND, 1)
+    compactness = 1 / (1 + (squared_radii / SUBJECT_RADIUS**2) ** 2)
+    weights = visibility * compactness
+    squared_distances = np.sum((centers[:, None] - centers) ** 2, axis=2)
+    variance = np.mean(np.outer(weights, weights) * squared_distances) / 2
+    return float(np.sqrt(variance))
+
+
+def _find_foreground(images: NDArray[np.float32]) -> NDArray[np.float64]:
+    """Return by how much each pixel stands out from the median image, as [samples, size, size]."""
+    import cv2
+
+    differences = images - np.median(images, axis=0)
+    differences -= np.median(differences, axis=(1, 2), keepdims=True)  # a change of exposure or color cast
+    distances = np.linalg.norm(differences, axis=3)
+    blurred = np.array([cv2.GaussianBlur(distance, (0, 0), FOREGROUND_SIGMA) for distance in distances], np.float64)
+    threshold = RESTLESS_FACTOR * np.median(blurred, axis=0) + FOREGROUND_CONTRAST
+    return np.asarray(np.maximum(blurred - threshold, 0))
 
 
 def find_stagnation_onset(frames: list[int], stagnant: Curve, num_frames: int) -> int | None:

@@ -112,6 +112,29 @@ def test_a_subject_that_moves_in_a_fixed_shot_is_progress():
     assert score_frames(Stagnation(), frames).parts["onset_seconds"] is None
 
 
+@pytest.mark.parametrize(("vertical", "crossings"), [(False, 1), (False, 4), (True, 2)])
+def test_a_small_subject_that_crosses_the_frame_is_progress(vertical, crossings):
+    frames = make_still(0, 12)
+    width = SIZE // 8
+    for index, frame in enumerate(frames):
+        start = round((SIZE - width) * abs(crossings * index / len(frames) % 2 - 1))
+        image = frame.swapaxes(0, 1) if vertical else frame
+        image[SIZE // 2 : SIZE // 2 + width, start : start + width] = 255
+    score = score_frames(Stagnation(), frames)
+    assert score.value < 30
+    assert score.parts["onset_seconds"] is None
+
+
+def test_scattered_sparks_and_a_blinking_light_are_no_traveling_subject():
+    frames = make_still(0, 12)
+    rng = np.random.default_rng(0)
+    for index, frame in enumerate(frames):
+        frame[*rng.integers(0, SIZE, (2, 20))] = 255
+        if index % 24 < 8:
+            frame[: SIZE // 12, : SIZE // 12] = 255
+    assert score_frames(Stagnation(), frames).value > 90
+
+
 def test_stagnation_has_an_onset_only_for_a_long_segment_at_the_end():
     moving = make_pan(0, 24)
     short_stop = np.concatenate([moving, moving[-1:].repeat(56, axis=0)])
