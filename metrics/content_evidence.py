@@ -38,8 +38,12 @@ MAX_COARSE_LAYOUT_FRACTION = 0.45
 MAX_CHANNEL_CORRELATION = 0.4
 """Coarser noise is recognized by its independent color channels, which natural images do not have."""
 
+MIN_NOISE_KURTOSIS = 2.3
 MAX_NOISE_KURTOSIS = 4.5
-"""Gaussian noise has a kurtosis of 3. The edges of objects give a much higher one."""
+"""Gaussian noise has a kurtosis of 3. The edges of objects give a much higher one, and smooth waves a lower one."""
+
+MAX_ROUNDING_DETAIL = 0.2
+"""Rounding to gray levels gives a clean gradient details up to this standard deviation."""
 
 MAX_PARTICLE_LAYOUT_FRACTION = 0.2
 MAX_NOISE_SKEWNESS = 0.5
@@ -191,11 +195,10 @@ class Picture:
     def is_featureless(self) -> bool:
         """Whether the picture is a smooth gradient with faint noise, and without a single edge."""
         details = self.details[MARGIN:-MARGIN, MARGIN:-MARGIN]  # The filter turns a gradient into edges at the border.
-        return bool(
-            np.abs(details).max() < MAX_FAINT_DETAIL
-            and self.gray.std() > MIN_SHADING_RATIO * details.std()
-            and _standardized_moment(details, 4) < MAX_NOISE_KURTOSIS
-        )
+        if np.abs(details).max() >= MAX_FAINT_DETAIL or self.gray.std() <= MIN_SHADING_RATIO * details.std():
+            return False
+        is_bell_shaped = MIN_NOISE_KURTOSIS < _standardized_moment(details, 4) < MAX_NOISE_KURTOSIS
+        return bool(is_bell_shaped and details.std() > MAX_ROUNDING_DETAIL)
 
 
 def crop_pictures(thumbnails: Sequence[Thumbnail]) -> list[Picture]:

@@ -126,6 +126,11 @@ INTACT = {
     "heavy rain at night": night_rain(300),
     "a subject that hops through a fixed shot": hopping_subject(),
     "flickering details": flickering_details(),
+    "a clean gradient that brightens": to_frames(
+        np.linspace(60, 150, SIZE)[:, None, None]
+        + np.linspace(0, 40, FRAMES)[:, None, None, None]
+        + np.zeros((SIZE, 3))
+    ),
     "whip pan": make_pan(0, 48)[::16],
     "red berries on a still hedge": freeze(np.where(noise(cells=16, channels=1) > 130, *RED_AND_GREEN)),
     "gravel under a slow camera": moving_gravel(0.5),
