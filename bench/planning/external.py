@@ -137,6 +137,7 @@ def plan_external(
         plugin_hashes=catalog.hashes(options.plugins),
         cells=cells,
         feature_cache=cache_folder() if options.cache else "",
+        profile_named=options.profile is not None,
     )
     format_note = _note_format_differences(cells, store)
     return grid, [note for note in (*notes, *duplicate_notes, _note_pairing_by_name(cells), format_note) if note]

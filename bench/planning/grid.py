@@ -63,6 +63,7 @@ class Grid:
         redo: Which videos to process again: "failed", "all" or "".
         together: Whether workers keep all methods loaded and proceed prompt by prompt. The profile must allow it, and
             no method may come from a plugin file, program or custom section, whose memory use is unknown.
+        profile_named: Whether a `score` command names its profile.
     """
 
     profile: Profile
@@ -81,6 +82,7 @@ class Grid:
     reference: str = ""
     redo: str = ""
     together: bool = False
+    profile_named: bool = False
 
 
 def content_key(parts: Settings) -> str:
@@ -316,6 +318,7 @@ def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
         release=current_release(),
         columns=column_order([name for name, _ in cell.external.extra] for cell in grid.cells if cell.external),
         reference=grid.reference,
+        profile_named=grid.profile_named,
     )
 
 

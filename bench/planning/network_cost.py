@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Hashable
 from functools import cache
 from statistics import median
 from typing import NamedTuple
@@ -18,7 +17,7 @@ import numpy as np
 
 from bench.planning.video_shapes import VideoShape
 from metrics.api import Metric
-from metrics.features.base import FeatureReader
+from metrics.features.base import Feature, FeatureReader
 from metrics.features.clip import ClipFeatures
 from metrics.features.flow_statistics import FlowStatistics
 from metrics.features.networks import DinoFeatures, InterpolationErrors, MusiqScores, ShotBoundaries, ViClipFeatures
@@ -103,13 +102,13 @@ def measure_cpu_speed() -> float:
     return 2 * side**3 / 1e9 / seconds
 
 
-def list_network_costs(metric: Metric, shape: VideoShape) -> dict[Hashable, NetworkCost]:
+def list_network_costs(metric: Metric, shape: VideoShape) -> dict[Feature | str, NetworkCost]:
     """Return the cost of each network of a built-in metric. Metrics that share a pass have the same key for it."""
     if isinstance(metric, VBenchFlow):
         return {metric.info.name: _estimate_vbench_flow(metric, shape)}
     if isinstance(metric, Lpips):
         return {metric.info.name: NetworkCost(LPIPS_COST * shape.num_frames * shape.pixels / 1e6, metric.device)}
-    costs: dict[Hashable, NetworkCost] = {}
+    costs: dict[Feature | str, NetworkCost] = {}
     if isinstance(metric, FeatureReader):
         for feature in metric.features_at(shape.fps):
             if cost := _estimate_feature(feature, shape):

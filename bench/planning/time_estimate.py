@@ -8,7 +8,7 @@ for GPUs. They count only for the same model, metric, version and settings.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from statistics import fmean
@@ -20,18 +20,21 @@ from bench.config.settings import construct, list_weight_locations, with_local_w
 from bench.errors import ConfigError
 from bench.planning.grid import Grid
 from bench.planning.network_cost import NetworkCost, list_network_costs, measure_cpu_speed
-from bench.planning.readiness import find_optional_part, missing_weights
 from bench.planning.task import Task, TaskPlanner
+from bench.planning.unusable_metrics import lacks_network
 from bench.planning.video_shapes import VideoShape, sample_shapes
 from bench.store.records import Record
 from bench.store.store import Store
 from generators.weights import MissingWeightsError
 from metrics.api import Metric
 from metrics.errors import MetricError
-from metrics.runtime.availability import is_torch_installed
+from metrics.features.base import Feature
 
 DECODING_SECONDS, PIXEL_METRIC_SECONDS = 8e-9, 4e-9
 """CPU seconds per pixel: to decode H.264, and for a typical metric's work outside its networks (AMD EPYC)."""
+
+TORCH_LOADING_SECONDS = 10
+"""The typical time in which a worker imports torch and loads its networks."""
 
 ASSUMED_GPU_TFLOPS = 10
 """The speed that is assumed for a GPU until the results folder has timings."""
@@ -97,7 +100,8 @@ class TimeEstimate:
 
     def compute_duration(self, workers: int, threads: int) -> float:
         """Return the seconds that this many workers with this many torch threads each need on an idle machine."""
-        return (self.total_seconds - self.torch_seconds + self.torch_seconds / threads) / workers
+        loading = TORCH_LOADING_SECONDS if self.torch_seconds or self.assumes_gpu_speed else 0
+        return loading + (self.total_seconds - self.torch_seconds + self.torch_seconds / threads) / workers
 
     def list_slow_metrics(self) -> list[str]:
         """Return the metrics whose networks take much of the time."""
@@ -108,7 +112,8 @@ class TimeEstimate:
 def estimate_time(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Task]) -> TimeEstimate:
     """Predict the time of these tasks. Metrics that will be skipped for missing weights do not count."""
     planner = TaskPlanner(catalog, grid.metrics)
-    skipped = {name for name in grid.metrics if _will_be_skipped(name, grid)}
+    weights_dir = grid.profile.run.weights_dir
+    skipped = {name for name, settings in grid.metrics.items() if lacks_network(name, settings, weights_dir)}
     predictable = _construct_predictable_metrics(grid, catalog, skipped)
     finished = defaultdict(list)
     for record in store.records_without_series():
@@ -179,13 +184,11 @@ def _add_scoring_time(
     """Add the time to decode videos of one shape and to score them with these metrics."""
     seconds = shape.work_pixels * (DECODING_SECONDS + len(metrics) * PIXEL_METRIC_SECONDS)
     estimate.seconds[method] += num_videos * seconds
-    passes: dict[Hashable, NetworkCost] = {}
+    passes: dict[Feature | str, NetworkCost] = {}
     for name, metric in metrics.items():
         try:
             costs = list_network_costs(metric, shape)
         except MetricError:  # Scoring reports the invalid setting.
-            continue
-        if not is_torch_installed() and any(cost.uses_torch for cost in costs.values()):
             continue
         passes |= costs
         cpu_seconds = sum(_convert_to_seconds(cost) for cost in costs.values() if cost.device == "cpu")
@@ -202,15 +205,6 @@ def _add_scoring_time(
 
 def _convert_to_seconds(cost: NetworkCost) -> float:
     return cost.gflop / (measure_cpu_speed() if cost.device == "cpu" else 1000 * ASSUMED_GPU_TFLOPS)
-
-
-def _will_be_skipped(name: str, grid: Grid) -> bool:
-    """Return whether a metric lacks weights that it cannot do without."""
-    settings = grid.metrics[name]
-    part = find_optional_part(name)
-    optional = [part.setting] if part is not None else []
-    missing = dict(missing_weights(name, settings, grid.profile.run.weights_dir))
-    return any(setting.removeprefix(f"{name}.") not in optional for setting in missing)
 
 
 def _construct_predictable_metrics(grid: Grid, catalog: Catalog, skipped: set[str]) -> dict[str, Metric]:

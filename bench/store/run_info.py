@@ -52,6 +52,7 @@ class RunInfo:
         release: The release of the latest command, or "" in runs of earlier releases.
         columns: The names of additional manifest columns, in order. Records store their values by name.
         reference: The name of the model that the others are compared with, or "".
+        profile_named: Whether a `score` command named its profile. It is false in runs of earlier releases.
     """
 
     schema: int
@@ -72,6 +73,7 @@ class RunInfo:
     release: str = ""
     columns: tuple[str, ...] = ()
     reference: str = ""
+    profile_named: bool = False
 
 
 def external_method_info(name: str, title: str) -> MethodInfo:
@@ -131,6 +133,7 @@ def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
         release=new.release,
         columns=column_order([new.columns, old.columns]),
         reference=new.reference or old.reference,
+        profile_named=new.profile_named or old.profile_named,
     )
 
 

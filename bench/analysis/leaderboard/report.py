@@ -47,8 +47,9 @@ from bench.analysis.titles import display_title
 from bench.config.catalog import Catalog, find_plugins, is_from_plugin_file, is_trusted_plugin
 from bench.config.training_steps import parse_step_name
 from bench.errors import ConfigError, PluginError
+from bench.planning.scoring_settings import DEFAULT_PROFILE
 from bench.store.records import Record
-from bench.store.run_info import RunInfo
+from bench.store.run_info import RunInfo, generated_methods
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
 from metrics.stability import ONSET_METRICS, STABLE_TIME
@@ -185,6 +186,12 @@ class Report:
         if len(titles) < 2:
             return next(iter(titles), self.info.profile)
         return "; ".join(f"{profile} for {', '.join(model_titles)}" for profile, model_titles in titles.items())
+
+    @property
+    def chosen_profile(self) -> str:
+        """`profile`, or "" if only external videos were scored and the user left the profile at its default."""
+        is_default = self.profile == DEFAULT_PROFILE and not self.info.profile_named
+        return "" if is_default and not generated_methods(self.info) else self.profile
 
     @property
     def steps(self) -> dict[int, TableRow]:

@@ -168,7 +168,8 @@ def _list_printed_scores(report: Report, layout: _ScoreLayout) -> list[Formatted
 def list_comments(report: Report, cells: Sequence[FormattedScore]) -> list[str]:
     """Return the notes to write as comments above a table. Marks that its `cells` do not have are not explained."""
     seeds = ", ".join(map(str, report.results.seeds))
-    comments = [f"Profile {report.profile}; seeds {seeds}.", *report.caveats]
+    opening = f"Profile {report.chosen_profile}; seeds" if report.chosen_profile else "Seeds"
+    comments = [f"{opening} {seeds}.", *report.caveats]
     comments += [note.full_text for note in _select_notes(report, cells)]
     return list(dict.fromkeys(comments))
 

@@ -393,3 +393,15 @@ def test_flow_option_does_not_replace_a_network_that_a_metric_requires(
     scores = load_records()[0]["scores"]
     assert "weights" not in scores["mawe"]["reason"]  # nothing moves in that video
     assert all("raft_large_C_T_V1" in scores[name]["reason"] for name in fixed)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.parametrize("profile", ["", "paper", "gate"])
+def test_the_report_names_a_profile_only_if_the_user_chose_it(here: Path, profile: str) -> None:
+    score("a.mkv", *(["--profile", profile] if profile else []), metrics="scuts")
+    score("[ab].mkv", metrics="scuts")
+    main(["report", "results/scores"])
+    for name in ("index.html", "table1.md", "scores.tex"):
+        text = Path("results/scores/report", name).read_text().lower().replace("`", "")
+        assert (f"profile {profile or 'paper'}" in text) is bool(profile), name
