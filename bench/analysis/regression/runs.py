@@ -22,6 +22,7 @@ from bench.analysis.regression.outdated_frames import OUTDATED_FRAMES, OUTDATED_
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import is_defined
 from bench.analysis.temporal import derived_scores as derived
+from bench.config.settings import COLOR_CONVERSION, get_color_conversion
 from bench.errors import ConfigError, StoreError
 from bench.store.bundles import open_records
 from bench.store.external_videos import stated_rate
@@ -298,7 +299,11 @@ def why_incomparable(records: Sequence[Record], metric: str) -> str:
         return "the videos have different lengths; score both with the same --frames, and the same --rate if needed"
     if mismatches.find_other_settings(records, metric):
         labels = " / ".join(mismatches.settings_labels(records, metric))
-        return f"computed with different settings ({labels}); rerun the command that produced the older scores"
+        advice = "rerun the command that produced the older scores"
+        scores = (record.scores[metric] for record in records if record.source and metric in record.scores)
+        if len({get_color_conversion(score.settings) for score in scores}) > 1:  # A results folder keeps this setting.
+            advice = f"score both versions with the same `--set {COLOR_CONVERSION}=VALUE`"
+        return f"computed with different settings ({labels}); {advice}"
     if "duration" in differences and mismatches.depends_on_duration(metric):
         return (
             "it depends on time, and the videos have equally many frames but different frame rates; correct a wrong "

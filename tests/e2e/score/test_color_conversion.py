@@ -18,6 +18,7 @@ from bench.store.records import read_record
 from metrics.decoding import VideoReader, read_frames
 from metrics.errors import SettingError
 from tests.e2e.score.scoring import get_brightness, load_records, replace_stored_score, score
+from tests.support.tiny_grid import call
 
 FAST = f"--set={COLOR_CONVERSION}=fast"
 
@@ -98,6 +99,14 @@ def test_only_external_videos_with_another_conversion_are_not_ranked(video: Path
     assert find_other_settings([exact, fast], "brightness") == {"other"}
     generated = replace(exact, source="")
     assert not find_other_settings([generated, fast], "brightness")
+
+
+def test_the_gate_does_not_compare_the_conversions(video: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    for conversion in ("exact", "fast"):
+        bench.score(video, metrics="exposure", out=conversion, set={COLOR_CONVERSION: conversion})
+    assert call("compare", "exact", "fast", "--fail-if-worse") == 1
+    output = " ".join(capsys.readouterr().out.split())
+    assert f"the same `--set {COLOR_CONVERSION}=VALUE`" in output
 
 
 def test_fidelity_metrics_read_both_videos_with_the_conversion(video: Path) -> None:
