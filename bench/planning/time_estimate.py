@@ -42,8 +42,8 @@ ASSUMED_GPU_TFLOPS = 10
 SHORT_JOB_SECONDS, LONG_JOB_SECONDS = 60, 20 * 60
 """The predicted times from which `score` announces a job without a pretrained network, and warns of any job."""
 
-HEADERS_PER_MODEL = 4
-"""The number of videos of each model whose headers stand for the others."""
+SAMPLED_HEADERS, MIN_HEADERS_PER_MODEL = 16, 2
+"""The number of videos whose headers stand for the others: in all, and at least for each model."""
 
 TIMINGS_PER_MODEL = 100
 """The approximate number of records of each model whose timings are averaged."""
@@ -67,6 +67,8 @@ class TimeEstimate:
         seconds: By model, the time of the work that can be predicted.
         network_seconds: By metric, the time of its networks on the CPU. A shared pass counts for each of its metrics.
         torch_seconds: The part of the time that torch spends on the CPU. More threads shorten only this part.
+        work_pixels: The sum of `VideoShape.work_pixels` over the external videos that have a metric to compute.
+        frame_pixels: The pixels of the largest frame among the sampled videos.
         assumes_gpu_speed: Whether a part of the time rests on `ASSUMED_GPU_TFLOPS`.
         has_pretrained_network: Whether a network with downloaded weights will run.
         unmeasured_models: The models that have no finished video to predict from.
@@ -76,6 +78,8 @@ class TimeEstimate:
     seconds: dict[str, float] = field(default_factory=lambda: defaultdict(float))
     network_seconds: dict[str, float] = field(default_factory=lambda: defaultdict(float))
     torch_seconds: float = 0.0
+    work_pixels: float = 0.0
+    frame_pixels: int = 0
     assumes_gpu_speed: bool = False
     has_pretrained_network: bool = False
     unmeasured_models: set[str] = field(default_factory=set)
@@ -121,11 +125,12 @@ def estimate_time(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Ta
             finished[record.method].append(record)
 
     estimate = TimeEstimate()
-    for (method, kind, all_names), similar in _group_tasks(grid, tasks).items():
+    groups = _group_tasks(grid, tasks)
+    for (method, kind, all_names), similar in groups.items():
         names = [name for name in all_names if name not in skipped]
         records = finished[method]
         videos = [task.cell.external for task in similar if task.cell.external is not None]
-        shapes = sample_shapes(videos, HEADERS_PER_MODEL)
+        shapes = sample_shapes(videos, max(MIN_HEADERS_PER_MODEL, SAMPLED_HEADERS // len(groups)))
         stored_seconds = _find_stored_timings(names, records, planner, shapes)
         modeled = {}
         for name in names:
@@ -182,6 +187,8 @@ def _add_scoring_time(
     estimate: TimeEstimate, method: str, metrics: Mapping[str, Metric], shape: VideoShape, num_videos: float
 ) -> None:
     """Add the time to decode videos of one shape and to score them with these metrics."""
+    estimate.work_pixels += num_videos * shape.work_pixels
+    estimate.frame_pixels = max(estimate.frame_pixels, shape.largest_pixels)
     seconds = shape.work_pixels * (DECODING_SECONDS + len(metrics) * PIXEL_METRIC_SECONDS)
     estimate.seconds[method] += num_videos * seconds
     passes: dict[Feature | str, NetworkCost] = {}

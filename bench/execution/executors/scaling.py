@@ -12,7 +12,6 @@ import multiprocessing
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
-from statistics import fmean
 
 from bench._system.console import log_message
 from bench._system.resources import available_memory, count_usable_cores
@@ -25,12 +24,8 @@ from bench.planning.grid import Grid
 from bench.planning.readiness import missing_weights
 from bench.planning.task import Task
 from bench.planning.time_estimate import TimeEstimate, describe_estimate
-from bench.planning.video_shapes import sample_shapes
 from bench.store.cell import ExternalVideo
 from bench.store.store import Store
-
-SAMPLED_VIDEOS = 16
-"""Number of videos whose headers are read to estimate the work."""
 
 MIN_PIXELS_PER_WORKER = 150_000_000
 """The least work that justifies starting a process: about two seconds of pixel metrics, or 375 frames at 832x480."""
@@ -103,25 +98,25 @@ def plan_workers(grid: Grid, store: Store, tasks: Sequence[Task], estimate: Time
     videos = _find_videos_to_decode(grid, store, tasks)
     if len(videos) < 2:
         return None
-    shapes = sample_shapes(videos, SAMPLED_VIDEOS)
-    total_pixels = len(videos) * fmean(shape.work_pixels for shape in shapes) if shapes else 0
     max_workers = len(videos)
     if run.executor == "serial":
-        max_workers = min(max_workers, run.workers or _count_worthwhile_workers(total_pixels, estimate))
+        max_workers = min(max_workers, run.workers or _count_worthwhile_workers(estimate))
     budget = WorkerBudget(
         max_workers,
         fixed=bool(run.workers),
         cores=count_usable_cores(),
         memory=available_memory(),
-        frame_pixels=max((shape.largest_pixels for shape in shapes), default=0),
+        frame_pixels=estimate.frame_pixels,
         expected=WITH_TORCH if estimate.torch_seconds else WITHOUT_NETWORKS,
     )
     return None if run.executor == "serial" and budget.count_workers() == 1 else budget
 
 
-def _count_worthwhile_workers(total_pixels: float, estimate: TimeEstimate) -> int:
+def _count_worthwhile_workers(estimate: TimeEstimate) -> int:
     """Return how many processes would have enough work to repay their start."""
-    workers = int(total_pixels // MIN_PIXELS_PER_WORKER) if total_pixels >= MIN_TOTAL_PIXELS else 1
+    workers = 1
+    if estimate.work_pixels >= MIN_TOTAL_PIXELS:
+        workers = int(estimate.work_pixels // MIN_PIXELS_PER_WORKER)
     if estimate.has_pretrained_network:
         least_seconds = MIN_TORCH_SECONDS if estimate.torch_seconds else MIN_NETWORK_SECONDS
         workers = max(workers, int(estimate.total_seconds // least_seconds))
