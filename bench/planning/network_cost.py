@@ -23,6 +23,7 @@ from metrics.features.flow_statistics import FlowStatistics
 from metrics.features.networks import DinoFeatures, InterpolationErrors, MusiqScores, ShotBoundaries, ViClipFeatures
 from metrics.features.sampled_flow import SampledFlow
 from metrics.flow.estimators import RAFT_UPDATES, VBENCH_UPDATES
+from metrics.motion.motion_amplitude import MotionAmplitude
 from metrics.motion.motion_drift import MotionDrift
 from metrics.reference.fidelity import Lpips
 from metrics.stability.embeddings import Embeddings
@@ -39,6 +40,9 @@ DIS_COST, AMT_COST, LPIPS_COST = 18, 440, 60
 
 MUSIQ_COST, TRANSNET_COST, TEXTURE_COST = 36, 2, 2
 """The cost per frame of the networks that scale their input to a fixed size."""
+
+FARNEBACK_COST = 5
+"""The cost of Farnebäck's flow for a frame pair at the resolution of `motion_amplitude`."""
 
 TRANSFORMER_EFFICIENCY = 0.8
 """The speed of a vision transformer, as a fraction of the speed of a large matrix product."""
@@ -79,7 +83,7 @@ class NetworkCost(NamedTuple):
         gflop: The cost, as the module's docstring defines it.
         device: The device that does the work.
         uses_torch: Whether the network runs in torch, which is slow to import but can use several threads.
-        is_pretrained: Whether the network has downloaded weights, unlike the bundled one and DIS flow.
+        is_pretrained: Whether the network has downloaded weights, unlike the bundled one and OpenCV's flows.
     """
 
     gflop: float
@@ -108,6 +112,8 @@ def list_network_costs(metric: Metric, shape: VideoShape) -> dict[Feature | str,
         return {metric.info.name: _estimate_vbench_flow(metric, shape)}
     if isinstance(metric, Lpips):
         return {metric.info.name: NetworkCost(LPIPS_COST * shape.num_frames * shape.pixels / 1e6, metric.device)}
+    if isinstance(metric, MotionAmplitude):
+        return {metric.info.name: NetworkCost(FARNEBACK_COST * shape.num_frames, uses_torch=False, is_pretrained=False)}
     costs: dict[Feature | str, NetworkCost] = {}
     if isinstance(metric, FeatureReader):
         for feature in metric.features_at(shape.fps):
