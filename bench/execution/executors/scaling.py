@@ -23,7 +23,7 @@ from bench.execution.executors.processes import Footprint, ProcessWorker
 from bench.planning.grid import Grid
 from bench.planning.readiness import missing_weights
 from bench.planning.task import Task
-from bench.planning.time_estimate import TimeEstimate, describe_estimate
+from bench.planning.time_estimate import SHORT_JOB_SECONDS, TimeEstimate, describe_estimate
 from bench.store.cell import ExternalVideo
 from bench.store.store import Store
 
@@ -38,7 +38,7 @@ more CPU time and saves only a second or two.
 """
 
 MIN_NETWORK_SECONDS, MIN_TORCH_SECONDS = 3.0, 15.0
-"""The least CPU time of pretrained networks that justifies a process: in NumPy, and in torch, which is slow to load."""
+"""The least CPU time that justifies a process for slow metrics: without torch, and with it, as it is slow to load."""
 
 BYTES_PER_PIXEL = 600
 """Memory for the chunks that a worker decodes and scores at one time, per pixel of one frame."""
@@ -117,7 +117,7 @@ def _count_worthwhile_workers(estimate: TimeEstimate) -> int:
     workers = 1
     if estimate.work_pixels >= MIN_TOTAL_PIXELS:
         workers = int(estimate.work_pixels // MIN_PIXELS_PER_WORKER)
-    if estimate.has_pretrained_network:
+    if estimate.has_pretrained_network or estimate.total_seconds >= SHORT_JOB_SECONDS:
         least_seconds = MIN_TORCH_SECONDS if estimate.torch_seconds else MIN_NETWORK_SECONDS
         workers = max(workers, int(estimate.total_seconds // least_seconds))
     return workers

@@ -132,6 +132,11 @@ def test_a_network_makes_few_small_videos_worth_a_worker_per_core(monkeypatch, c
     assert "scoring will take about 35 seconds if this machine is otherwise idle, mainly for mawe_fast" in output.err
 
 
+def test_a_slow_metric_without_a_network_gets_workers_too(monkeypatch, capsys):
+    monkeypatch.setattr(time_estimate, "measure_cpu_speed", lambda: 1.0)
+    assert planned_workers(capsys, "--metrics", "motion_amplitude") == "up to 2 processes on this machine"
+
+
 def test_the_estimate_precedes_the_first_video(monkeypatch, capsys):
     monkeypatch.setattr(time_estimate, "SHORT_JOB_SECONDS", 0)
     score("clips", metrics="scuts")
