@@ -51,7 +51,7 @@ def clips_in(file: str, pattern: str) -> list[Any]:
         file: The name of the golden file.
         pattern: Matches the names of the per-frame arrays that the test reads. Its first group is the clip's name.
     """
-    with np.load(golden("quality", file, bundled=False)) as arrays:
+    with np.load(golden("quality", file)) as arrays:
         lengths = {name: len(np.atleast_1d(arrays[name])) for name in arrays.files if re.fullmatch(pattern, name)}
     clips = zip(matching_names(pattern, lengths), lengths.values(), strict=True)
     return [pytest.param(clip, marks=pytest.mark.slow if count > SLOW_CLIP_FRAMES else ()) for clip, count in clips]

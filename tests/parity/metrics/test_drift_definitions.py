@@ -12,9 +12,9 @@ from metrics.aggregation.helios import eight_frames_at_both_ends, rating
 from tests.conftest import golden
 from tests.parity.clips import matching_names
 
-DRIFT = json.loads(golden("quality", "drift.json", bundled=False).read_text(encoding="utf-8"))
+DRIFT = json.loads(golden("quality", "drift.json").read_text(encoding="utf-8"))
 
-with np.load(golden("quality", "aesthetic.npz", bundled=False)) as _file:
+with np.load(golden("quality", "aesthetic.npz")) as _file:
     AESTHETIC = {clip: _file[f"{clip}__per_frame"] for clip in matching_names("(.+)__per_frame", _file.files)}
 
 

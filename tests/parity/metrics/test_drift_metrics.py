@@ -15,7 +15,7 @@ from metrics.motion.chunk_discontinuity import ChunkDiscontinuity
 from metrics.motion.motion_drift import MotionDrift
 from tests.conftest import golden
 
-GOLDEN = golden("fidelity", bundled=False)
+GOLDEN = golden("fidelity")
 MOTION = json.loads((GOLDEN / "motion_drift.json").read_text())
 JUMPS = json.loads((GOLDEN / "chunk_discontinuity.json").read_text())["given_flow"]
 COLORS = json.loads((GOLDEN / "colour_drift.json").read_text())

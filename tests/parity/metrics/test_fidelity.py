@@ -14,9 +14,9 @@ from metrics.decoding import reader
 from metrics.reference import fidelity
 from metrics.reference.fidelity import ALEXNET_FILE, IDENTICAL_PSNR, Fidelity, Lpips, Psnr, Ssim
 from tests.conftest import golden
-from tests.parity.quality_networks import load_fill_module
+from tests.parity.quality_networks import fill_weights
 
-GOLDEN = golden("fidelity", bundled=False)
+GOLDEN = golden("fidelity")
 VALUES = json.loads((GOLDEN / "fidelity.json").read_text())
 REFERENCE = GOLDEN / "clips" / "ref.mkv"
 
@@ -76,7 +76,7 @@ def alexnet(tmp_path_factory: pytest.TempPathFactory) -> Path:
     pytest.importorskip("lpips")
     seed, gains = (VALUES["networks"]["alexnet"][key] for key in ("seed", "gains"))
     network = alexnet(weights=None)
-    load_fill_module().fill(network.features, seed, gains)
+    fill_weights(network.features, seed, gains)
     file = tmp_path_factory.mktemp("weights") / ALEXNET_FILE
     torch.save(network.state_dict(), file)
     return file

@@ -17,13 +17,12 @@ from tests.conftest import golden
 from tests.parity.clips import clip_path, clips_in, matching_names
 from tests.parity.quality_networks import NETWORKS, fill_golden_weights, write_clip_model
 
-LONG = json.loads(golden("quality", "vbench_long.json", bundled=False).read_text(encoding="utf-8"))
-TABLES = json.loads(golden("quality", "vbench_long_tables.json", bundled=False).read_text(encoding="utf-8"))
+LONG = json.loads(golden("quality", "vbench_long.json").read_text(encoding="utf-8"))
 FUSED_CLIPS = sorted({entry["video"] for case in LONG["fuse"].values() for entry in case["entries"]})
 
 
 def load(name):
-    with np.load(golden("quality", name, bundled=False)) as file:
+    with np.load(golden("quality", name)) as file:
         return {key: file[key] for key in file.files}
 
 
@@ -49,7 +48,7 @@ def transformers(tmp_path_factory):
             net["mlp_ratio"] * net["embed_dim"],
             scaled=net.get("layer_scale", False),
         )
-        network, (digest, _), description = fill_golden_weights(transformer, name)
+        network, digest, description = fill_golden_weights(transformer, name)
         if name == "dino":  # DINOv2's fingerprint includes its mask token, which our model omits
             assert digest == description["weights_sha256"]
         folder = tmp_path_factory.mktemp(name)
@@ -123,11 +122,16 @@ def test_fractional_frame_rates_are_rounded_down():
 
 @pytest.mark.parametrize(("name", "table"), [("subject", SUBJECT), ("background", BACKGROUND)])
 def test_remapping_and_fusion(name, table):
-    np.testing.assert_allclose(table, TABLES[name], atol=1e-8)
     case = LONG["remap"][f"{name}_consistency"]
     for clip_to_clip, mapped, fused in case["rows_clip2clip_mapped_fused"]:
         assert remap_score(clip_to_clip, table) == pytest.approx(mapped, abs=1e-6)
         assert fuse_scores(case["inclip"], clip_to_clip, table, published_zero=True) == pytest.approx(fused, abs=1e-6)
+
+
+@pytest.mark.parametrize(("name", "table"), [("subject", SUBJECT), ("background", BACKGROUND)])
+def test_remapping_tables_equal_the_official_ones(name, table):
+    official = json.loads(golden("quality", "vbench_long_tables.json", bundled=False).read_text(encoding="utf-8"))
+    np.testing.assert_allclose(table, official[name], atol=1e-8)
 
 
 def test_a_total_collapse_between_clips_is_not_missing():

@@ -30,12 +30,12 @@ from tests.parity.quality_networks import NETWORKS
 PAIRS = 3
 """Number of frame pairs per clip that go through the network. Each takes half a second."""
 
-SAMPLING = json.loads(golden("quality", "sampling.json", bundled=False).read_text(encoding="utf-8"))
+SAMPLING = json.loads(golden("quality", "sampling.json").read_text(encoding="utf-8"))
 
 
 @pytest.fixture(scope="module")
 def expected():
-    with np.load(golden("quality", "dynamic.npz", bundled=False)) as file:
+    with np.load(golden("quality", "dynamic.npz")) as file:
         return {key: file[key] for key in file.files}
 
 

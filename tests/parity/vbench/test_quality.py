@@ -17,7 +17,7 @@ from tests.parity.quality_networks import NETWORKS, fill_golden_weights, write_c
 
 
 def load(name):
-    with np.load(golden("quality", name, bundled=False)) as file:
+    with np.load(golden("quality", name)) as file:
         return {key: file[key] for key in file.files}
 
 
@@ -26,7 +26,7 @@ def musiq_file(tmp_path_factory):
     folder = tmp_path_factory.mktemp("musiq")
     net = NETWORKS["musiq"]["net"]
     sizes = {"width": net["hidden_size"], "mlp": net["mlp_dim"], "heads": net["num_heads"], "depth": net["num_layers"]}
-    network, (digest, _), description = fill_golden_weights(Musiq(**sizes), "musiq")
+    network, digest, description = fill_golden_weights(Musiq(**sizes), "musiq")
     assert digest == description["weights_sha256"]
     save_file(network.state_dict(), folder / "model.safetensors")
     (folder / "config.json").write_text(json.dumps(sizes))
@@ -60,7 +60,7 @@ def test_imaging_quality(musiq_file, clip):
 def aesthetic(tmp_path_factory):
     folder = tmp_path_factory.mktemp("aesthetic")
     net = NETWORKS["aesthetic_head"]["net"]
-    head, (digest, _), description = fill_golden_weights(
+    head, digest, description = fill_golden_weights(
         torch.nn.Linear(net["in_features"], net["out_features"]), "aesthetic_head"
     )
     assert digest == description["weights_sha256"]

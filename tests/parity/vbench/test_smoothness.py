@@ -7,15 +7,16 @@ import pytest
 import torch
 from safetensors.torch import load_file
 
-from metrics.features.amt import LevelEstimate
+from metrics.features.amt import AmtS, LevelEstimate
 from metrics.features.networks import InterpolationErrors
 from metrics.features.preprocessing import pad_to_multiple
 from metrics.scoring import VideoScorer
 from metrics.vbench.smoothness import MotionSmoothness
 from tests.conftest import golden
 from tests.parity.goldens import assert_near, inputs_and_outputs
+from tests.parity.quality_networks import fill_weights, fingerprint, save_rounded
 
-FOLDER = golden("vbench", "smoothness", "io.safetensors", bundled=False).parent
+FOLDER = golden("vbench", "smoothness", "io.safetensors").parent
 CONFIG = json.loads((FOLDER / "config.json").read_text(encoding="utf-8"))
 LIMITS = CONFIG["tolerance"]
 FIRST_ROW = 40
@@ -28,8 +29,23 @@ def io():
 
 
 @pytest.fixture(scope="module")
-def amt():
-    return InterpolationErrors(str(FOLDER / "weights.safetensors")).load().begin("")
+def weights(tmp_path_factory):
+    """A checkpoint file with the golden network's seeded weights."""
+    rule = CONFIG["weights"]
+    network = fill_weights(AmtS(), rule["seed"], rule["gains"], one=0.25)
+    state = network.state_dict()
+    for scaled in rule["scaled_channels_of_decoder1.convblock.2"]:
+        channels = slice(scaled["first"], scaled["stop"])
+        state["decoder1.convblock.2.weight"][:, channels] *= scaled["factor"]
+        state["decoder1.convblock.2.bias"][channels] *= scaled["factor"]
+    file = tmp_path_factory.mktemp("amt") / "weights.safetensors"
+    assert fingerprint(save_rounded(network, file)) == rule["sha256"]
+    return str(file)
+
+
+@pytest.fixture(scope="module")
+def amt(weights):
+    return InterpolationErrors(weights).load().begin("")
 
 
 def to_padded_images(frames):
@@ -77,7 +93,7 @@ def test_intermediates(io, intermediates, name):
 
 
 @pytest.mark.parametrize("clip", CONFIG["clips"])
-def test_interpolated_frames_and_scores(io, amt, clip):
+def test_interpolated_frames_and_scores(io, amt, weights, clip):
     frames = io[f"{clip}.frames"].numpy()
     expected = io[f"{clip}.interpolated"].numpy()
     output = np.stack([amt.between(frames[2 * p], frames[2 * p + 2]) for p in range(len(expected))])
@@ -85,7 +101,7 @@ def test_interpolated_frames_and_scores(io, amt, clip):
     assert steps.max() <= 1
     assert (steps > 0).mean() <= 1e-3
 
-    metric = MotionSmoothness(str(FOLDER / "weights.safetensors"))
+    metric = MotionSmoothness(weights)
     scorer = VideoScorer({"it": metric}, "", 8.0)
     for start in range(0, len(frames), 2):
         scorer.update(frames[start : start + 2])

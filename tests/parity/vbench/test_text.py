@@ -3,6 +3,7 @@
 import json
 
 import numpy as np
+import open_clip
 import pytest
 import torch
 from open_clip import OPENAI_DATASET_MEAN as MEAN
@@ -12,14 +13,15 @@ from safetensors.torch import load_file
 from metrics.api import StyledPrompt
 from metrics.decoding import read_frames
 from metrics.features.networks import ViClipFeatures
-from metrics.features.viclip import ViClip, sample_frame_indices
+from metrics.features.viclip import ViClip, ViClipConfig, sample_frame_indices
 from metrics.scoring import VideoScorer
 from metrics.vbench.text import AppearanceStyle, OverallConsistency
 from tests.conftest import golden
 from tests.parity.clips import clip_path
 from tests.parity.goldens import assert_near, inputs_and_outputs, relative_error
+from tests.parity.quality_networks import fill_weights, save_rounded
 
-FOLDER = golden("vbench", "viclip", "io.safetensors", bundled=False).parent
+FOLDER = golden("vbench", "viclip", "io.safetensors").parent
 CONFIG = json.loads((FOLDER / "config.json").read_text(encoding="utf-8"))
 LIMITS, STEPS, PROMPTS = CONFIG["tolerance"], CONFIG["steps"], CONFIG["prompts"]
 
@@ -38,11 +40,13 @@ def load_frames(clip, io):
 def weights(tmp_path_factory):
     """The golden network as a checkpoint file, with a config file next to it."""
     folder = tmp_path_factory.mktemp("viclip")
-    (folder / "weights.safetensors").symlink_to(FOLDER / "weights.safetensors")
     vision, text = CONFIG["constructor"]["vision"], CONFIG["constructor"]["text"]
     sizes = {name: vision[name] for name in ("width", "layers", "heads")}
     sizes |= {f"text_{name}": text[f"transformer_{name}"] for name in ("width", "layers", "heads")}
-    (folder / "config.json").write_text(json.dumps(sizes | {"features": vision["output_dim"]}))
+    sizes["features"] = vision["output_dim"]
+    (folder / "config.json").write_text(json.dumps(sizes))
+    network = fill_weights(ViClip(ViClipConfig(**sizes)), CONFIG["weights"]["seed"], CONFIG["weights"]["gains"])
+    save_rounded(network, folder / "weights.safetensors")
     return str(folder / "weights.safetensors")
 
 
@@ -120,7 +124,7 @@ def test_sampled_frame_indices(case):
 
 
 APPEARANCE = CONFIG["appearance_style"]
-STYLED = golden("vbench", "viclip", "appearance", "io.safetensors", bundled=False)
+STYLED = golden("vbench", "viclip", "appearance", "io.safetensors")
 
 
 @pytest.fixture(scope="module")
@@ -128,9 +132,21 @@ def styled_io():
     return load_file(STYLED)
 
 
+@pytest.fixture(scope="module")
+def clip_folder(tmp_path_factory):
+    """An open_clip model folder with the golden network's seeded weights."""
+    folder = tmp_path_factory.mktemp("clip")
+    config = STYLED.with_name("open_clip_config.json").read_text(encoding="utf-8")
+    (folder / "open_clip_config.json").write_text(config, encoding="utf-8")
+    rule = APPEARANCE["weights"]
+    network = fill_weights(open_clip.CLIP(**json.loads(config)["model_cfg"]), rule["seed"], rule["gains"])
+    save_rounded(network, folder / "open_clip_model.safetensors")
+    return str(folder)
+
+
 @pytest.mark.parametrize("clip", APPEARANCE["scores"])
-def test_appearance_style(io, styled_io, clip):
-    metric, frames = AppearanceStyle(weights=str(STYLED.parent)), load_frames(clip, io)
+def test_appearance_style(io, styled_io, clip_folder, clip):
+    metric, frames = AppearanceStyle(weights=clip_folder), load_frames(clip, io)
     (feature,) = metric.features()
     for number, style in enumerate(APPEARANCE["styles"]):
         scorer = VideoScorer({"it": metric}, StyledPrompt(f"a boat, {style}", style), 8.0)
@@ -146,8 +162,8 @@ def test_appearance_style(io, styled_io, clip):
 
 
 @pytest.mark.parametrize("clip", APPEARANCE["scores"])
-def test_pixels_and_tokens_of_appearance_style(io, styled_io, clip):
-    (feature,) = AppearanceStyle(weights=str(STYLED.parent)).features()
+def test_pixels_and_tokens_of_appearance_style(io, styled_io, clip_folder, clip):
+    (feature,) = AppearanceStyle(weights=clip_folder).features()
     network = feature.load()
     assert torch.equal(network._tokenizer(APPEARANCE["styles"]), styled_io["text.tokens"])
     side, mean, std = 224, torch.tensor(MEAN).view(3, 1, 1), torch.tensor(STD).view(3, 1, 1)

@@ -8,7 +8,7 @@ from metrics.vbench.totals import DIMENSIONS, QUALITY, SEMANTIC
 from tests.conftest import golden
 from tests.support.vbench_totals import compute_vbench_totals
 
-CASES = json.loads(golden("vbench", "final_scores.json", bundled=False).read_text("utf-8"))["cases"]
+CASES = json.loads(golden("vbench", "final_scores.json").read_text("utf-8"))["cases"]
 
 
 @pytest.mark.parametrize("name", CASES)
