@@ -184,12 +184,26 @@ def test_highlighted_model_has_one_color_for_line_and_band(num_models, tmp_path,
     monkeypatch.setattr(saving, "save_pdf", lambda figure, *_: figures.append(figure))
     report = stability_report({f"m{n}": [stability_scores(2.0 + n), stability_scores()] for n in range(num_models)})
     draw_survival(replace(report, highlight="m1"), ReportFolder(tmp_path))
-    line_colors, band_colors = [], []
+    highlighted = []
     for axes in figures[0].axes:
-        line_colors += [to_hex(line.get_color()) for line in axes.lines if line.get_linestyle() == "-"]
-        band_colors += [to_hex(band.get_facecolor()[0]) for band in axes.collections]
-    assert band_colors == line_colors
-    assert line_colors.count(HIGHLIGHT_COLOR) == 1
+        if any(line.get_color() == HIGHLIGHT_COLOR for line in axes.lines):
+            highlighted.append(axes)
+    (axes,) = highlighted
+    fills = [to_hex(color) for band in axes.collections for color in band.get_facecolor()]
+    assert fills == [HIGHLIGHT_COLOR]  # Another fill would tint it.
+
+
+def test_bold_title_of_a_panel_stays_inside_the_figure(tmp_path, monkeypatch):
+    figures = []
+    monkeypatch.setattr(saving, "save_pdf", lambda figure, *_: figures.append(figure))
+    names = ["a", "resampling-resampling-forcing", "c", "d", "e"]
+    report = stability_report({name: [stability_scores(9.0 - n)] for n, name in enumerate(names)})
+    draw_survival(replace(report, highlight=names[1]), ReportFolder(tmp_path))
+    (figure,) = figures
+    figure.draw_without_rendering()
+    right_panel = figure.axes[1]
+    assert right_panel.get_title("left").startswith("Resampling")
+    assert right_panel.get_tightbbox().x1 <= figure.bbox.width
 
 
 def test_filmstrip_shows_the_frames_at_its_time_labels(store, tmp_path, monkeypatch, blank_figures):

@@ -114,8 +114,11 @@ def _highlight_line(figure: Figure, lines: Sequence[Line2D], highlight: str) -> 
     model_color = chosen.get_color()
     axes = figure.axes[0]
     for band in axes.collections:
-        if to_hex(tuple(np.ravel(band.get_facecolor()))) == to_hex(model_color):
+        band_color = to_hex(tuple(np.ravel(band.get_facecolor())))
+        if band_color == to_hex(model_color):
             band.set_facecolor(HIGHLIGHT_COLOR)
+        else:  # Only its outline stays, because a fill would tint the highlighted band where they overlap.
+            band.set(facecolor="none", edgecolor=band_color, linewidth=0.3, alpha=MUTED_ALPHA, linestyle="--")
     for line in axes.lines:
         if line is chosen:
             line.set(color=HIGHLIGHT_COLOR, linewidth=HIGHLIGHT_WIDTH, zorder=3)

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 COLORS = (
-    *("#2563eb", "#e0479e", "#29b6e8", "#4c1d95", "#786656", "#c9a0f5", "#155e85", "#969ca6"),
+    *("#2563eb", "#e0479e", "#786656", "#29b6e8", "#4c1d95", "#c9a0f5", "#155e85", "#969ca6"),
     *("#a21caf", "#f5a3d0", "#7d1f52", "#a855f7", "#cdb79e", "#8fd3f4", "#453a31", "#7479b8"),
 )
 """One color per model. None is green, amber or red, because these colors stand for verdicts.

@@ -46,8 +46,8 @@ MAX_NARROW_PANELS = 10
 PANEL_WIDTH, PANEL_HEIGHT = 2.1, 1.05
 """The size of one panel in inches."""
 
-PANEL_TITLE_LENGTH = 22
-"""Characters that fit above one panel. A longer title is wrapped."""
+PANEL_TITLE_LENGTH, BOLD_TITLE_LENGTH = 22, 18
+"""Characters that fit above one panel, and above that of the highlighted model. A longer title is wrapped."""
 
 TICK_LENGTH = 18
 """Length of the mark at which a video ends without having degraded, in percent of the height of a curve."""
@@ -197,7 +197,8 @@ def _draw_panels(report: Report) -> Figure:
         axes = figure.add_subplot(panel_rows, columns, position + 1)
         _plot_curve(axes, report, model, None)
         _format_axes(axes, report)
-        title = textwrap.fill(format_legend_label(find_row(report, model.row.method)), PANEL_TITLE_LENGTH)
+        title_length = BOLD_TITLE_LENGTH if model.row.method == report.highlight else PANEL_TITLE_LENGTH
+        title = textwrap.fill(format_legend_label(find_row(report, model.row.method)), title_length)
         axes.set_title(title, fontsize=8, pad=4, y=1.0)
         is_leftmost = position % columns == 0
         axes.tick_params(labelleft=is_leftmost, labelsize=8)
