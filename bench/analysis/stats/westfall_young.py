@@ -61,7 +61,7 @@ def correct_jointly(losses: Array, primary: int | None = None) -> Correction:
 
     p_values = np.clip(counts, ranks[:, 0], num_patterns) / num_patterns
     return Correction(
-        [p if tested else None for p, tested in zip(p_values.tolist(), is_tested, strict=True)],
+        [p if tested else None for p, tested in zip(p_values.tolist(), is_tested.tolist(), strict=True)],
         (significant_ranks + 0.5) / num_patterns,
     )
 
