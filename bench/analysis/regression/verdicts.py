@@ -49,7 +49,7 @@ from bench.analysis.temporal.switch_scores import JUMP
 from metrics.api import MetricInfo
 from metrics.cards import load_cards
 from metrics.stability import DEGRADATION, STABLE_TIME, STAGNATION
-from metrics.stability.severity import CLEAR
+from metrics.stability.severity import BORDERLINE_MARGIN, CLEAR
 
 MIN_PROMPTS = fewest_prompts(1)
 """No result can be significant with fewer prompts. The number of metrics does not matter."""
@@ -186,6 +186,8 @@ def _describe_test(
     estimate = None
     if verdict == "no difference shown":
         estimate = estimate_prompts_needed(test.difference, test.std, test.n, num_tests)
+    if verdict == "worse" and _may_be_encoding(paired, test):
+        verdict = "not worse"
     if metric.unit != DECIBELS:
         test = _with_fallback_interval(test, paired.new - paired.old, prompts)
     return MetricComparison(
@@ -222,6 +224,20 @@ def _smallest_loss(metric: MetricInfo) -> float:
     return limits.get(metric.name, 0.0)
 
 
+def _may_be_encoding(paired: PairedScores, test: PairedTest) -> bool:
+    """Return whether degradation rises no more than another encoding can cause, and no video newly degrades."""
+    if not is_degradation(paired.metric) or test.difference is None:
+        return False
+    return test.difference < BORDERLINE_MARGIN and _count_newly_degraded(paired) == 0
+
+
+def _count_newly_degraded(degradation: PairedScores) -> int:
+    """Return the number of pairs in which only the new video degrades, by a difference that the metric can resolve."""
+    crosses_threshold = (degradation.old < CLEAR) & (degradation.new >= CLEAR)
+    is_resolvable = degradation.new - degradation.old >= _smallest_loss(degradation.metric)
+    return int(np.sum(crosses_threshold & is_resolvable))
+
+
 def _apply_gate(comparison: MetricComparison, paired: PairedScores, prompts: Sequence[int]) -> MetricComparison:
     """Add the reason why a metric fails the gate, or mark it as inconclusive."""
     limit = paired.margin.of(comparison.old or 0.0) if paired.margin else 0.0
@@ -247,9 +263,7 @@ def _describe_collapse(comparison: MetricComparison, paired: PairedScores) -> st
     """Return how many videos newly degrade if the version has collapsed, and otherwise an empty string."""
     if not is_degradation(paired.metric) or comparison.loss is None or comparison.loss <= 0:
         return ""
-    crosses_threshold = (paired.old < CLEAR) & (paired.new >= CLEAR)
-    is_resolvable = paired.new - paired.old >= _smallest_loss(paired.metric)
-    count = int(np.sum(crosses_threshold & is_resolvable))
+    count = _count_newly_degraded(paired)
     if count < COLLAPSE_VIDEOS or count / comparison.videos < COLLAPSE_FRACTION:
         return ""
     return f"{count} of {comparison.videos} videos newly degrade, which counts as worse at any p-value"

@@ -74,6 +74,13 @@ def test_videos_that_barely_cross_the_threshold_are_no_collapse():
     assert (degradation.verdict, degradation.failures) == ("not worse", ())
 
 
+@pytest.mark.parametrize(("old", "verdict"), [(0.3, "not worse"), (1.4, "worse")])
+def test_a_rise_that_reencoding_can_cause_counts_only_if_a_video_newly_degrades(old, verdict):
+    scores = np.array([0.3] * 8 + [old])
+    (degradation,) = compare_scores([PairedScores(DEGRADATION, scores, scores + 0.23)], range(9))
+    assert degradation.verdict == verdict
+
+
 @pytest.mark.parametrize("primary", [None, 0])
 @pytest.mark.parametrize("prompts", [6, 7, 8])
 def test_at_most_2_5_percent_of_equal_versions_show_a_loss(prompts, primary):
