@@ -16,7 +16,7 @@ import pytest
 from PIL import Image
 
 from bench.analysis.leaderboard.problems import list_missing_results
-from bench.analysis.leaderboard.report import ReportOptions
+from bench.analysis.leaderboard.report import Report, ReportOptions
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.reporting.figures.contact_sheets import MARGIN, TEXT_WIDTH
@@ -202,3 +202,8 @@ def test_a_video_without_a_prompt_is_listed_by_its_id() -> None:
     video = record("a", Prompt("clip-7", ""), 1.0)
     page = render_page(make_report(run_info(("a",), Path()), [video]), {}, Previews({}, ()), ([video.key], ""), {})
     assert ">clip-7<" in page.partition('<details id="videos">')[2].partition("</details>")[0]
+
+
+def test_a_command_in_a_caveat_is_set_as_code(data: Report) -> None:
+    page = render_page(replace(data, caveats=("Run `report` on <b>.",)), {}, Previews({}, ()), ((), ""), {})
+    assert '<p class="caveat">Run <code>report</code> on &lt;b&gt;.</p>' in page
