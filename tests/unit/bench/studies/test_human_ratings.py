@@ -1,0 +1,37 @@
+"""The study that correlates scores with FETV's ratings, on made-up ratings."""
+
+import json
+
+import pandas as pd
+import pytest
+from scipy.stats import spearmanr
+
+from bench.errors import ConfigError
+from bench.studies.human_ratings.agreement import MEASURED_ASPECTS, compare_with_ratings, correlate
+from bench.studies.human_ratings.fetv import ASPECTS, MODELS, RATERS, read_ratings
+
+
+def test_a_difference_between_models_does_not_count_within_a_model():
+    index = pd.MultiIndex.from_product([["a", "b"], range(3)], names=["model", "prompt_id"])
+    scores = pd.Series([3.0, 2, 1, 13, 12, 11], index)
+    ratings = pd.Series([1.0, 2, 3, 3, 4, 5], index)
+    assert correlate(scores, ratings) == pytest.approx((spearmanr(scores, ratings).statistic, -1))
+
+
+def test_a_metric_whose_lower_values_are_better_changes_its_sign(tmp_path):
+    lines = [json.dumps({str(prompt): dict.fromkeys(ASPECTS, prompt + 1)}) for prompt in range(5)]
+    for rater in RATERS:
+        folder = tmp_path / "manual_eval_results" / rater
+        folder.mkdir(parents=True)
+        for _, name in MODELS.values():
+            (folder / f"manual_eval_results_{name}.json").write_text("\n".join(lines))
+    rows = [(model, prompt, metric, prompt) for model in MODELS for prompt in range(3) for metric in MEASURED_ASPECTS]
+    scores = pd.DataFrame(rows, columns=["model", "prompt_id", "metric", "value"])
+    table = compare_with_ratings(scores, read_ratings(tmp_path))
+    assert set(table["Clips"]) == {"12"}
+    assert table["Static quality"].tolist() == ["1.00 / 1.00"] * 2 + ["-1.00 / -1.00"] + ["1.00 / 1.00"] * 3
+
+
+def test_a_wrong_folder_is_named(tmp_path):
+    with pytest.raises(ConfigError, match="Pass the root folder"):
+        read_ratings(tmp_path)
