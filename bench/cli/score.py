@@ -266,7 +266,7 @@ def _print_results(records: Sequence[Record], metrics: Sequence[MetricInfo], sto
 
 def _finish(grid: Grid, store: Store, summary: RunSummary, json_path: Path | None) -> NoReturn:
     """Print the scores, write them as JSON if requested, and exit."""
-    from bench.analysis.sentences.detector import describe_detector
+    from bench.analysis.sentences.detector import advise_on_detector, describe_detector
     from bench.planning.common_format import advise_on_formats
     from bench.reporting.terminal import scores_table
 
@@ -281,6 +281,8 @@ def _finish(grid: Grid, store: Store, summary: RunSummary, json_path: Path | Non
         log_message(f"warning: {warning}")
     if detector := describe_detector(records):
         log_message(detector)
+    if download_advice := advise_on_detector(records):
+        log_message(download_advice)
     _print_results(records, metrics, store, summary)
     if advice := advise_on_formats(store.records_without_series(), str(store)):
         print_output(advice)

@@ -32,8 +32,14 @@ from bench.planning.external import note_replaced_videos, plan_external
 from bench.planning.grid import Grid, metric_settings, parse_shard, plan, select_shard, with_plugin_metrics
 from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.references import ReferencePairs, plan_pairs, shard_with_pairs
-from bench.planning.scoring_settings import keep_color_conversion, scoring_profile, with_flow, without_absent_metrics
-from bench.planning.variants import select_variant
+from bench.planning.scoring_settings import (
+    DEFAULT_PROFILE,
+    keep_color_conversion,
+    scoring_profile,
+    with_flow,
+    without_absent_metrics,
+)
+from bench.planning.variants import select_variant, with_subject_drift
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 from bench.store.store import Store, open_store
@@ -136,6 +142,9 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     settings = with_flow(catalog, settings, options.flow, options.flow_weights, options.overrides)
     settings = with_fidelity(settings, catalog, options.reference)
     settings = select_variant(settings, catalog, run, options.overrides, use_fetched=use_fetched)
+    chose_metrics = bool(metrics) or is_set_by_user("run.metrics", profile, options.overrides)
+    if use_fetched and not chose_metrics and settings.name == DEFAULT_PROFILE:
+        settings = with_subject_drift(settings, catalog, run)
     grid, notes = plan_external(catalog, settings, videos, replace(options, plugins=files), store)
     for note in (*kept_conversion, *absent, *left_out, *notes, *note_replaced_videos(store, grid)):
         log_message(f"note: {note}")

@@ -7,6 +7,8 @@ The first rule that applies decides:
 3. The profile names a bundled variant, as `gate` and `mini` do.
 4. The command is `score`, and the user has run `fetch degradation`: the fetched model.
 5. Otherwise `texture`.
+
+If `score` uses DINOv2 and its default metrics, it also scores `subject_drift`, which shares the network's pass.
 """
 
 from __future__ import annotations
@@ -24,8 +26,8 @@ from bench.errors import ConfigError
 from bench.store.run_info import RunInfo
 from generators.weights import MissingWeightsError, resolve_weights
 from metrics.registry import BUILT_IN
-from metrics.stability import DEGRADATION, STABLE_TIME
-from metrics.stability.variants import BUNDLED, DINOV2, LABELS, SIGLIP, TEXTURE
+from metrics.stability import DEGRADATION, STABLE_TIME, SUBJECT_DRIFT
+from metrics.stability.variants import BUNDLED, DINOV2, LABELS, SIGLIP, TEXTURE, variant_of
 
 VARIANT_METRICS = (DEGRADATION, STABLE_TIME)
 """The metrics that have variants. They always use the same one."""
@@ -51,13 +53,51 @@ def select_variant(
     origins = {name: plugin.origin for name, plugin in catalog.metrics.items()}
     names = [name for name in VARIANT_METRICS if origins.get(name) == BUILT_IN[name]]
     profile = _without_bundled_setting(profile, [name for name in VARIANT_METRICS if name not in names])
-    if not set(names) & set(catalog.choose_metrics(profile.run.metrics)):
+    chosen = catalog.choose_metrics(profile.run.metrics)
+    if set(names) & set(chosen):
+        profile = _set_model(profile, names, run, overrides, use_fetched)
+    if SUBJECT_DRIFT in chosen and origins[SUBJECT_DRIFT] == BUILT_IN[SUBJECT_DRIFT]:
+        profile = _share_dinov2(profile, names)
+    return profile
+
+
+def with_subject_drift(profile: Profile, catalog: Catalog, run: RunInfo | None) -> Profile:
+    """Add `subject_drift` to the default metrics if DINOv2 runs anyway. An existing folder keeps its metrics."""
+    if run is not None and all(metric.name != SUBJECT_DRIFT for metric in run.metrics):
         return profile
+    chosen = catalog.choose_metrics(profile.run.metrics)
+    if DEGRADATION not in chosen or SUBJECT_DRIFT in chosen:
+        return profile
+    is_built_in = all(catalog.metrics[name].origin == BUILT_IN[name] for name in (DEGRADATION, SUBJECT_DRIFT))
+    if is_built_in and _uses_dinov2(profile, [DEGRADATION]):
+        return _share_dinov2(profile.with_metrics((*profile.run.metrics, SUBJECT_DRIFT)), [DEGRADATION])
+    return profile
+
+
+def _share_dinov2(profile: Profile, names: Sequence[str]) -> Profile:
+    """Give `subject_drift` the weights and the device that `degradation` has, unless it has its own."""
+    if _uses_dinov2(profile, names):
+        shared = dict(profile.metrics[names[0]])
+    else:
+        shared = {"model": _locate_weights(DINOV2, profile.run.weights_dir)}
+    section = {**shared, **profile.metrics.get(SUBJECT_DRIFT, {})}
+    return msgspec.structs.replace(profile, metrics={**profile.metrics, SUBJECT_DRIFT: section})
+
+
+def _uses_dinov2(profile: Profile, names: Sequence[str]) -> bool:
+    model = _profile_model(profile, names[:1])
+    return isinstance(model, str) and model != "" and variant_of(model) == DINOV2
+
+
+def _set_model(
+    profile: Profile, names: Sequence[str], run: RunInfo | None, overrides: Overrides, use_fetched: bool
+) -> Profile:
+    """Apply the rules in this module's docstring."""
     model = _requested_model(profile, names, overrides) or _folder_model(run, names) or _profile_model(profile, names)
     if not model:
-        model = _choose_default(profile) if use_fetched else TEXTURE
+        model = choose_fetched_model(profile.run.weights_dir) if use_fetched else TEXTURE
     if model in (DINOV2, SIGLIP):
-        model = _locate_weights(str(model), profile)
+        model = _locate_weights(str(model), profile.run.weights_dir)
     sections = {name: {**profile.metrics.get(name, {}), "model": model} for name in names}
     devices = [section["device"] for section in sections.values() if "device" in section]
     if devices:  # with equal settings, both metrics share one pass through the network
@@ -99,8 +139,8 @@ def _folder_model(run: RunInfo | None, names: Sequence[str]) -> object:
     return next((sections[name]["model"] for name in used if "model" in sections.get(name, {})), "")
 
 
-def _choose_default(profile: Profile) -> str:
-    """Return the fetched variant if it can run here, and otherwise `texture`, with a note on the reason."""
+def choose_fetched_model(weights_dir: str = "") -> str:
+    """Return the `model` setting of the fetched variant, or `texture` with a note if that variant cannot run here."""
     fetched = read_fetched()
     if fetched is None:
         return TEXTURE
@@ -109,19 +149,19 @@ def _choose_default(profile: Profile) -> str:
     if missing := [package for package in REQUIRED_PACKAGES[variant] if find_spec(package) is None]:
         log_message(f"{note} {LABELS[variant]} needs {join_words(missing)}. Run `pip install {' '.join(missing)}`.")
         return TEXTURE
-    if not any(_find_weights(variant, directory) for directory in (profile.run.weights_dir, fetched_dir)):
+    if not any(_find_weights(variant, directory) for directory in (weights_dir, fetched_dir)):
         log_message(
             f"{note} the fetched {LABELS[variant]} weights are gone. "
             "Run `python -m bench fetch degradation` to download them again."
         )
         return TEXTURE
-    return variant
+    return _locate_weights(variant, weights_dir)
 
 
-def _locate_weights(variant: str, profile: Profile) -> str:
+def _locate_weights(variant: str, weights_dir: str) -> str:
     """Return a variant's hub name, or its path if it is only in the directory that `fetch --weights-dir` used."""
     fetched = read_fetched()
-    if fetched is None or _find_weights(variant, profile.run.weights_dir):
+    if fetched is None or _find_weights(variant, weights_dir):
         return variant
     return _find_weights(variant, fetched[1]) or variant
 

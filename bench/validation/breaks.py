@@ -18,7 +18,6 @@ from bench.analysis.temporal import breaks as rule
 from bench.analysis.temporal import subject_change
 from bench.analysis.temporal.breaks import Break, Kind, find_breaks
 from bench.analysis.temporal.findings import NEIGHBORHOOD
-from bench.analysis.temporal.sampled_subject import SubsampledSubjectConsistency
 from bench.analysis.temporal.single_video import WEIGHT_FREE_METRICS, score_and_find_breaks
 from bench.validation.markdown import render_page
 from bench.validation.measuring import Rows, collect_rows
@@ -27,7 +26,6 @@ from bench.validation.real_clips import JUMPS, is_labelled_break
 from bench.validation.severity_sweep import SEAMS, STRENGTHS, SWEEP_FRAMES, create_fault, sample_scene
 from generators.api import Frames
 from generators.mini.faults import STRENGTH_UNITS, FaultyClip
-from generators.mini.grammar import caption
 from generators.mini.renderer import FPS, Clip
 from metrics.api import Metric
 from metrics.motion.stillness import Stillness
@@ -38,9 +36,8 @@ EXPECTED_KINDS: Mapping[str, tuple[Kind, ...]] = {
     "seam": ("seam",),
     "loop": ("loop",),
     "freeze": ("freeze",),
-    "identity": ("identity",),
 }
-"""The kinds of break that count as a correct detection of each corruption. `degradation` has its own validation."""
+"""The kinds of break that count as a correct detection of each corruption. The drifts have their own study."""
 
 MEASURED_KINDS: tuple[Kind, ...] = ("cut", "seam", "flash", "loop", "freeze")
 """The kinds of break whose false alarms are counted. Real clips are scored without the networks for the other kinds."""
@@ -56,14 +53,13 @@ def measure_fault_detection(number: int, fault: str) -> Rows:
     """Return one row per severity that tells whether the corruption was `detected` in a scene, and if `on_time`."""
     scene, seed = sample_scene(33, number)
     clean = Clip(scene, seed).render(0, SWEEP_FRAMES)
-    prompt = caption(scene) if fault == "identity" else ""
     seams = SEAMS if fault == "seam" else ()
     rows = Rows()
     for strength in STRENGTHS[fault]:
         clip = FaultyClip(scene, seed, create_fault(fault, strength), SWEEP_FRAMES)
         frames = clip.render(0, SWEEP_FRAMES)
         onset = clip.jumps[0] if clip.jumps else int((frames != clean).any(axis=(1, 2, 3)).argmax())
-        breaks = detect_toy_breaks(frames, prompt, seams)
+        breaks = detect_toy_breaks(frames, "", seams)
         delays = [event.frame - onset for event in breaks if event.kind in EXPECTED_KINDS[fault]]
         on_time = any(abs(delay) <= TOLERANCE_FRAMES for delay in delays)
         detected = any(delay >= -TOLERANCE_FRAMES for delay in delays)
@@ -84,9 +80,8 @@ def _count_by_kind(breaks: Sequence[Break]) -> dict[str, int]:
 
 @cache
 def _load_metrics() -> dict[str, Metric]:
-    """Create the metrics once per process. Subject consistency is subsampled, as in `bench breaks`."""
-    available = create_metrics()
-    return available | {"subject": SubsampledSubjectConsistency(available["subject"])}
+    """Create the metrics once per process."""
+    return create_metrics()
 
 
 def detect_toy_breaks(frames: Frames, prompt: str, seams: Sequence[int] = (), *, legacy: bool = False) -> list[Break]:
@@ -113,7 +108,7 @@ def measure_real_clip(path: Path, number: int) -> Rows:
     cuts = [event.frame for event in breaks if event.kind in ("cut", "seam", "flash")]
     num_detected = sum(any(abs(cut - jump) <= tolerance for cut in cuts) for jump in jumps)
     alarms = [event for event in breaks if not is_labelled_break(path.name, event.kind, event.frame, tolerance)]
-    group = "other real clips" if number % 2 else "real clips"  # Thresholds were chosen on the even clips.
+    group = "other real clips" if number % 2 else "real clips that set the thresholds"
     minutes = scored.num_frames / scored.probe.fps / 60
     return [{"videos": group, "minutes": minutes, "jumps": len(jumps), "found": num_detected, **_count_by_kind(alarms)}]
 

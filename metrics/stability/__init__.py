@@ -1,7 +1,8 @@
-"""Metrics for the two typical failures of long video generation: degradation and stagnation.
+"""Metrics for the typical failures of long video generation: degradation, stagnation and forgetting.
 
 `degradation` and `stable_time` compare a video with its own beginning. `stagnation` finds segments without progress.
-All three read a few small frames per second, and none needs a prompt. Only the SigLIP variant needs PyTorch.
+`subject_drift` measures whether the video keeps its subject. All four read a few small frames per second, and none
+needs a prompt. Only the SigLIP variant needs PyTorch.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ if TYPE_CHECKING:
 DEGRADATION = "degradation"
 STABLE_TIME = "stable_time"
 STAGNATION = "stagnation"
+SUBJECT_DRIFT = "subject_drift"
 
 ONSET_METRICS = (STABLE_TIME, DEGRADATION)
 """The metrics that find the onset of degradation, in the order in which a report looks for a difference."""

@@ -48,6 +48,9 @@ ACCURACY = MappingProxyType(
         (PIXELS, "2"): DetectorAccuracy(13, 46, 12, 236),
         (TEXTURE, "2"): DetectorAccuracy(15, 46, 11, 236),
         (DINOV2, "2"): DetectorAccuracy(8, 46, 8, 236),
+        (PIXELS, "3"): DetectorAccuracy(12, 46, 12, 236),
+        (TEXTURE, "3"): DetectorAccuracy(16, 46, 11, 236),
+        (DINOV2, "3"): DetectorAccuracy(7, 46, 10, 236),
     }
 )
 

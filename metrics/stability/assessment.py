@@ -23,6 +23,9 @@ from metrics.stability.variants import PIXELS, SIGLIP, TEXTURE
 
 SEVERITY_DECIMALS = 3
 
+NEW_VIEW_DISCOUNT = 0.5
+"""The fraction of the networks' estimates that is ignored in a new view, whose textures differ without any damage."""
+
 PIXEL_FLOOR_DIVISOR = 1.4
 """The pixel distance also counts by itself, divided by this plus half of the change of the layout.
 
@@ -66,7 +69,8 @@ class VideoChanges:
         """Return the features that the damage model of `TEXTURE` or `DINOV2` reads."""
         if variant == TEXTURE:
             return SampleFeatures(self.statistics["texture"], np.arange(len(self.statistics["frame"])))
-        return SampleFeatures(self.embeddings["embedding"], locate_embeddings(self.embeddings, self.statistics))
+        texture_and_subject = np.hstack([self.embeddings["embedding"], self.embeddings["subject"]])
+        return SampleFeatures(texture_and_subject, locate_embeddings(self.embeddings, self.statistics))
 
     def distance(self, variant: str, calibration: Calibration) -> Curve:
         """Return the distance of each sample from the beginning of the video, as measured by a variant."""
@@ -79,7 +83,8 @@ class VideoChanges:
         synthetic = measure_synthetic_change(select_damage_strengths(self.statistics["texture"]), self.pixels)
         learned = calibration.damage_models[variant].measure_change(self.features(variant), self.pixels)
         floor = pixels / (PIXEL_FLOOR_DIVISOR + self.pixels.layout_change / 2)
-        return np.asarray(np.maximum((pixels + synthetic + learned) / 3, floor))
+        networks = (synthetic + learned) * (1 - NEW_VIEW_DISCOUNT * self.pixels.new_view)
+        return np.asarray(np.maximum((pixels + networks) / 3, floor))
 
     def assess(self, variant: str, calibration: Calibration) -> Assessment:
         """Return the severity curve and the kinds of change, according to a variant."""

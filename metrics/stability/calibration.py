@@ -25,19 +25,21 @@ KNOT_SEVERITIES = (0.0, 0.25, CLEAR, 2.75, COLLAPSE)
 
 @dataclass(frozen=True)
 class Calibration:
-    """Coefficients of all variants of `degradation`, and of `stagnation`.
+    """Coefficients of all variants of `degradation`, of `stagnation` and of `subject_drift`.
 
     Attributes:
         scales: The typical size of each signal at the end of real videos. Signals are divided by it.
         knots: By variant, the distances that map to `KNOT_SEVERITIES`.
         stagnant_similarity: The similarity above which a video shows no progress.
         damage_models: The linear models on the features of the texture network and of DINOv2, by variant.
+        changed_subject_distance: The value of `subject_drift` from which the subject counts as changed.
     """
 
     scales: Mapping[str, float]
     knots: Mapping[str, Sequence[float]]
     stagnant_similarity: float
     damage_models: Mapping[str, DamageModel]
+    changed_subject_distance: float
 
 
 @cache

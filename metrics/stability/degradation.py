@@ -19,10 +19,10 @@ from dataclasses import dataclass
 
 from metrics.api import AssumedFps, Part, Score, Series, metric
 from metrics.decoding import DEFAULT_FPS
-from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, VideoFacts
+from metrics.features.base import Arrays, Feature, VideoFacts
 from metrics.stability.assessment import Assessment, VideoChanges
 from metrics.stability.calibration import load_calibration
-from metrics.stability.embeddings import EmbeddingPass, Embeddings, Encoder
+from metrics.stability.embeddings import EmbeddingReader, Embeddings
 from metrics.stability.image_statistics import ImageStatistics
 from metrics.stability.severity import find_onset, summarize_severity
 from metrics.stability.variants import BUNDLED, TEXTURE, attach_variants, list_simpler_variants, variant_of
@@ -33,7 +33,7 @@ TOO_SHORT = "degradation compares a video with its beginning, which needs at lea
 
 
 @dataclass
-class SeverityReader(FeatureReader):
+class SeverityReader(EmbeddingReader):
     """Base class of the metrics that are derived from the severity curve.
 
     Attributes:
@@ -47,7 +47,6 @@ class SeverityReader(FeatureReader):
 
     def __post_init__(self) -> None:
         self._variant = variant_of(self.model)
-        self._encoder: Encoder | None = None
 
     def features(self) -> tuple[Feature, ...]:
         return self.features_at(DEFAULT_FPS)
@@ -56,14 +55,6 @@ class SeverityReader(FeatureReader):
         if self._variant in BUNDLED:
             return (ImageStatistics(fps),)
         return ImageStatistics(fps), Embeddings(self.model, self.device, fps)
-
-    def open(self, feature: Feature, prompt: str) -> FeaturePass:
-        """Start a pass. The encoder is loaded once, although every frame rate is a separate feature."""
-        if not isinstance(feature, Embeddings):
-            return feature.load().begin(prompt)
-        if self._encoder is None:
-            self._encoder = feature.load().encoder
-        return EmbeddingPass(self._encoder, feature.fps)
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         if video.num_frames < 2:
@@ -85,10 +76,10 @@ class SeverityReader(FeatureReader):
     title="Degradation",
     unit="0 to 3",
     better="lower",
-    version="2",
+    version="3",
     definition="How much worse the video gets than its own beginning: 0 holds up, 1 slight, 2 clear, 3 collapse.",
     reads="fps, switches",
-    same_series=("1",),
+    same_series=("1", "2"),
 )
 @dataclass
 class Degradation(SeverityReader):

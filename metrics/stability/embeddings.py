@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 from metrics.api import Frames
 from metrics.decoding import DEFAULT_FPS
 from metrics.errors import WeightsError
-from metrics.features.base import Arrays
+from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader
 from metrics.features.buffers import FrameRows
 from metrics.features.hub_models import find_model_folder
 from metrics.runtime.threads import at_most_one_thread_per_core
@@ -23,7 +23,7 @@ from metrics.runtime.weights import fingerprint_files, load_pretrained
 from metrics.stability.dinov2 import load_dinov2
 from metrics.stability.picture import PictureSampler
 from metrics.stability.sampling import SAMPLES_PER_SECOND, Curve, Image
-from metrics.stability.variants import CHECKPOINT_FILES, CHECKPOINT_SHA256, DINOV2, LABELS, TEXTURE, variant_of
+from metrics.stability.variants import CHECKPOINT_FILES, CHECKPOINT_SHA256, DINOV2, LABELS, variant_of
 
 Encoder = Callable[[Image], Arrays]
 """Maps one sample to named vectors. A network's rounding may depend on the batch size, so there are no batches."""
@@ -52,12 +52,13 @@ def find_checkpoint(model: str) -> Path:
     """
     variant = variant_of(model)
     label = LABELS[variant]
-    advice = f"Run `python -m bench fetch degradation`, or set the metric's `model` to {TEXTURE!r}."
+    option = "" if variant == DINOV2 else f" --set metrics.degradation.model={variant}"
+    advice = f"Run `python -m bench fetch degradation{option}`."
     folder = find_model_folder(model)
     if folder is None or not all((folder / name).is_file() for name in CHECKPOINT_FILES):
         raise WeightsError(f"The {label} weights were not found ({model}). {advice}")
     if fingerprint_files(folder / "model.safetensors") != CHECKPOINT_SHA256[variant]:
-        raise WeightsError(f"{folder} is not the {label} checkpoint that `degradation` was fitted for. {advice}")
+        raise WeightsError(f"{folder} is not the {label} checkpoint that the metric was fitted for. {advice}")
     return folder
 
 
@@ -107,6 +108,19 @@ class LoadedEncoder:
 
     def begin(self, prompt: str) -> EmbeddingPass:
         return EmbeddingPass(self.encoder, self.fps)
+
+
+class EmbeddingReader(FeatureReader):
+    """Base class of metrics that read `Embeddings`. It loads the encoder once, for videos of any frame rate."""
+
+    _encoder: Encoder | None = None
+
+    def open(self, feature: Feature, prompt: str) -> FeaturePass:
+        if not isinstance(feature, Embeddings):
+            return feature.load().begin(prompt)
+        if self._encoder is None:
+            self._encoder = feature.load().encoder
+        return EmbeddingPass(self._encoder, feature.fps)
 
 
 class EmbeddingPass:

@@ -1,8 +1,8 @@
 """Measure how the image statistics of a video move away from its beginning.
 
-Four rules separate degradation from intended change. The step at a cut to a new, ordinary-looking scene is removed. A
-new prompt may bring a new look. Changes count less once the camera or the subject has moved. A running median removes
-flashes.
+Five rules separate degradation from intended change. The step at a cut to a new, ordinary-looking scene is removed. A
+new prompt may bring a new look, and so may a camera that moves to other content. Changes count less once the layout has
+changed. A running median removes flashes.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.features.base import Arrays
+from metrics.stability.camera import measure_new_view
 from metrics.stability.image_statistics import STATISTICS
 from metrics.stability.layout import layout_vectors
 from metrics.stability.opening import find_reference
@@ -31,7 +32,7 @@ RELIT_RATIO = 1.6
 """Factor by which the mean lightness changes when the light does, as between day and night."""
 
 NEVER_REQUESTED = ("sharpness", "grain")
-"""The statistics of blur and noise. Their changes count even after a new prompt."""
+"""The statistics of blur and noise. Their changes count even after a new prompt or in a new view."""
 
 
 @dataclass(frozen=True)
@@ -45,6 +46,7 @@ class PixelChanges:
         cuts: Whether each sample is the first of a new scene, or part of the transition to a new prompt.
         switches: The first sample of each prompt after the first.
         is_relit: Whether each sample is much darker or brighter than the beginning.
+        new_view: From 0 to 1, how far the camera has moved to other content without a sign of damage.
     """
 
     signals: dict[str, Curve]
@@ -53,6 +55,7 @@ class PixelChanges:
     cuts: NDArray[np.bool_]
     switches: Sequence[int] = ()
     is_relit: NDArray[np.bool_] | bool = False
+    new_view: Curve | float = 0.0
 
     def discount_new_light(self, damage: Curve) -> Curve:
         """Discount a network's curve where a new prompt may have changed the light, which networks take for damage."""
@@ -76,6 +79,7 @@ def measure_changes(statistics: Arrays, switch_frames: Sequence[int] = ()) -> Pi
     samples = np.searchsorted(statistics["frame"], switch_frames).tolist()
     switches = sorted({sample for sample in samples if first < sample < len(cuts)})
     is_blank = statistics["contrast"] < BLANK_CONTRAST
+    new_view = measure_new_view(statistics)
 
     change = {}
     for name in STATISTICS:
@@ -83,7 +87,8 @@ def measure_changes(statistics: Arrays, switch_frames: Sequence[int] = ()) -> Pi
         values[:first] = 0
         values = remove_scene_changes(values, cuts)
         if name not in NEVER_REQUESTED:
-            values = np.where(is_blank, values, discount_requested_change(values, switches))
+            unexplained = (1 - new_view) * discount_requested_change(values, switches)
+            values = np.where(is_blank, values, unexplained)
         change[name] = running_median(values)
 
     signed = {
@@ -110,4 +115,4 @@ def measure_changes(statistics: Arrays, switch_frames: Sequence[int] = ()) -> Pi
     light = np.log(statistics["lightness"] + 1)
     is_relit = (np.abs(light - np.median(light[reference])) > np.log(RELIT_RATIO)) & ~is_blank
     cuts |= mark_transitions(len(cuts), switches)
-    return PixelChanges(signals, layout_change, reference, cuts, switches, is_relit)
+    return PixelChanges(signals, layout_change, reference, cuts, switches, is_relit, new_view)

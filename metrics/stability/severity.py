@@ -44,18 +44,20 @@ def is_borderline(value: float) -> bool:
     return abs(value - CLEAR) < BORDERLINE_MARGIN
 
 
-def measure_lasting_level(values: Curve, fps: float) -> Curve:
-    """Return, for each sample, the level that the values keep from that sample on for `LASTING_SECONDS`.
+def measure_lasting_level(
+    values: Curve, fps: float, seconds: float = LASTING_SECONDS, final_seconds: float = FINAL_SECONDS
+) -> Curve:
+    """Return, for each sample, the level that the values keep from that sample on for `seconds`.
 
     One lower sample is tolerated. Near the end, the level must be kept to the end, and the samples of the last
-    `FINAL_SECONDS` (at most half of all samples) have no level of their own: they get negative infinity.
+    `final_seconds` (at most half of all samples) have no level of their own: they get negative infinity.
     """
     rate = min(fps, SAMPLES_PER_SECOND)
-    ahead = int(LASTING_SECONDS * rate)
+    ahead = int(seconds * rate)
     windows = np.sort(sliding_window_view(np.pad(values, (0, ahead), constant_values=np.inf), ahead + 1), axis=1)
     tolerates_one = np.isfinite(windows[:, -1]) & (rate == SAMPLES_PER_SECOND)
     level = np.minimum(values, windows[np.arange(len(values)), tolerates_one.astype(int)])
-    undecided = min(max(int(FINAL_SECONDS * rate) - 1, 0), len(values) // 2)
+    undecided = min(max(int(final_seconds * rate) - 1, 0), len(values) // 2)
     level[len(values) - undecided :] = -np.inf
     return np.asarray(level)
 

@@ -6,8 +6,10 @@ import pytest
 from bench import Monitor, compare, run, score
 from bench.analysis.records.sources import gather
 from bench.analysis.records.variants import MIXED_VARIANTS
+from bench.analysis.temporal.single_video import score_and_find_breaks
 from bench.config.degradation_default import marker_path
 from bench.errors import ConfigError
+from bench.reporting.terminal.summary import format_run_summary
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from generators.weights import find_entry, find_weights
@@ -38,7 +40,7 @@ def variants_in(folder):
 def _hub_with_fake_models(tmp_path, monkeypatch):
     def encode(image):
         vector = np.tile(image.mean(axis=(0, 1)) / 255 + 0.01, 256).astype(np.float32)
-        return {"embedding": vector, "subject": vector}
+        return {"embedding": vector, "subject": vector[:384]}
 
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.setattr("metrics.stability.embeddings.load_encoder", lambda model, device: encode)
@@ -79,6 +81,44 @@ def test_siglip_is_downloaded_only_on_request():
     assert [find_weights(entry) is not None for entry in WEIGHTS] == [True, False]
 
 
+def test_dinov2_adds_subject_drift_to_the_default_metrics_of_a_new_folder(score_into):
+    def has_subject_drift(folder):
+        return {"subject_drift" in video.scores for video in Store(folder).records()}
+
+    assert has_subject_drift(score_into("before", metrics=())) == {False}
+    assert call("fetch", "degradation") == 0
+    assert has_subject_drift(score_into("before", "second", metrics=())) == {False}
+    assert has_subject_drift(score_into("chosen")) == {False}
+    score_into("after", metrics=())
+    videos = Store(score_into("after", "second", metrics=(), profile="paper")).records()
+    assert [video.scores["subject_drift"].status for video in videos] == ["ok", "ok"]
+
+
+def test_score_and_report_advise_the_download_only_while_the_fallback_is_in_use(tmp_path, score_into, capsys):
+    def count_advice(folder, *options):
+        capsys.readouterr()
+        video = str(tmp_path / "videos" / "model" / "clip.mkv")
+        out = str(tmp_path / folder)
+        assert call("score", video, "--metrics", "degradation", "--executor", "serial", "--out", out, *options) == 0
+        summary = format_run_summary(Store(out))
+        return (capsys.readouterr().err + summary).count("`python -m bench fetch degradation`")
+
+    score_into("written")
+    assert count_advice("fallback") == 2
+    assert count_advice("gate", "--profile", "gate") == 0
+    assert call("fetch", "degradation") == 0
+    assert count_advice("dinov2") == 0
+
+
+def test_breaks_checks_the_subject_with_the_fetched_network(tmp_path, score_into, monkeypatch):
+    monkeypatch.setattr("bench.analysis.temporal.single_video.transnet_version", lambda: "missing")
+    score_into("written")
+    assert call("fetch", "degradation") == 0
+    scored, _ = score_and_find_breaks(tmp_path / "videos" / "model" / "clip.mkv")
+    assert scored.scores["degradation"].parts["variant"] == DINOV2
+    assert scored.scores["subject_drift"].value is not None
+
+
 def test_siglip_stays_the_default_of_users_who_fetched_it(score_into):
     assert call("fetch", "degradation", "--set", f"metrics.degradation.model={SIGLIP}") == 0
     assert marker_path(SIGLIP).name == "degradation-siglip"  # as release 1b9c80b3 wrote it
@@ -107,6 +147,7 @@ def test_weights_in_another_directory_are_found_and_their_loss_is_reported(tmp_p
 
 
 def test_an_explicit_model_applies_to_both_metrics(score_into):
+    assert call("fetch", "degradation", "--set", f"metrics.degradation.model={SIGLIP}") == 0
     assert call("fetch", "degradation") == 0
     assert variants_in(score_into("bundled", set={"metrics.degradation.model": PIXELS})) == {PIXELS}
     assert variants_in(score_into("gate", profile="gate", set={"metrics.degradation.model": SIGLIP})) == {SIGLIP}

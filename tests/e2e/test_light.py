@@ -30,7 +30,8 @@ main()
 
 def command(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
     line = [sys.executable, "-c", WITHOUT_NETWORKS, *words]
-    return subprocess.run(line, cwd=folder, capture_output=True, text=True, timeout=300, check=False)
+    environment = {**os.environ, "HF_HUB_CACHE": str(folder / "hub"), "XDG_CACHE_HOME": str(folder / "cache")}
+    return subprocess.run(line, cwd=folder, env=environment, capture_output=True, text=True, timeout=300, check=False)
 
 
 @pytest.fixture(scope="module")
@@ -70,7 +71,8 @@ def test_videos_are_scored_reported_and_compared(videos: Path) -> None:
 def test_breaks_lists_events_and_skipped_checks(videos: Path) -> None:
     result = command(videos, "breaks", "new/fox")
     assert result.returncode == 0, result.stderr
-    assert "needs torch, which the light installation leaves out: `pip install" in result.stdout + result.stderr
+    assert "Not checked: whether the subject changes" in result.stderr
+    assert "fetch degradation" in result.stderr
 
 
 def test_neural_metric_explains_how_to_install_torch(videos: Path) -> None:

@@ -31,7 +31,6 @@ from tests.mock_hub.scorers import METRIC_REPOSITORIES, patch_small_metric_model
 from tests.mock_hub.table1 import REPOSITORIES, Files, patch_toy_sizes, table1_files
 from tests.support import tiny_modern
 from tests.support.hub import Hub, accept_mock_files, use_hub
-from tests.support.synthetic_scenes import make_pan
 
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
 
@@ -44,9 +43,9 @@ ABLATIONS = CATALOG.choose_methods("ablations")
 """The ablations exist only as toy networks, which need the toy base model."""
 METHODS = [name for name in WEIGHT_USERS if name in CATALOG.methods and name not in (UNRELEASED, *ABLATIONS)]
 COMMAND = "breaks"
-# These metrics accept only the real SigLIP checkpoint. tests/e2e/test_degradation_variants.py tests their download.
-SIGLIP_METRICS = ("degradation", "stable_time")
-METRICS = [name for name in WEIGHT_USERS if name not in (*CATALOG.methods, COMMAND, *SIGLIP_METRICS)]
+# These metrics accept only the real checkpoints. tests/e2e/test_degradation_variants.py tests their download.
+FITTED_METRICS = ("degradation", "stable_time", "subject_drift")
+METRICS = [name for name in WEIGHT_USERS if name not in (*CATALOG.methods, COMMAND, *FITTED_METRICS)]
 
 
 FIDELITY = ("fidelity", *GROUPS["fidelity"])
@@ -168,11 +167,3 @@ def test_metric_scores_a_video_with_fetched_weights(
     (record,) = (r for r in Store(str(tmp_path / "run")).records() if Path(r.source) == tmp_path / "video.mp4")
     assert record.scores
     assert {metric: score.reason for metric, score in record.scores.items() if score.value is None} == {}
-
-
-def test_breaks_detects_subject_changes_after_fetch(hub: Hub, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    write_clip(tmp_path / "video.mp4", make_pan(0, 2), 8)
-    assert f"fetch {COMMAND}" in bench(COMMAND, str(tmp_path / "video.mp4"))
-    bench("fetch", COMMAND)
-    monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
-    assert f"fetch {COMMAND}" not in bench(COMMAND, str(tmp_path / "video.mp4"))

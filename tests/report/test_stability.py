@@ -47,6 +47,14 @@ def with_stillness(videos, values, stability=True):
     return replace(info, metrics=(STILLNESS, *(info.metrics if stability else ()))), records
 
 
+def test_the_headline_names_videos_that_lose_their_subject_without_degrading():
+    changes = {"subject_drift": StoredScore(0.9, {"onset_frame": 40, "onset_seconds": 5.0})}
+    videos = {"forgetful": [HOLDS | changes, HOLDS], "blurry": [stability_scores(2.0) | changes] * 2}
+    sentence = "Without degrading, the subject or scene changes in videos of Forgetful (1 of 2)."
+    assert stability_report(videos).headline[1].endswith(sentence)
+    assert sentence in stability_report({"forgetful": videos["forgetful"]}).headline
+
+
 def test_the_headline_gives_the_finding_first_and_its_certainty_last():
     holds, fails, certainty = stability_report(VIDEOS).headline
     assert holds == "Steady holds up for all 12 s, though half of its videos hardly change."

@@ -27,7 +27,8 @@ from bench.store.external_videos import stated_rate, truncation_flag
 from bench.store.records import Number, Record, StoredScore
 from metrics.aggregation.drift import window_value
 from metrics.api import Part, Series
-from metrics.stability import DEGRADATION, STABLE_TIME, STAGNATION, stagnation
+from metrics.stability import DEGRADATION, STABLE_TIME, STAGNATION, SUBJECT_DRIFT, stagnation, subject_drift
+from metrics.stability.calibration import load_calibration
 from metrics.stability.severity import find_onset
 from metrics.vbench.dynamic_degree import is_dynamic
 
@@ -232,6 +233,13 @@ def _update_stagnation(score: StoredScore, record: Record, frames: int) -> Store
     return replace(score, parts=_describe_onset(onset, record))
 
 
+def _update_subject_drift(score: StoredScore, record: Record, frames: int) -> StoredScore:
+    if frames < subject_drift.MIN_SECONDS * record.fps:
+        return replace(score, value=None, parts={}, series={}, reason=subject_drift.TOO_SHORT)
+    onset = subject_drift.find_subject_onset(score.series, frames, load_calibration().changed_subject_distance)
+    return replace(score, parts=_describe_onset(onset, record))
+
+
 def _update_stillness(score: StoredScore, record: Record, frames: int) -> StoredScore:
     """Decide again whether the video is frozen. It still counts as a loop if the period fits twice."""
     parts: dict[str, Part] = {}
@@ -260,6 +268,7 @@ UPDATES: Mapping[str, Callable[[StoredScore, Record, int], StoredScore]] = {
     DEGRADATION: _update_onset,
     STABLE_TIME: _update_onset,
     STAGNATION: _update_stagnation,
+    SUBJECT_DRIFT: _update_subject_drift,
     STILLNESS: _update_stillness,
     DYNAMIC_DEGREE: _update_dynamic,
 }

@@ -11,11 +11,21 @@ from collections.abc import Collection, Sequence
 
 from bench._system.console import join_words, pluralize
 from bench.analysis.results import Results
+from bench.analysis.titles import display_title
 from bench.config.catalog import is_from_plugin_file
 from bench.store.records import Record
 from metrics.api import MetricInfo
 
-ADDED_METRICS = ("breaks", "degradation", "stagnation", "stable_time", "cuts_made", "switch_response", "switch_jump")
+ADDED_METRICS = (
+    "breaks",
+    "degradation",
+    "stagnation",
+    "stable_time",
+    "cuts_made",
+    "switch_response",
+    "switch_jump",
+    "subject_drift",
+)
 """Default metrics added since the first release of `compare`. Append new default metrics here."""
 
 
@@ -51,7 +61,7 @@ def drop_unusable(
         is_optional = is_added(metric) and metric.name not in requested
         reason = _why_unusable(results, metric.name) if is_optional else ""
         if reason:
-            dropped_titles.setdefault(reason, []).append(metric.title)
+            dropped_titles.setdefault(reason, []).append(display_title(metric))
         else:
             remaining.append(metric)
     notes = [

@@ -7,11 +7,13 @@ from collections.abc import Iterator, Sequence
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.metric_names import STABILITY_METRICS
+from bench.planning.scoring_settings import DEFAULT_PROFILE
 from bench.store.records import Record
-from metrics.stability import ONSET_METRICS
-from metrics.stability.accuracy import DetectorAccuracy, detector_accuracy
+from metrics.stability import DEGRADATION, ONSET_METRICS
+from metrics.stability.accuracy import ACCURACY, DetectorAccuracy, detector_accuracy
+from metrics.stability.degradation import Degradation
 from metrics.stability.notes import describe_notes
-from metrics.stability.variants import LABELS
+from metrics.stability.variants import DINOV2, LABELS, TEXTURE
 
 MAX_NOTED_MODELS = 3
 """A remark of the detector names this many models. With more, it counts them."""
@@ -24,6 +26,26 @@ def describe_detector(records: Sequence[Record]) -> str:
         return ""
     variants = f"{join_words(labels)} {pluralize(len(labels), 'variant')}"
     return " ".join([f"Degradation is detected with the {variants}.", *_describe_detector_notes(records)])
+
+
+def advise_on_detector(records: Sequence[Record]) -> str:
+    """Say what downloading DINOv2 gains if videos were scored with the fallback. "" if they were not."""
+    if not any(map(_uses_fallback, records)):
+        return ""
+    fallback = ACCURACY[TEXTURE, Degradation.info.version]
+    dinov2 = ACCURACY[DINOV2, Degradation.info.version]
+    return (
+        f"DINOv2 finds {1 - dinov2.miss_rate:.0%} of clear failures instead of {1 - fallback.miss_rate:.0%}, and adds "
+        "Subject drift: run `python -m bench fetch degradation` (90 MB), and score into a new folder."
+    )
+
+
+def _uses_fallback(record: Record) -> bool:
+    """Return whether `score` would have chosen DINOv2 for a video after the download. A profile may choose its own."""
+    score = record.scores.get(DEGRADATION)
+    if score is None or not record.source:
+        return False
+    return score.parts.get("variant") == TEXTURE and score.profile in ("", DEFAULT_PROFILE)
 
 
 def find_detector_accuracies(records: Sequence[Record]) -> dict[str, DetectorAccuracy | None]:

@@ -50,7 +50,7 @@ def write_headline(
     models = [model for model in models if model.row.block == "systems"]
     if len(models) == 1:
         lines = _describe_only_model(models[0])
-        remarks = []
+        remarks = _describe_forgetting(models)
         for row in rows:
             if row.broken and row.method != models[0].row.method:
                 remarks.append(f"{describe_broken(row)}.")
@@ -88,8 +88,22 @@ def describe_failures(rows: Sequence[TableRow], models: Sequence[ModelStability]
     sentences = []
     if clauses:
         sentences.append("; ".join(clauses) + ".")
+    sentences.extend(_describe_forgetting(models))
     sentences.extend(describe_unranked(rows))
     return " ".join(sentences)
+
+
+def _describe_forgetting(models: Sequence[ModelStability]) -> list[str]:
+    """Return a sentence on the videos that lose their subject without degrading, if there are any."""
+    counts = []
+    for model in models:
+        videos = model.videos.values()
+        forgetful = sum(video.subject_onset is not None and video.onset is None for video in videos)
+        if forgetful and model.row.block == "systems":
+            counts.append(f"{model.row.title} ({forgetful} of {len(videos)})")
+    if not counts:
+        return []
+    return [f"Without degrading, the subject or scene changes in videos of {join_words(counts, most=MAX_NAMED)}."]
 
 
 def _describe_only_model(model: ModelStability) -> list[str]:

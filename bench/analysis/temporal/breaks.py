@@ -31,12 +31,12 @@ from bench.analysis.temporal.findings import (
     slice_series,
 )
 from bench.analysis.temporal.onset_breaks import find_degradation, find_stagnation, has_degradation
-from bench.analysis.temporal.subject_change import find_subject_change
+from bench.analysis.temporal.subject_change import find_subject_change, find_subject_drift
 from bench.analysis.temporal.switches import NO_SWITCHES, Switches
 from metrics.api import Series
 from metrics.continuity.seams import NOISE_FLOORS
 from metrics.features.base import to_json_list
-from metrics.stability import DEGRADATION, STAGNATION
+from metrics.stability import DEGRADATION, STAGNATION, SUBJECT_DRIFT, reports_onset
 from metrics.stability.variants import ScoreLike
 
 __all__ = ["CUT_DETECTORS", "DRIFTS", "GAUGES", "JUMP_UNIT", "KINDS", "Break", "Kind", "breaks_of", "find_breaks"]
@@ -169,7 +169,10 @@ def find_breaks(
     findings = [*_drop_requested(jumps, switches, fps), *_find_freezes(series, fps)]
     if has_degradation(scores):
         findings += find_degradation(scores[DEGRADATION])
-    findings += find_subject_change(_slice_first_prompt(series, switches))
+    if SUBJECT_DRIFT in scores and reports_onset(scores[SUBJECT_DRIFT]):
+        findings += find_subject_drift(scores[SUBJECT_DRIFT])
+    else:
+        findings += find_subject_change(_slice_first_prompt(series, switches))
     last_frozen = max((finding.frame + finding.size for finding in findings if finding.kind == "freeze"), default=0)
     is_frozen_at_end = last_frozen > len(series.get("stillness", {}).get("frozen", ()))
     if not is_frozen_at_end:  # a final freeze is the same event as the stagnation
@@ -203,13 +206,20 @@ def find_jump_frames(scores: Mapping[str, ScoreLike], seams: Sequence[int] = ())
 
 def to_breaks(findings: Sequence[Finding], fps: float) -> list[Break]:
     """Convert the findings of the detectors to breaks, the most certain first."""
-    breaks = [
-        Break(
-            frame, frame / fps if fps else None, kind, 1 - 0.5 / max(1.0, evidence), metric, size, unit, label or kind
+    breaks = []
+    for finding in findings:
+        event = Break(
+            frame=finding.frame,
+            seconds=finding.frame / fps if fps else None,
+            kind=finding.kind,
+            certainty=1 - 0.5 / max(1.0, finding.evidence),
+            metric=finding.metric,
+            size=finding.size,
+            unit=finding.unit,
+            label=finding.label or finding.kind,
         )
-        for frame, kind, evidence, metric, size, unit, label in findings
-    ]
-    return sorted(breaks, key=lambda item: (-item.certainty, item.frame))
+        breaks.append(event)
+    return sorted(breaks, key=lambda event: (-event.certainty, event.frame))
 
 
 def _drop_requested(jumps: Sequence[Finding], switches: Switches, fps: float) -> list[Finding]:
@@ -227,13 +237,16 @@ def _find_jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[Findin
 
     Without a series of frame differences, the cuts of the detectors are used unfiltered.
     """
-    cuts = {int(cut): name for name in CUT_DETECTORS for cut in series.get(name, {}).get("cuts", ()) if cut is not None}
+    cuts = _read_detected_cuts(series)
     difference = read_series(series, "stillness", "difference")
     if difference is None:
         difference = read_series(series, "flickering", "difference")
     if difference is None:
-        yield from (Finding(cut, "cut", 1.0, name, 1.0, "cut") for cut, name in cuts.items() if cut - 1 not in cuts)
+        for frame, detector in cuts.items():
+            if frame - 1 not in cuts:
+                yield Finding(frame, "cut", 1.0, detector, 1.0, "cut")
         return
+
     around = _neighborhoods(difference)
     ratios = (difference + NOISE_FLOOR) / (_row_nanmedians(around) + NOISE_FLOOR)
     largest = np.fmax.reduce(around, axis=1)
@@ -244,26 +257,40 @@ def _find_jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[Findin
     contrasts = _read_seam_contrasts(series.get("seams", {}))
     visible = sum((contrast or 0.0) >= SEAM_CONTRAST for contrast in contrasts.values())
     min_contrast = SEAM_CONTRAST if 2 * visible >= len(contrasts) else ISOLATED_SEAM_CONTRAST
+
     for frame, ratio in enumerate(ratios.tolist(), start=1):
+        pair = frame - 1  # The index of the frame pair that ends at this frame.
         contrast = contrasts.get(frame) or 0.0
         if frame in returns and ratio >= MIN_LOOP_JUMP_RATIO:
-            yield Finding(
-                frame,
-                "loop",
-                returns[frame] / MIN_RETURN_FRACTION,
-                "collapse",
-                100 * returns[frame],
-                "% of the way back",
-            )
+            undone = returns[frame]
+            yield Finding(frame, "loop", undone / MIN_RETURN_FRACTION, "collapse", 100 * undone, "% of the way back")
         elif contrast >= min_contrast:
             yield Finding(frame, "seam", contrast / SEAM_CONTRAST, "seams", contrast, "× inside of chunks")
-        elif frame - 1 in flashes and is_tonal[frame - 1]:
+        elif frame - 1 in flashes and is_tonal[pair]:
             continue  # the flash fades
         elif ratio >= MIN_JUMP_RATIO and frame in flashes and frame not in seams:
-            yield Finding(frame, "flash", ratio / MIN_JUMP_RATIO, "stillness", ratio, JUMP_UNIT)
-        elif ratio >= MIN_JUMP_RATIO and (is_isolated[frame - 1] or _is_detected_cut(frame, cuts, ratios)):
-            kind: Kind = "seam" if frame in seams else "flash" if is_tonal[frame - 1] else "cut"
-            yield Finding(frame, kind, ratio / MIN_JUMP_RATIO, "stillness", ratio, JUMP_UNIT)
+            yield _describe_jump(frame, "flash", ratio)
+        elif ratio >= MIN_JUMP_RATIO and (is_isolated[pair] or _is_detected_cut(frame, cuts, ratios)):
+            if frame in seams:
+                yield _describe_jump(frame, "seam", ratio)
+            elif is_tonal[pair]:
+                yield _describe_jump(frame, "flash", ratio)
+            else:
+                yield _describe_jump(frame, "cut", ratio)
+
+
+def _describe_jump(frame: int, kind: Kind, ratio: float) -> Finding:
+    return Finding(frame, kind, ratio / MIN_JUMP_RATIO, "stillness", ratio, JUMP_UNIT)
+
+
+def _read_detected_cuts(series: SeriesByMetric) -> dict[int, str]:
+    """Return the first frame after each cut that a detector reports, with the name of that detector."""
+    cuts = {}
+    for detector in CUT_DETECTORS:
+        for frame in series.get(detector, {}).get("cuts", ()):
+            if frame is not None:
+                cuts[int(frame)] = detector
+    return cuts
 
 
 def _read_seam_contrasts(seams: Series) -> dict[float | None, float | None]:
@@ -334,9 +361,8 @@ def _find_returns(distance: Array | None) -> dict[int, float]:
     farthest = np.maximum(np.maximum.accumulate(np.nan_to_num(distance))[:-1], MIN_DEPARTURE)
     drops = (distance[:-1] - distance[1:]) / farthest
     is_near_start = distance[1:] <= MAX_REMAINING_FRACTION * farthest
-    return {
-        int(pair) + 1: float(drops[pair]) for pair in np.flatnonzero((drops >= MIN_RETURN_FRACTION) & is_near_start)
-    }
+    returning_pairs = np.flatnonzero((drops >= MIN_RETURN_FRACTION) & is_near_start)
+    return {int(pair) + 1: float(drops[pair]) for pair in returning_pairs}
 
 
 def _find_freezes(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
@@ -347,5 +373,9 @@ def _find_freezes(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
     min_frames = max(3, round(FROZEN_SECONDS * (fps or ASSUMED_FPS)))
     edges = np.flatnonzero(np.diff(np.concatenate([[0.0], frozen, [0.0]])))
     for start, stop in zip(edges[::2].tolist(), edges[1::2].tolist(), strict=True):
-        if start and stop - start >= min_frames and not frozen[max(0, start - NEIGHBORHOOD) : start].mean() > 0.5:
-            yield Finding(start + 1, "freeze", (stop - start) / min_frames, "stillness", float(stop - start), "frames")
+        length = stop - start
+        if start == 0 or length < min_frames:
+            continue
+        was_mostly_frozen = frozen[max(0, start - NEIGHBORHOOD) : start].mean() > 0.5
+        if not was_mostly_frozen:
+            yield Finding(start + 1, "freeze", length / min_frames, "stillness", float(length), "frames")

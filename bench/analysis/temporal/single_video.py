@@ -7,29 +7,26 @@ Example:
 from __future__ import annotations
 
 from collections.abc import Sequence
-from importlib.util import find_spec
 from pathlib import Path
 
 from bench.analysis.temporal.breaks import Break, find_breaks
-from bench.analysis.temporal.sampled_subject import CroppedSubjectConsistency, SubsampledSubjectConsistency
-from bench.analysis.temporal.subject_change import SUBJECT
-from generators.weights import MissingWeightsError, resolve_weights
-from metrics.api import AssumedFps, Metric
-from metrics.errors import WeightsError, explain_missing_packages
+from bench.planning.variants import choose_fetched_model
+from metrics.api import AssumedFps
 from metrics.features.networks import transnet_version
 from metrics.files import ScoredFile, score_file
 from metrics.motion.stillness import Stillness
-from metrics.registry import resolve_metrics
-from metrics.stability import DEGRADATION, STABLE_TIME, STAGNATION
+from metrics.registry import find_profile_color_conversion, resolve_metrics
+from metrics.stability import DEGRADATION, STABLE_TIME, STAGNATION, SUBJECT_DRIFT
+from metrics.stability.degradation import Degradation
+from metrics.stability.stable_time import StableTime
+from metrics.stability.subject_drift import SubjectDrift
+from metrics.stability.variants import DINOV2, variant_of
 
 WEIGHT_FREE_METRICS = ("scuts", "exposure", "collapse")
 """Metrics that show breaks and need no weights. `stillness` is added separately, without optical flow."""
 
 STABILITY = (DEGRADATION, STAGNATION, STABLE_TIME)
 """The metrics whose onsets are listed as drifts."""
-
-SUBJECT_WEIGHTS = "hub:facebook/dinov2-small"
-"""The feature extractor for subject changes. It is four times faster than VBench's."""
 
 
 def has_cut_network() -> bool:
@@ -60,29 +57,21 @@ def score_and_find_breaks(
         VideoError: The video cannot be read.
         SettingError: The profile does not exist.
     """
-    names = [
-        *WEIGHT_FREE_METRICS,
-        *STABILITY,
-        *(["tcuts"] if networks and has_cut_network() else []),
-        *(["clip"] if prompt else []),
-    ]
-    metrics = resolve_metrics([Stillness(flow=""), *names], profile)
+    names = [*WEIGHT_FREE_METRICS, *STABILITY]
     if networks:
-        metrics[SUBJECT] = _load_subject_metric(profile)
-    scored = score_file(video, metrics, prompt, seams, num_frames)
+        names.append(SUBJECT_DRIFT)
+    if networks and has_cut_network():
+        names.append("tcuts")
+    if prompt:
+        names.append("clip")
+    metrics = resolve_metrics([Stillness(flow=""), *names], profile)
+    if networks and not profile:
+        model = choose_fetched_model()
+        if variant_of(model) == DINOV2:  # The verdict then agrees with the verdict of `score`.
+            metrics[DEGRADATION] = Degradation(model)
+            metrics[STABLE_TIME] = StableTime(model)
+            metrics[SUBJECT_DRIFT] = SubjectDrift(model)
+    color_conversion = find_profile_color_conversion(profile)
+    scored = score_file(video, metrics, prompt, seams, num_frames, color_conversion=color_conversion)
     rate = 0.0 if isinstance(scored.probe.fps, AssumedFps) else scored.probe.fps
     return scored, find_breaks(scored.scores, rate, seams, legacy=False)
-
-
-def _load_subject_metric(profile: str) -> Metric | WeightsError:
-    """Return subsampled subject consistency, with the profile's model or `SUBJECT_WEIGHTS`."""
-    if profile:
-        metric = resolve_metrics([SUBJECT], profile)[SUBJECT]
-        return metric if isinstance(metric, WeightsError) else SubsampledSubjectConsistency(metric)
-    try:
-        with explain_missing_packages(SUBJECT):
-            if find_spec("torch") is None:  # do not download weights that cannot be used
-                raise ModuleNotFoundError(name="torch")
-        return SubsampledSubjectConsistency(CroppedSubjectConsistency(str(resolve_weights(SUBJECT_WEIGHTS))))
-    except (MissingWeightsError, WeightsError) as missing:
-        return WeightsError(str(missing))

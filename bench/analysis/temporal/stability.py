@@ -14,7 +14,7 @@ from bench.analysis.stats.survival import RestrictedMean, SurvivalStep, estimate
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.api import Score
-from metrics.stability import DEGRADATION, STABLE_TIME, STAGNATION, reports_onset
+from metrics.stability import DEGRADATION, STABLE_TIME, STAGNATION, SUBJECT_DRIFT, reports_onset
 from metrics.stability.kinds import parse_kinds
 from metrics.stability.severity import COLLAPSE, is_borderline
 
@@ -35,6 +35,7 @@ class VideoStability:
         has_stagnation_score: False if stagnation was not scored or is undefined, as for a short clip.
         broken: How the video is broken from its start (a key of `metrics.content.KINDS`), or "". Its onset is then 0.
         prompt: The key of its prompt.
+        subject_onset: Second from which `subject_drift` sees another subject or scene, or None.
     """
 
     length: float
@@ -45,6 +46,7 @@ class VideoStability:
     has_stagnation_score: bool = True
     broken: str = ""
     prompt: str = ""
+    subject_onset: float | None = None
 
     @property
     def stable_seconds(self) -> float:
@@ -76,6 +78,7 @@ def read_stability(
         severity=degradation.value if degradation else None,
         stagnation_onset=_read_onset(defined.get(STAGNATION), fps),
         has_stagnation_score=STAGNATION in defined,
+        subject_onset=_read_onset(defined.get(SUBJECT_DRIFT), fps),
     )
 
 

@@ -1,4 +1,6 @@
-"""Detect when the main subject of a video is replaced or vanishes, from the series of `subject_consistency`.
+"""Detect when the main subject of a video is replaced or vanishes.
+
+The change is the onset of `subject_drift`. Without that metric, it is estimated from `subject_consistency`.
 
 Example:
     >>> similarity = [0.9] * 59 + [0.1] * 40
@@ -15,15 +17,26 @@ import numpy as np
 from bench.analysis.stats.intervals import Array
 from bench.analysis.temporal.findings import Finding, SeriesByMetric, read_series
 from bench.analysis.temporal.trends import MIN_FRAMES
+from metrics.stability import SUBJECT_DRIFT
+from metrics.stability.calibration import load_calibration
+from metrics.stability.variants import ScoreLike
 
 SUBJECT = "subject_consistency"
 
 MIN_DISTANCE = 0.6
-"""The smallest `final_distance` at which the subject counts as changed. `bench.validation.subject_change` fits it for
-DINOv2-small."""
+"""The smallest `final_distance` at which the subject counts as changed."""
 
 ONSET_FRACTION = 0.75
 """The fraction of the final distance that marks the onset. Ordinary motion often reaches half of it."""
+
+
+def find_subject_drift(score: ScoreLike) -> Iterator[Finding]:
+    """Yield a finding at the onset of `subject_drift`, if it has one."""
+    onset = score.parts.get("onset_frame")
+    if onset is None or score.value is None:
+        return
+    evidence = score.value / load_calibration().changed_subject_distance
+    yield Finding(int(onset), "identity", evidence, SUBJECT_DRIFT, score.value, "in cosine distance")
 
 
 def final_distance(similarity: Array) -> float:

@@ -12,10 +12,9 @@ from collections.abc import Mapping, Sequence
 
 from bench.analysis.temporal.breaks import DRIFTS, JUMP_UNIT, KINDS, Break
 from bench.analysis.temporal.stability import VideoStability
-from bench.analysis.temporal.subject_change import SUBJECT
 from bench.reporting.terminal.text_table import format_text_table
 from metrics.api import Score, mean_or_none
-from metrics.stability import DEGRADATION
+from metrics.stability import DEGRADATION, SUBJECT_DRIFT
 from metrics.stability.severity import CLEAR
 
 SLIGHT = 1.0
@@ -67,7 +66,7 @@ def describe_skipped_checks(reasons: Mapping[str, str]) -> list[str]:
         >>> describe_skipped_checks({"scuts": "the video has one frame"})
         ['Not checked: scuts (the video has one frame).']
     """
-    checks = {"clip": "the CLIP score", SUBJECT: f"whether {KINDS['identity']}"}
+    checks = {"clip": "the CLIP score", SUBJECT_DRIFT: f"whether {KINDS['identity']}"}
     return [f"Not checked: {checks.get(name, name)} ({reason})." for name, reason in reasons.items()]
 
 

@@ -10,6 +10,7 @@ from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
 from bench.analysis.results import Results
+from bench.analysis.sentences.detector import advise_on_detector
 from bench.analysis.sentences.outcomes import parenthesize
 from bench.analysis.titles import display_title
 from bench.reporting.tables.display import arrange_for_display, select_scored_columns
@@ -44,6 +45,8 @@ def format_summary(report: Report) -> str:
     lines += report.unscored_notes
     if report.detector:
         lines.append(report.detector)
+    if advice := advise_on_detector(report.results.records):
+        lines.append(advice)
     paragraphs = ["\n".join(lines), _format_segments(report), "\n".join(report.headline)]
     return "\n\n".join(paragraph for paragraph in paragraphs if paragraph)
 

@@ -14,8 +14,14 @@ import pandas as pd
 import metrics.stability
 from bench._system.console import track_progress
 from bench.errors import BenchError, ConfigError
-from bench.studies.stability.accuracy import summarize_degradation, summarize_ranking, summarize_stagnation
+from bench.studies.stability.accuracy import (
+    summarize_degradation,
+    summarize_ranking,
+    summarize_stagnation,
+    summarize_subject_drift,
+)
 from bench.studies.stability.baselines import score_baselines
+from bench.studies.stability.camera_moves import select_photographs
 from bench.studies.stability.descriptions import embed_descriptions
 from bench.studies.stability.fitting import fit_calibration, predict
 from bench.studies.stability.labels import SHIPPED_LABELS, Label, read_labels
@@ -56,11 +62,11 @@ def run_fit(options: argparse.Namespace) -> None:
     print(CROSS_VALIDATED)
     _print_accuracy(tables)
     options.out.write_text(json.dumps(asdict(calibration), indent=1) + "\n", encoding="utf-8")
-    print(f"\nWrote {options.out}. If the coefficients changed, increase the versions of the three metrics.")
+    print(f"\nWrote {options.out}. If the coefficients changed, increase the versions of the metrics.")
 
 
 def run_evaluate(options: argparse.Namespace) -> None:
-    """Print the accuracy of degradation and stagnation on the test videos, or on all videos if there is no split."""
+    """Print the accuracy of the stability metrics on the test videos, or on all videos if there is no split."""
     variant = variant_of(options.model)
     if options.cross_validate:
         _, tables = fit_calibration(_measure_videos(options, "train", "fit"), variant)
@@ -94,6 +100,9 @@ def _print_accuracy(tables: dict[str, pd.DataFrame]) -> None:
     stagnation = pd.DataFrame({"result": summarize_stagnation(next(iter(tables.values())))})
     print(markdown_table(degradation.rename_axis("degradation")), end="\n\n")
     print(markdown_table(stagnation.rename_axis("stagnation")))
+    if DINOV2 in tables:
+        subject_drift = pd.DataFrame({"result": summarize_subject_drift(tables[DINOV2])})
+        print(f"\n{markdown_table(subject_drift.rename_axis('subject_drift'))}")
 
 
 def _select_labels(options: argparse.Namespace, *splits: str) -> list[Label]:
@@ -113,7 +122,11 @@ def _select_labels(options: argparse.Namespace, *splits: str) -> list[Label]:
 def _measure_videos(options: argparse.Namespace, *splits: str) -> list[MeasuredVideo]:
     measurer = Measurer(options.videos, options.work, options.model, options.device)
     labels = _select_labels(options, *splits)
-    return [measurer.measure(label) for label in track_progress(labels, "Videos", len(labels))]
+    videos = [measurer.measure(label) for label in track_progress(labels, "Videos", len(labels))]
+    photographs = select_photographs(labels)
+    for seed, label in enumerate(track_progress(photographs, "Camera moves", len(photographs))):
+        videos.append(measurer.measure_camera_move(label, seed))
+    return videos
 
 
 def build_parser() -> argparse.ArgumentParser:
@@ -135,7 +148,7 @@ def build_parser() -> argparse.ArgumentParser:
         command.add_argument(
             "--work", "--cache", type=Path, default=Path("results/stability"), help="folder for samples and features"
         )
-        command.add_argument("--device", default="cpu", help="PyTorch device for DINOv2 and SigLIP")
+        command.add_argument("--device", default="cpu", help="device for DINOv2 and SigLIP")
     for command in (fit, evaluate, descriptions):
         command.add_argument("--model", help="variant of degradation, or a model's folder (default: %(default)s)")
     train.add_argument("--steps", type=int, default=TRAINING_STEPS, help="training steps (default: %(default)s)")

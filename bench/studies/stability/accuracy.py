@@ -19,11 +19,14 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
+from bench.analysis.stats.survival import wilson_interval
 from metrics.stability.sampling import Curve
 
 RESAMPLES = 2000
-Z_95 = 1.96
 NO_VIDEOS = "no videos"
+
+MIN_MODEL_VIDEOS = 3
+"""The number of videos that a model needs for its mean to be ranked."""
 
 
 def compute_auc(positives: Curve, negatives: Curve) -> float:
@@ -38,7 +41,7 @@ def format_bootstrap(statistic: Callable[..., Any], *groups: Curve) -> str:
         return NO_VIDEOS
     generator = np.random.default_rng(0)
     replicates = [statistic(*(generator.choice(group, len(group)) for group in groups)) for _ in range(RESAMPLES)]
-    low, high = np.quantile(replicates, [0.025, 0.975])
+    low, high = np.nanquantile(replicates, [0.025, 0.975])
     return f"{statistic(*groups):.2f} [{low:.2f}, {high:.2f}]"
 
 
@@ -47,10 +50,8 @@ def format_rate(hits: NDArray[np.bool_]) -> str:
     count = len(hits)
     if count == 0:
         return NO_VIDEOS
-    rate = hits.mean()
-    center = rate + Z_95**2 / (2 * count)
-    spread = Z_95 * np.sqrt(rate * (1 - rate) / count + Z_95**2 / (4 * count**2))
-    low, high = np.clip(np.array([center - spread, center + spread]) / (1 + Z_95**2 / count), 0, 1)
+    rate = float(hits.mean())
+    low, high = wilson_interval(rate, count)
     return f"{rate:.0%} [{low:.0%}, {high:.0%}], {hits.sum()} of {count}"
 
 
@@ -67,8 +68,24 @@ def summarize_ranking(table: pd.DataFrame, column: str) -> dict[str, str]:
     }
 
 
+def correlate_model_means(table: pd.DataFrame) -> str:
+    """Return Spearman's correlation between the mean score and the mean label of models, each within one source."""
+    models = table.groupby(["source", "model"])[["degradation", "severity"]]
+    means = models.mean()[models.size() >= MIN_MODEL_VIDEOS]
+    if means.nunique().min() < 3:
+        return "too few models"
+
+    def correlate(rows: Curve) -> float:
+        ranks = means.iloc[rows.astype(int)].rank()
+        return float(ranks.degradation.corr(ranks.severity))
+
+    return f"{format_bootstrap(correlate, np.arange(len(means), dtype=float))}, {len(means)} models"
+
+
 def summarize_degradation(table: pd.DataFrame) -> dict[str, str]:
     """Return the accuracy of `degradation` in a table from `predict`."""
+    moves = table[table.is_camera_move]
+    table = table[~table.is_camera_move]
     values = table.degradation.to_numpy(float)
     reported = table.degradation_onset.notna().to_numpy()
     degraded = (table.severity >= 2).to_numpy()
@@ -80,6 +97,8 @@ def summarize_degradation(table: pd.DataFrame) -> dict[str, str]:
         "onset reported for severity ≥ 2": format_rate(reported[degraded]),
         "onset reported for severity 1": format_rate(reported[table.severity == 1]),
         "onset reported for severity 0": format_rate(reported[clean]),
+        "onset reported for simulated camera moves": format_rate(moves.degradation_onset.notna().to_numpy()),
+        "rank correlation of the models' means": correlate_model_means(table),
         "median onset error / length, severity ≥ 2": format_bootstrap(np.median, onset_error[degraded]),
         "mean absolute error of the severity": format_bootstrap(np.mean, np.abs(values - table.severity.to_numpy())),
     }
@@ -96,4 +115,19 @@ def summarize_stagnation(table: pd.DataFrame) -> dict[str, str]:
         "AUC, static against moving": format_bootstrap(compute_auc, values[static], values[moving]),
         "onset reported for static videos": format_rate(reported[static]),
         "onset reported for moving videos": format_rate(reported[moving]),
+    }
+
+
+def summarize_subject_drift(table: pd.DataFrame) -> dict[str, str]:
+    """Return the accuracy of `subject_drift` in a table from `predict` with DINOv2."""
+    table = table[table.subject_drift.notna()]
+    values = table.subject_drift.to_numpy(float)
+    reported = table.subject_onset.notna().to_numpy()
+    changed = (table.subject_changes == 1).to_numpy()
+    kept = (table.subject_changes == 0).to_numpy()
+    return {
+        "AUC, changed against kept subject": format_bootstrap(compute_auc, values[changed], values[kept]),
+        "onset reported for changed subjects": format_rate(reported[changed]),
+        "onset reported for kept subjects": format_rate(reported[kept]),
+        "onset reported for simulated camera moves": format_rate(reported[table.is_camera_move]),
     }

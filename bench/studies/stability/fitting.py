@@ -15,12 +15,14 @@ from numpy.typing import NDArray
 
 from bench.errors import ConfigError
 from bench.studies.stability.measuring import MeasuredVideo
+from metrics.api import Score
 from metrics.stability.calibration import Calibration, load_calibration
 from metrics.stability.damage import DamageModel
 from metrics.stability.degradation import Degradation
 from metrics.stability.sampling import Curve
 from metrics.stability.severity import measure_lasting_level
 from metrics.stability.stagnation import MIN_SECONDS, measure_similarity, score_stagnation
+from metrics.stability.subject_drift import score_subject_drift
 from metrics.stability.variants import DINOV2, PIXELS, SIGLIP, TEXTURE, list_simpler_variants
 
 SAMPLES_PER_VIDEO = 10
@@ -30,11 +32,14 @@ RIDGE_PENALTIES = {TEXTURE: 0.5, DINOV2: 1.0}
 DAMAGE_GAIN = 3.2
 """Brings the damage of clean videos to the size of their pixel distance, so that both count about equally."""
 
-FALSE_ALARM_RATES = {PIXELS: 0.05, TEXTURE: 0.04, DINOV2: 0.05, SIGLIP: 0.05}
+FALSE_ALARM_RATES = {PIXELS: 0.05, TEXTURE: 0.04, DINOV2: 0.06, SIGLIP: 0.05}
 """The fraction of clean videos that get an onset, each scored by a model of the other sources."""
 
 ORDINARY_QUANTILE = 0.8
 """The fraction of the clean videos whose frames get a damage below 0."""
+
+SUBJECT_FALSE_ALARM_RATE = 0.03
+"""The fraction of the videos with a kept subject that get an onset of `subject_drift`. It must stay below 5 %."""
 
 MOVING_QUANTILE = 0.95
 """The threshold of `stagnation` gives an onset to about 5 % of the moving training videos."""
@@ -60,12 +65,14 @@ def fit_calibration(videos: Sequence[MeasuredVideo], variant: str) -> tuple[Cali
 
     folds = {source: fit_models([video for video in videos if video.label.source != source]) for source in sources}
     knots = {**shipped.knots, **{name: _fit_knots(videos, name, folds) for name in variants}}
-    similarity = _fit_stagnant_similarity(videos)
-    folds = {source: replace(fold, knots=knots, stagnant_similarity=similarity) for source, fold in folds.items()}
+    fitted = replace(fit_models(videos), knots=knots, stagnant_similarity=_fit_stagnant_similarity(videos))
+    if variant == DINOV2 and any(video.label.subject_changes == 0 for video in videos):
+        fitted = replace(fitted, changed_subject_distance=_fit_changed_subject_distance(videos))
+    folds = {source: replace(fitted, damage_models=fold.damage_models) for source, fold in folds.items()}
     tables = {
         name: pd.concat([predict([video], name, folds[video.label.source]) for video in videos]) for name in variants
     }
-    return replace(fit_models(videos), knots=knots, stagnant_similarity=similarity), tables
+    return fitted, tables
 
 
 def fit_damage_model(videos: Sequence[MeasuredVideo], variant: str) -> DamageModel:
@@ -98,6 +105,7 @@ def _select_rows(video: MeasuredVideo, variant: str) -> tuple[NDArray[np.float64
 
 
 def _fit_knots(videos: Sequence[MeasuredVideo], variant: str, folds: dict[str, Calibration]) -> list[float]:
+    videos = [video for video in videos if not video.is_camera_move]
     curves = [video.changes.distance(variant, folds[video.label.source]) for video in videos]
     distances = np.array([measure_lasting_level(c, v.facts.fps).max() for c, v in zip(curves, videos, strict=True)])
     severity = np.array([video.label.severity for video in videos])
@@ -118,6 +126,17 @@ def _fit_stagnant_similarity(videos: Sequence[MeasuredVideo]) -> float:
     return _round(np.quantile(_require(levels, "static 0"), MOVING_QUANTILE))
 
 
+def _fit_changed_subject_distance(videos: Sequence[MeasuredVideo]) -> float:
+    kept = [video for video in videos if video.label.subject_changes == 0]
+    values = [_score_subject_drift(video, threshold=np.inf).value for video in kept]
+    distances = np.array([value for value in values if value is not None])
+    return _round(np.quantile(_require(distances, "subject_changes 0"), 1 - SUBJECT_FALSE_ALARM_RATE))
+
+
+def _score_subject_drift(video: MeasuredVideo, threshold: float) -> Score:
+    return score_subject_drift(video.changes.statistics, video.changes.embeddings, threshold, video.facts)
+
+
 def _round(value: float) -> float:
     return float(f"{value:.4g}")
 
@@ -134,17 +153,23 @@ def predict(videos: Sequence[MeasuredVideo], variant: str, calibration: Calibrat
     for video in videos:
         degradation = Degradation().build_score(video.changes.assess(variant, calibration), video.facts)
         stagnation = score_stagnation(video.changes.statistics, calibration.stagnant_similarity, video.facts)
+        subject_drift = Score(None)
+        if variant == DINOV2:
+            subject_drift = _score_subject_drift(video, calibration.changed_subject_distance)
         rows.append(
             {
                 **vars(video.label),
                 "seconds": video.seconds,
+                "is_camera_move": video.is_camera_move,
                 "degradation": degradation.value,
                 "degradation_onset": degradation.parts["onset_seconds"],
                 "kinds": degradation.parts["kinds"],
                 "notes": degradation.parts["notes"],
                 "stagnation": stagnation.value,
                 "stagnation_onset": stagnation.parts.get("onset_seconds"),
+                "subject_drift": subject_drift.value,
+                "subject_onset": subject_drift.parts.get("onset_seconds"),
             }
         )
-    numbers = dict.fromkeys(("degradation_onset", "stagnation", "stagnation_onset"), float)
-    return pd.DataFrame(rows).astype(numbers).set_index("path")
+    numbers = ("degradation_onset", "stagnation", "stagnation_onset", "subject_drift", "subject_onset")
+    return pd.DataFrame(rows).astype(dict.fromkeys(numbers, float)).set_index("path")

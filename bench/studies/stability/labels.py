@@ -11,6 +11,8 @@ Optional columns:
     onset_seconds: When the degradation first shows.
     static: 1 if the image is practically the same for the last third or more, and 0 if it is not.
     static_seen: 1 for a test video that played a part in the design of `stagnation`. It then tests only `degradation`.
+    subject_changes: 1 if the main subject becomes another one or vanishes, and 0 if it does not.
+    model: The model that generated the video. Videos of one source and model are averaged to compare rankings.
 
 Other columns are ignored.
 """
@@ -43,6 +45,8 @@ class Label:
     static: float = math.nan
     split: str = "train"
     static_seen: bool = False
+    subject_changes: float = math.nan
+    model: str = ""
 
     @property
     def is_test(self) -> bool:
@@ -66,7 +70,7 @@ def read_labels(file: Path) -> list[Label]:
     if len(rows) < 2:
         raise ConfigError(f"{file} lists no videos. It needs a header and one row per video.")
     header = ["_".join(name.lower().replace("-", " ").split()) for name in rows[0][1]]
-    for name in (*REQUIRED_COLUMNS, "split", "onset_seconds", "static", "static_seen"):
+    for name in (*REQUIRED_COLUMNS, "split", "onset_seconds", "static", "static_seen", "subject_changes", "model"):
         if header.count(name) > 1 or (name in REQUIRED_COLUMNS and name not in header):
             raise ConfigError(f"{file} must have exactly one column {name!r}, named in its first line.")
 
@@ -103,6 +107,8 @@ def _parse_row(row: Mapping[str, str], location: str) -> Label:
         _parse_number(row, "static", 1, location),
         split,
         _parse_number(row, "static_seen", 1, location) > 0,
+        _parse_number(row, "subject_changes", 1, location),
+        row.get("model", ""),
     )
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
+from bench.studies.stability.camera_moves import sample_camera_move
 from bench.studies.stability.labels import Label
 from bench.studies.stability.samples import SampledVideo, load_samples
 from metrics.api import Frames
@@ -30,6 +31,7 @@ class MeasuredVideo:
     label: Label
     facts: VideoFacts
     changes: VideoChanges
+    is_camera_move: bool = False
 
     @property
     def seconds(self) -> float:
@@ -56,6 +58,15 @@ class Measurer:
     def measure(self, label: Label) -> MeasuredVideo:
         """Return the features that the variant reads."""
         video = load_samples(self.folder / label.path, self.work)
+        return MeasuredVideo(label, video.facts, self._measure_changes(video))
+
+    def measure_camera_move(self, label: Label, seed: int) -> MeasuredVideo:
+        """Return the features of a simulated camera move over the first frame of a video."""
+        video = sample_camera_move(self.folder / label.path, seed)
+        move = Label(f"{label.path}#move", label.source, severity=0, split=label.split)
+        return MeasuredVideo(move, video.facts, self._measure_changes(video), is_camera_move=True)
+
+    def _measure_changes(self, video: SampledVideo) -> VideoChanges:
         statistics_pass = ImageStatisticsPass(SAMPLES_PER_SECOND, load_network())  # It takes every image at this rate.
         statistics_pass.update(video.images)
         statistics = {**statistics_pass.arrays(), "frame": np.array(video.frames)}
@@ -63,7 +74,7 @@ class Measurer:
         if variant_of(self.model) not in BUNDLED:
             frames = [frame for sample, frame in enumerate(video.frames) if is_embedded(sample)]
             embeddings = {"frame": np.array(frames), **self._embed(video)}
-        return MeasuredVideo(label, video.facts, VideoChanges.measure(video.facts, statistics, embeddings))
+        return VideoChanges.measure(video.facts, statistics, embeddings)
 
     def load_tokens(self, video: SampledVideo) -> NDArray[np.float16]:
         """Return DINOv2's patch tokens [images, layers, 256, 384] for `select_embedded_images`, mapped from a file."""

@@ -88,7 +88,6 @@ def test_compare_does_not_mix_merged_and_expanded_frames(earlier_results, video_
 
 def test_breaks_warns_about_a_frame_that_a_variable_rate_video_holds(monkeypatch):
     monkeypatch.setattr("bench.analysis.temporal.single_video.transnet_version", lambda: "missing")
-    monkeypatch.setattr("bench.analysis.temporal.single_video.SUBJECT_WEIGHTS", "hub:nobody/nothing")
     with av.open("held.mp4", "w") as container:
         stream = container.add_stream("mpeg4", rate=16, width=32, height=32)
         for number, image in enumerate(MOVING[:20]):

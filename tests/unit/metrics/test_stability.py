@@ -4,20 +4,25 @@ import cv2
 import numpy as np
 import pytest
 
+from bench.studies.stability.camera_moves import MOVES, render_camera_move
 from metrics.api import AssumedFps
+from metrics.decoding import read_frames
 from metrics.errors import SettingError, WeightsError
 from metrics.features.cache import CachedFeatures, FeatureCache
 from metrics.scoring import VideoScorer
 from metrics.stability import embeddings
+from metrics.stability.camera import estimate_camera_steps
 from metrics.stability.degradation import Degradation
+from metrics.stability.image_statistics import measure_image
 from metrics.stability.kinds import parse_kinds
-from metrics.stability.sampling import FrameSampler
+from metrics.stability.sampling import FrameSampler, resize_square
 from metrics.stability.severity import find_onset
 from metrics.stability.siglip_changes import load_directions
 from metrics.stability.stable_time import StableTime
 from metrics.stability.stagnation import Stagnation
 from metrics.stability.variants import DINOV2, PIXELS, SIGLIP, TEXTURE, pixels_view, view_variant
-from tests.support.synthetic_scenes import FAULTS, FPS, SIZE, degrade, make_pan, make_still, score_frames
+from tests.conftest import shared_data
+from tests.support.synthetic_scenes import FAULTS, FPS, SIZE, degrade, draw_scene, make_pan, make_still, score_frames
 
 METRICS = (Degradation, StableTime, Stagnation)
 
@@ -49,6 +54,34 @@ def test_a_sudden_collapse_is_not_mistaken_for_a_new_scene(grain):
     score = score_frames(Degradation(), frames)
     assert score.value >= 2
     assert score.parts["onset_seconds"] == 8
+
+
+@pytest.mark.parametrize("speed", [1, 4, 12], ids=["slow", "moderate", "fast"])
+def test_a_pan_is_measured_and_a_fault_in_a_fixed_shot_is_not(speed):
+    def measure_travel(frames):
+        thumbnails = np.array([measure_image(resize_square(frame, 112))[1] for frame in frames])
+        return np.linalg.norm(estimate_camera_steps(thumbnails).sum(axis=0))
+
+    scene = draw_scene(0, 4 * SIZE)
+    assert measure_travel(scene[:, 2 * speed * step :][:, :SIZE] for step in range(16)) == pytest.approx(
+        30 * speed / SIZE, rel=0.15
+    )
+    for kind in FAULTS:
+        assert measure_travel(degrade(make_still(0, 8), kind, 0, 8)[::4]) < 0.02
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("clip", ["sam2_dog_289f.mp4", "bigbuckbunny_132f.mp4"])
+@pytest.mark.parametrize("seed", range(3), ids=MOVES)
+def test_a_camera_move_over_a_photograph_does_not_degrade(clip, seed):
+    frames = render_camera_move(next(read_frames(shared_data("clips", clip), chunk=1))[0], seed)
+    assert score_frames(Degradation(), frames, fps=2.0).parts["onset_seconds"] is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", FAULTS)
+def test_a_fault_is_detected_during_a_pan(kind):
+    assert score_frames(Degradation(), degrade(make_pan(0, 12), kind, 4, 8)).value >= 1.5
 
 
 def test_degradation_is_detected_across_many_cuts():
@@ -204,7 +237,7 @@ def encoder_calls(monkeypatch):
     def encode(image):
         calls["images"] += 1
         vector = (neutral + (image[0, 0, 0] == 255) * degraded).astype(np.float32)
-        return {"embedding": vector, "subject": vector}
+        return {"embedding": vector, "subject": vector[:384]}
 
     def load(model, device):
         calls["loads"] += 1

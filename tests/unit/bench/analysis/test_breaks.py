@@ -12,7 +12,6 @@ import pytest
 from huggingface_hub import constants
 
 from bench.analysis.temporal.breaks import Break, breaks_of
-from bench.analysis.temporal.single_video import score_and_find_breaks
 from bench.reporting import write_report
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import StoredScore
@@ -226,17 +225,6 @@ def test_the_report_links_breaks_and_summarizes_them(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_subject_change_is_found_from_subsampled_frames(tmp_path: Path) -> None:
-    with VideoWriter(tmp_path / "clip.mkv", 16.0) as video:
-        video.write(frames_of(Fault("identity", 1.0, at=16)))
-    scored, _ = score_and_find_breaks(tmp_path / "clip.mkv", profile="mini")
-    # The toy encoder's distances stay below the threshold for DINOv2, so only the earlier rule detects the change.
-    assert "identity" in kinds(breaks_of({name: score.series for name, score in scored.scores.items()}, 16.0))
-    assert len(scored.scores["subject_consistency"].series["first"]) == 63
-    assert "identity" not in kinds(score_and_find_breaks(tmp_path / "clip.mkv", networks=False)[1])
-
-
-@pytest.mark.slow
 def test_the_command_prints_the_breaks_of_a_file(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -247,5 +235,5 @@ def test_the_command_prints_the_breaks_of_a_file(
     captured = capsys.readouterr()
     assert ["4.0", "s", "40", "cut"] in [line.split()[:4] for line in captured.out.splitlines()]
     assert "Not checked: whether the subject changes" in captured.err
-    assert "fetch breaks" in captured.err
+    assert "fetch degradation" in captured.err
     assert call("breaks", str(tmp_path / "none.mkv")) == 2

@@ -3,21 +3,17 @@
 from dataclasses import replace
 
 import numpy as np
-import pandas as pd
 import pytest
 
 from bench import compare
 from bench.analysis.temporal.breaks import find_breaks
 from bench.analysis.temporal.onset_breaks import BREAK_KINDS
-from bench.analysis.temporal.sampled_subject import MAX_SAMPLES, SubsampledSubjectConsistency
 from bench.analysis.temporal.single_video import score_and_find_breaks
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from bench.validation.breaks import detect_toy_breaks
-from bench.validation.subject_change import cross_validate
 from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import parse
-from metrics.api import Score
 from metrics.stability.kinds import KINDS
 from tests.conftest import shared_data
 from tests.support.stores import PROMPTS, info, record
@@ -122,35 +118,10 @@ def test_the_subject_changes_only_if_the_video_ends_far_from_its_start(similarit
     assert events(find_breaks(scores, 10.0)) == expected
 
 
-class FrameNumbers:
-    """A stand-in for a network, whose series is each frame's pixel value plus one."""
-
-    def begin(self, prompt, fps):
-        self.seen = []
-        return self
-
-    def update(self, frames):
-        self.seen += [1.0 + frame[0, 0, 0] for frame in frames]
-
-    def compute(self):
-        return Score(0.0, series={"first": self.seen[1:]})
-
-
-@pytest.mark.parametrize("num_frames", [2, 24, 25, 250])
-def test_the_subject_network_sees_few_frames_however_the_video_is_chunked(num_frames):
-    frames = np.broadcast_to(np.arange(num_frames, dtype=np.uint8)[:, None, None, None], (num_frames, 4, 4, 3))
-    seen = []
-    for chunk in (7, num_frames):
-        network = FrameNumbers()
-        accumulator = SubsampledSubjectConsistency(network).begin("", 10.0)
-        for start in range(0, num_frames, chunk):
-            accumulator.update(frames[start : start + chunk])
-        assert accumulator.compute().series["first"] == list(range(2, num_frames + 1))
-        seen.append(network.seen)
-    assert seen[0] == seen[1]
-    assert len(seen[0]) <= MAX_SAMPLES + 1
-
-
-def test_a_threshold_is_never_fitted_on_the_source_that_it_judges():
-    videos = pd.DataFrame({"source": ["a", "a", "b", "b"], "changed": False, "distance": [0.1, 0.2, 0.7, 0.8]})
-    assert cross_validate(videos).tolist() == [False, False, True, True]
+def test_the_onset_of_subject_drift_replaces_the_estimate_from_subject_consistency():
+    consistency = StoredScore(0.5, series={"first": [0.9] * 59 + [0.1] * 40})
+    scores = {"degradation": degradation(), "subject_consistency": consistency}
+    changed = StoredScore(0.9, parts={"onset_frame": 20, "onset_seconds": 2.0})
+    assert events(find_breaks({**scores, "subject_drift": changed}, 10.0)) == [("identity", 20)]
+    kept = StoredScore(0.2, parts={"onset_frame": None, "onset_seconds": None})
+    assert events(find_breaks({**scores, "subject_drift": kept}, 10.0)) == []

@@ -1,0 +1,130 @@
+"""Recognize that a video looks different only because a pan, tilt or zoom has brought other content into view.
+
+Only steps that a shift and a change of scale explain almost completely count. A scene that melts or deforms has none.
+The content that stays in view from one sample to the next shows whether the colors drift during the move.
+
+Example: a pan by one pixel of 28 per sample.
+    >>> import cv2
+    >>> scene = cv2.GaussianBlur(np.random.default_rng(0).uniform(0, 100, (28, 40)).astype(np.float32), (0, 0), 1)
+    >>> estimate_camera_steps(np.array([scene[:, left : left + 28] for left in range(3)]))[:, 0].round(3).tolist()
+    [0.0, -0.036, -0.036]
+"""
+
+from __future__ import annotations
+
+import numpy as np
+from numpy.typing import NDArray
+
+from metrics.features.base import Arrays
+from metrics.stability.image_statistics import TILES_PER_SIDE
+from metrics.stability.sampling import Curve
+
+Thumbnail = NDArray[np.float32]
+
+BLUR_SIGMA = 1.0
+BORDER = 2
+"""Thumbnail pixels that are left out on each side, because the blur and the gradients are wrong there."""
+
+MAX_SHIFT = 6
+"""The largest step that is searched for, in thumbnail pixels. This is a pan by 40 % of the frame per second."""
+
+MIN_EXPLAINED_FRACTION = 0.85
+"""The fraction of the squared difference between two samples that a camera move must explain."""
+
+NEW_VIEW_TRAVEL = 0.3
+"""The camera's travel, in frame sides, from which the view counts as new. A zoom counts by its logarithm."""
+
+DRIFT_LIMITS = (3.0, 6.0)
+"""The drift of the mean color in CIELAB up to which a new view is trusted fully, and from which it is not at all."""
+
+MAX_DETAIL_STEP = 0.7
+"""The log ratio by which new content can change the sharpness or the grain from one sample to the next."""
+
+
+def measure_new_view(statistics: Arrays) -> Curve:
+    """Return, from 0 to 1, how far each sample shows other content than the first, without a sign of damage.
+
+    Args:
+        statistics: The arrays of `ImageStatistics`.
+    """
+    steps = estimate_camera_steps(statistics["thumbnail"])
+    travel = np.linalg.norm(np.cumsum(steps, axis=0), axis=1)
+    if not travel.any():
+        return np.zeros(len(steps))
+    tiles = statistics["colors"].astype(np.float32).reshape(-1, TILES_PER_SIDE, TILES_PER_SIDE, 3)
+    color_steps = np.zeros((len(steps), 4))
+    for index in range(1, len(steps)):
+        # Both views are moved halfway, so that the interpolation changes them alike.
+        before = _measure_shared_colors(tiles[index - 1], -steps[index] / 2)
+        after = _measure_shared_colors(tiles[index], steps[index] / 2)
+        color_steps[index] = after - before
+    drift = np.linalg.norm(np.cumsum(color_steps, axis=0), axis=1)
+    trust = np.interp(drift, DRIFT_LIMITS, [1, 0])
+    trust[_find_detail_jump(statistics) :] = 0
+    return np.asarray(np.minimum(travel / NEW_VIEW_TRAVEL, 1) * trust)
+
+
+def _find_detail_jump(statistics: Arrays) -> int:
+    """Return the first sample at which blur or noise sets in abruptly, or the number of samples if there is none."""
+    changes = np.abs(np.diff([statistics["sharpness"], statistics["grain"]], axis=1)).max(axis=0)
+    jumps = np.flatnonzero(changes > MAX_DETAIL_STEP)
+    return int(jumps[0]) + 1 if len(jumps) else len(changes) + 1
+
+
+def _measure_shared_colors(tiles: NDArray[np.float32], motion: NDArray[np.float64]) -> NDArray[np.float64]:
+    """Return the mean L, a, b and chroma of the content that two views share, given this view's half of the step."""
+    import cv2
+
+    right, down, zoom = motion
+    coordinates = []
+    for shift in (right, down):
+        reach = 0.5 - 0.5 / TILES_PER_SIDE - abs(shift) - abs(zoom) / 2
+        positions = np.linspace(-reach, reach, 2 * TILES_PER_SIDE) * (1 + zoom) + shift
+        coordinates.append(((positions + 0.5) * TILES_PER_SIDE - 0.5).astype(np.float32))
+    shared = cv2.remap(tiles, *np.meshgrid(*coordinates), cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
+    chroma = np.hypot(shared[..., 1], shared[..., 2])
+    return np.append(shared.mean(axis=(0, 1), dtype=np.float64), chroma.mean())
+
+
+def estimate_camera_steps(thumbnails: NDArray[np.float32]) -> NDArray[np.float64]:
+    """Return the shift to the right, the shift down and the zoom [samples, 3] of the content since the last sample."""
+    import cv2
+
+    blurred = [cv2.GaussianBlur(thumbnail, (0, 0), BLUR_SIGMA) for thumbnail in thumbnails]
+    steps = np.zeros((len(blurred), 3))
+    for index in range(1, len(blurred)):
+        steps[index] = _estimate_step(blurred[index - 1], blurred[index])
+    return steps
+
+
+def _estimate_step(before: Thumbnail, after: Thumbnail) -> NDArray[np.float64]:
+    """Return the motion between two views in frame sides, or zeros if no camera move explains their difference."""
+    side = len(before)
+    right, down = _find_pixel_shift(before, after)
+    rows = np.arange(BORDER + max(0, -down), side - BORDER - max(0, down))
+    columns = np.arange(BORDER + max(0, -right), side - BORDER - max(0, right))
+    overlap_before = before[np.ix_(rows, columns)]
+    overlap_after = after[np.ix_(rows + down, columns + right)]
+
+    # The rest of the motion is small, so the difference is linear in it (Lucas and Kanade, 1981).
+    gradient_y, gradient_x = np.gradient((overlap_before + overlap_after) / 2, 1 / side)
+    x, y = np.meshgrid((columns + 0.5) / side - 0.5, (rows + 0.5) / side - 0.5)
+    effects = np.stack([gradient_x, gradient_y, gradient_x * x + gradient_y * y], axis=-1).reshape(-1, 3)
+    difference = (overlap_before - overlap_after).ravel()
+    motion = np.linalg.lstsq(effects, difference)[0]
+
+    remaining = np.sum((difference - effects @ motion) ** 2)
+    total = np.sum((overlap_before - after[np.ix_(rows, columns)]) ** 2)
+    if remaining >= (1 - MIN_EXPLAINED_FRACTION) * total:
+        return np.zeros(3)
+    return np.asarray(motion + np.array([right, down, 0]) / side)
+
+
+def _find_pixel_shift(before: Thumbnail, after: Thumbnail) -> tuple[int, int]:
+    """Return the whole pixels by which the center of a view has moved to the right and down."""
+    import cv2
+
+    center = before[MAX_SHIFT:-MAX_SHIFT, MAX_SHIFT:-MAX_SHIFT]
+    errors = cv2.matchTemplate(after, center, cv2.TM_SQDIFF)
+    row, column = np.unravel_index(errors.argmin(), errors.shape)
+    return int(column) - MAX_SHIFT, int(row) - MAX_SHIFT

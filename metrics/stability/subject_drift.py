@@ -1,0 +1,111 @@
+"""Subject drift: how far a video moves away from the subject and the scene of its opening.
+
+Example: a video whose subject is replaced after four seconds.
+    >>> series = {"frame": list(range(0, 80, 4)), "distance": [0.1] * 8 + [0.9] * 12, "fps": [8.0]}
+    >>> SubjectDrift().window(series, 0, 80), SubjectDrift().window(series, 0, 32)
+    (0.9, 0.1)
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+import numpy as np
+
+from metrics.api import AssumedFps, Part, Score, Series, metric
+from metrics.decoding import DEFAULT_FPS
+from metrics.errors import SettingError
+from metrics.features.base import Arrays, Feature, VideoFacts, to_json_list
+from metrics.stability.calibration import load_calibration
+from metrics.stability.embeddings import EmbeddingReader, Embeddings
+from metrics.stability.image_statistics import ImageStatistics
+from metrics.stability.sampling import SAMPLES_PER_SECOND, Curve, window_values
+from metrics.stability.severity import measure_lasting_level
+from metrics.stability.subject_distance import measure_subject_distance
+from metrics.stability.variants import DINOV2, variant_of
+
+__all__ = ["SubjectDrift"]
+
+LASTING_SECONDS = 8
+FINAL_SECONDS = 4
+"""The time for which a distance must last, and at the end of a video. A subject may be hidden for a few seconds."""
+
+DISTANCE_DECIMALS = 4
+MIN_SECONDS = 6
+TOO_SHORT = f"subject drift compares a video with its opening, which needs at least {MIN_SECONDS} s"
+
+
+@metric(
+    name="subject_drift",
+    title="Subject drift",
+    unit="0 to 1",
+    better="lower",
+    version="1",
+    definition="How far the video moves away from the subject and scene of its opening, as a cosine distance.",
+    reads="fps, switches",
+)
+@dataclass
+class SubjectDrift(EmbeddingReader):
+    """The largest cosine distance from the opening that lasts for eight seconds, between class tokens of DINOv2.
+
+    With the same settings as `degradation`, the two metrics share one pass through the network.
+
+    `parts` contains `onset_frame` and `onset_seconds`: the first time at which the subject counts as changed, or None.
+    The seconds are also None if the frame rate is unknown.
+
+    Series, two samples per second: `frame` (the frame index of each sample) and `distance`. `fps` has a single value.
+
+    Attributes:
+        model: "hub:facebook/dinov2-small", or a folder that contains this checkpoint.
+        device: The device for DINOv2. On "cpu", it needs no PyTorch.
+    """
+
+    model: str = DINOV2
+    device: str = "cpu"
+
+    def __post_init__(self) -> None:
+        if variant_of(self.model) != DINOV2:
+            raise SettingError(f"subject_drift cannot use {self.model!r}. Use {DINOV2}, or a folder with its files.")
+
+    def features(self) -> tuple[Feature, ...]:
+        return self.features_at(DEFAULT_FPS)
+
+    def features_at(self, fps: float) -> tuple[Feature, ...]:
+        return ImageStatistics(fps), Embeddings(self.model, self.device, fps)
+
+    def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+        statistics, embeddings = (tables[feature] for feature in self.features_at(video.fps))
+        return score_subject_drift(statistics, embeddings, load_calibration().changed_subject_distance, video)
+
+    def window(self, series: Series, start: int, stop: int) -> float | None:
+        if stop <= start or not series.get("distance"):
+            return None
+        return float(_measure_level(series, start, stop).max())
+
+
+def score_subject_drift(statistics: Arrays, embeddings: Arrays, threshold: float, video: VideoFacts) -> Score:
+    """Return the score of a video, given its features and the distance at which the subject counts as changed."""
+    if video.num_frames < MIN_SECONDS * video.fps:
+        return Score(None, reason=TOO_SHORT)
+    distance = measure_subject_distance(statistics, embeddings, video).round(DISTANCE_DECIMALS)
+    series = {"frame": statistics["frame"].tolist(), "distance": to_json_list(distance), "fps": [float(video.fps)]}
+    onset = find_subject_onset(series, video.num_frames, threshold)
+    parts: dict[str, Part] = {"onset_frame": onset, "onset_seconds": None}
+    if onset is not None and not isinstance(video.fps, AssumedFps):
+        parts["onset_seconds"] = onset / video.fps
+    return Score(float(_measure_level(series, 0, video.num_frames).max()), parts, series)
+
+
+def find_subject_onset(series: Series, stop: int, threshold: float) -> int | None:
+    """Return the first frame before `stop` from which the distance stays at or above a threshold, or None."""
+    changed = np.flatnonzero(_measure_level(series, 0, stop) >= threshold)
+    if len(changed) == 0:
+        return None
+    return int(np.array(series["frame"], int)[changed[0]])
+
+
+def _measure_level(series: Series, start: int, stop: int) -> Curve:
+    distances = window_values(np.array(series["frame"], float), np.array(series["distance"], float), start, stop)
+    fps = series["fps"][0] or SAMPLES_PER_SECOND
+    return measure_lasting_level(distances, fps, LASTING_SECONDS, FINAL_SECONDS)
