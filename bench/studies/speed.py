@@ -1,9 +1,9 @@
 """Measure the CPU time of scoring, relative to a plain PyAV decoding loop or a plain torchvision loop.
 
 With `--videos`, whole processes are compared on real videos: `score --profile gate --no-cache`, the PyAV loop and
-FFmpeg with comparable filters, if installed. With `--flow-weights` too, MAWE is compared with a torchvision loop on the
-first frames of the first video. With `--busy`, `score` is timed alone and beside two busy processes. Without videos,
-single processing steps are timed on synthetic frames.
+FFmpeg with comparable filters, if installed. If DINOv2 has been fetched, the gate is also timed with it. With
+`--flow-weights` too, MAWE is compared with a torchvision loop on the first frames of the first video. With `--busy`,
+`score` is timed alone and beside two busy processes. Without videos, single steps are timed on synthetic frames.
 
 The measurements take turns, so that a busy machine slows all of them alike. Compare ratios between machines, not times.
 
@@ -39,9 +39,11 @@ from PIL import Image
 from bench.validation.markdown import markdown_table
 from metrics import Frames, read_frames, score
 from metrics.features.frame_statistics import FrameStatistics
+from metrics.features.hub_models import find_model_folder
 from metrics.flow.raft import load_pretrained_raft
 from metrics.flow.resizing import resize_frames
 from metrics.motion.mawe import Mawe
+from metrics.stability.variants import DINOV2
 
 if TYPE_CHECKING:
     from torchvision.models.optical_flow import RAFT
@@ -59,6 +61,12 @@ TORCHVISION_BASELINE = "torchvision, pair by pair"
 PIXEL_METRICS = ("scuts", "exposure", "flickering", "collapse", "repetition")
 
 GATE = "score --profile gate --no-cache"
+
+DINOV2_OPTIONS = (
+    f"--set=metrics.degradation.model={DINOV2}",
+    "--metrics=scuts,stillness,exposure,collapse,degradation,stagnation,stable_time,subject_drift",
+)
+"""The options that add DINOv2 to the metrics of the gate profile."""
 
 FFMPEG_FILTERS = "scdet,freezedetect,signalstats,blurdetect"
 """FFmpeg's filters for cuts, freezes, exposure and blur: the closest counterpart of the gate profile."""
@@ -191,6 +199,9 @@ def build_commands(videos: Sequence[Path], out: Path) -> dict[str, list[Command]
         PYAV_BASELINE: [[sys.executable, "-c", DECODING_LOOP, *paths]],
         GATE: [[sys.executable, "-m", "bench", *GATE.split(), "--out", str(out), *paths]],
     }
+    if find_model_folder(DINOV2) is not None:
+        with_dinov2 = [*GATE.split(), *DINOV2_OPTIONS, "--out", f"{out}-dinov2"]
+        commands["the same with DINOv2 and subject_drift"] = [[sys.executable, "-m", "bench", *with_dinov2, *paths]]
     if ffmpeg := shutil.which("ffmpeg"):
         commands[f"ffmpeg -vf {FFMPEG_FILTERS}"] = [
             [ffmpeg, "-nostdin", "-v", "error", "-i", path, "-an", "-vf", FFMPEG_FILTERS, "-f", "null", "-"]

@@ -24,7 +24,8 @@ def test_step_timings_are_printed(monkeypatch, capsys):
 
 
 @pytest.mark.slow
-def test_whole_programs_are_compared_on_video_files(tmp_path):
+def test_whole_programs_are_compared_on_video_files(tmp_path, monkeypatch):
+    monkeypatch.setattr(speed, "find_model_folder", lambda model: None)
     write_h264(tmp_path / "video.mp4", speed.moving_texture(8, 48, 64))
     ratios = speed.compare_programs([tmp_path / "video.mp4"], rounds=1)["× PyAV's reading"]
     assert ratios[speed.GATE] > ratios[speed.PYAV_BASELINE] == 1
