@@ -81,7 +81,8 @@ def _measure_shared_colors(tiles: NDArray[np.float32], motion: NDArray[np.float6
         reach = 0.5 - 0.5 / TILES_PER_SIDE - abs(shift) - abs(zoom) / 2
         positions = np.linspace(-reach, reach, 2 * TILES_PER_SIDE) * (1 + zoom) + shift
         coordinates.append(((positions + 0.5) * TILES_PER_SIDE - 0.5).astype(np.float32))
-    shared = cv2.remap(tiles, *np.meshgrid(*coordinates), cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
+    x, y = np.meshgrid(*coordinates)
+    shared = cv2.remap(tiles, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
     chroma = np.hypot(shared[..., 1], shared[..., 2])
     return np.append(shared.mean(axis=(0, 1), dtype=np.float64), chroma.mean())
 

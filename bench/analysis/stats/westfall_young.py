@@ -38,7 +38,7 @@ def correct_jointly(losses: Array, primary: int | None = None) -> Correction:
         losses: [metrics, prompts] By how much the first model is worse than the second. NaN is undefined.
         primary: The row of a metric that also gets its own test. That test and the joint test share the level equally.
     """
-    is_tested = np.isfinite(losses).any(axis=1)
+    is_tested = np.asarray(np.isfinite(losses).any(axis=1))
     if not is_tested.any():
         return Correction([None] * len(losses), np.ones(len(losses)))
     statistics = _flip_signs(losses)
