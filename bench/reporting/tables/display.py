@@ -14,7 +14,7 @@ from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.temporal.stability import Outcome
 from bench.analysis.titles import display_title
 from metrics.api import MetricInfo
-from metrics.stability import STABLE_TIME
+from metrics.stability import STABLE_TIME, SUBJECT_DRIFT
 
 
 def arrange_for_display(report: Report) -> Report:
@@ -23,7 +23,7 @@ def arrange_for_display(report: Report) -> Report:
     rows = list(keep_decided_marks(report).rows)
     if report.leads_with_stability:
         if not report.has_column_order:
-            columns.sort(key=lambda column: _find_position(column.name, STABILITY_METRICS))
+            columns.sort(key=lambda column: _find_position(column.name, (*STABILITY_METRICS, SUBJECT_DRIFT)))
         has_stable_time = any(column.name == STABLE_TIME for column in columns)
         if has_stable_time and not report.has_row_order:
             by_stability = [model.row.method for model in report.stability]
