@@ -77,7 +77,7 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
         marker = record_fetch(weights_dir, default)
         log_message(
             f"`score` now measures degradation with {LABELS[default]} in new results folders. "
-            f"To undo this, delete {marker}."
+            f"To return to the bundled detector, delete {marker}."
         )
     if failed:
         hints = _suggest_other_flow([entry for entry in entries if entry.repository in failed])

@@ -119,6 +119,13 @@ def test_breaks_checks_the_subject_with_the_fetched_network(tmp_path, score_into
     assert scored.scores["subject_drift"].value is not None
 
 
+def test_doctor_lists_subject_drift_as_a_default_after_the_download(capsys, monkeypatch):
+    monkeypatch.setattr("bench.planning.unusable_metrics._describe_damage", lambda file, sha256: "")  # mock files
+    assert call("fetch", "degradation") == 0
+    assert call("doctor") == 0
+    assert "subject_drift" in capsys.readouterr().out.partition("ready, by default:")[2].partition("ready,")[0]
+
+
 def test_siglip_stays_the_default_of_users_who_fetched_it(score_into):
     assert call("fetch", "degradation", "--set", f"metrics.degradation.model={SIGLIP}") == 0
     assert marker_path(SIGLIP).name == "degradation-siglip"  # as release 1b9c80b3 wrote it
