@@ -68,7 +68,7 @@ def test_report_warns_about_merged_frames_until_they_are_scored_again(earlier_re
         return CliRunner().invoke(cli, ["report", "old"]).output
 
     assert "The scores of 1 video of model are outdated: an earlier release counted each held frame" in report()
-    assert "Run the same `score` command again" in Path("old/report/index.html").read_text()
+    assert "Run the same <code>score</code> command again" in Path("old/report/index.html").read_text()
     Path("model").rename("moved")
     assert "The scores of 1 video of model may be outdated" in report()
     Path("moved").rename("model")
