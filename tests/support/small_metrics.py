@@ -35,6 +35,7 @@ from metrics.vbench.text import AppearanceStyle, OverallConsistency
 CLIP, ENCODER, RAFT = (str(resolve_weights(f"mini:{name}")) for name in ("clip_score", "svd/image_encoder", "raft"))
 
 TESTED_SEPARATELY = {
+    "subject_drift",
     "motion_smoothness",
     "motion_drift",
     "motion_amplitude",
