@@ -49,7 +49,7 @@ ACCURACY = MappingProxyType(
         (TEXTURE, "2"): DetectorAccuracy(15, 46, 11, 236),
         (DINOV2, "2"): DetectorAccuracy(8, 46, 8, 236),
         (PIXELS, "3"): DetectorAccuracy(12, 46, 12, 236),
-        (TEXTURE, "3"): DetectorAccuracy(16, 46, 11, 236),
+        (TEXTURE, "3"): DetectorAccuracy(16, 46, 12, 236),
         (DINOV2, "3"): DetectorAccuracy(7, 46, 10, 236),
     }
 )

@@ -83,6 +83,8 @@ class VideoChanges:
         synthetic = measure_synthetic_change(select_damage_strengths(self.statistics["texture"]), self.pixels)
         learned = calibration.damage_models[variant].measure_change(self.features(variant), self.pixels)
         floor = pixels / (PIXEL_FLOOR_DIVISOR + self.pixels.layout_change / 2)
+        if variant == TEXTURE:  # Only the model on DINOv2 was fitted with camera moves.
+            learned = learned * (1 - self.pixels.new_view)
         networks = (synthetic + learned) * (1 - NEW_VIEW_DISCOUNT * self.pixels.new_view)
         return np.asarray(np.maximum((pixels + networks) / 3, floor))
 

@@ -77,6 +77,8 @@ def fit_calibration(videos: Sequence[MeasuredVideo], variant: str) -> tuple[Cali
 
 def fit_damage_model(videos: Sequence[MeasuredVideo], variant: str) -> DamageModel:
     """Fit a ridge regression from the features of a variant to the labelled severity over time."""
+    if variant == TEXTURE:  # Camera moves do not improve this model, and make it more sensitive to compression.
+        videos = [video for video in videos if not video.is_camera_move]
     frames, differences, targets = map(np.concatenate, zip(*(_select_rows(v, variant) for v in videos), strict=True))
     scale = np.sqrt(np.mean(differences**2, axis=0)) + 1e-4
     center = frames[targets == 0].mean(axis=0)
