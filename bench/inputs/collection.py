@@ -68,7 +68,7 @@ GROUPING_COLUMNS = CATEGORY_COLUMNS | {"group", "kind", "method", "model", "type
 
 @dataclass(frozen=True)
 class ListOptions:
-    """How to read a prompt list and match it to file names. See `collect` and `read_prompts`."""
+    """Options for reading a prompt list and matching it to file names. See `collect` and `read_prompts`."""
 
     score_prompt: str | Sequence[str]
     names: str

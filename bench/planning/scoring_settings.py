@@ -135,7 +135,7 @@ def without_absent_metrics(profile: Profile, catalog: Catalog) -> tuple[Profile,
 
 
 def read_prompt_requirements(profile: str | None, out: str) -> VideoRequirements:
-    """Return the requirements of the protocol that `score` uses: that of `profile`, or else of the results folder."""
+    """Return the requirements of the protocol that `score` uses: from `profile`, or else from the results folder."""
     if profile is not None:
         return get_requirements(load_profile(profile).table)
     run = open_store(out).info_or_none()

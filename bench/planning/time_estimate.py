@@ -87,7 +87,7 @@ class TimeEstimate:
 
     @property
     def is_lower_bound(self) -> bool:
-        """Whether some of the work is not included."""
+        """True if some of the work is not included."""
         return bool(self.unmeasured_models or self.unmeasured_metrics)
 
     @property

@@ -62,7 +62,7 @@ class _Block(NamedTuple):
 
 
 class _Batch(NamedTuple):
-    """What the videos have in common whose series one `WindowReader` reads together."""
+    """The properties that videos must share for one `WindowReader` to read their series together."""
 
     settings: str
     layout: Layout

@@ -48,7 +48,7 @@ def summarize_stability(results: Results, rows: Sequence[TableRow]) -> tuple[Mod
 
 
 def is_comparable(row: TableRow) -> bool:
-    """Return whether a model's stable time may be compared with that of the other models."""
+    """Return whether a model's stable time may be compared with the other models' stable times."""
     return not row.is_incomparable and row.incomparable.isdisjoint(ONSET_METRICS)
 
 
