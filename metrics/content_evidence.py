@@ -90,7 +90,7 @@ would give, or by fewer gray levels."""
 
 
 class Evidence(IntEnum):
-    """How clearly some frames show a fault."""
+    """The strength of the evidence that some frames show a fault."""
 
     NONE = 0
     WEAK = 1
@@ -156,7 +156,7 @@ class Picture:
 
     @cached_property
     def has_color_noise(self) -> bool:
-        """Whether the edges in the three color channels are independent."""
+        """True if the edges in the three color channels are independent."""
         edges = [np.diff(self.colors[..., channel]) for channel in range(3)]
         return all(abs(_correlate(*pair)) < MAX_CHANNEL_CORRELATION for pair in combinations(edges, 2))
 

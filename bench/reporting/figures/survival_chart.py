@@ -47,7 +47,7 @@ PANEL_WIDTH, PANEL_HEIGHT = 2.1, 1.05
 """The size of one panel in inches."""
 
 PANEL_TITLE_LENGTH, BOLD_TITLE_LENGTH = 22, 18
-"""Characters that fit above one panel, and above that of the highlighted model. A longer title is wrapped."""
+"""Characters that fit above one panel, and above the highlighted model's panel. A longer title is wrapped."""
 
 TICK_LENGTH = 18
 """Length of the mark at which a video ends without having degraded, in percent of the height of a curve."""

@@ -1,1 +1,1 @@
-"""How well the metrics agree with people, on the short generated clips that were rated for FETV."""
+"""Agreement of the metrics with people, on the short generated clips that were rated for FETV."""
