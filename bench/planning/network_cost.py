@@ -10,6 +10,7 @@ from __future__ import annotations
 import re
 import time
 from functools import cache
+from math import ceil
 from statistics import median
 from typing import NamedTuple
 
@@ -30,7 +31,9 @@ from metrics.stability.embeddings import Embeddings
 from metrics.stability.image_statistics import ImageStatistics
 from metrics.stability.sampling import SAMPLES_PER_SECOND
 from metrics.stability.variants import DINOV2, variant_of
+from metrics.vbench.clip_features import FirstFrames, PerClip, ReencodedFeature
 from metrics.vbench.dynamic_degree import DynamicDegree, VBenchFlow, sampling_step
+from metrics.vbench.resizing import ResizedFeature, resized_height
 
 RAFT_COSTS = {"raft_large": (380, 95), "raft_small": (70, 33)}
 """Per megapixel of a frame pair: the cost of RAFT's encoders, and of each refinement iteration."""
@@ -126,6 +129,13 @@ def _estimate_feature(feature: object, shape: VideoShape) -> NetworkCost | None:
     """Return the cost of a shared feature, or None if it is no more than a pixel metric's."""
     frames = shape.num_frames
     match feature:
+        case PerClip():
+            return _estimate_per_clip(feature, shape)
+        case FirstFrames():
+            return _estimate_feature(feature.feature, shape._replace(num_frames=_count_clips(feature, shape)))
+        case ResizedFeature():
+            height = resized_height(shape.height, shape.width, feature.width)
+            return _estimate_feature(feature.feature, shape._replace(width=feature.width, height=height))
         case FlowStatistics():
             return _estimate_flow(feature, shape)
         case ClipFeatures():
@@ -150,6 +160,18 @@ def _estimate_feature(feature: object, shape: VideoShape) -> NetworkCost | None:
         case Embeddings():
             return _estimate_embeddings(feature, shape)
     return None
+
+
+def _estimate_per_clip(feature: PerClip, shape: VideoShape) -> NetworkCost | None:
+    clip_frames = min(shape.num_frames, feature.clip_format.num_frames)
+    cost = _estimate_feature(feature.feature, shape._replace(num_frames=clip_frames))
+    if cost is None:
+        return None
+    return cost._replace(gflop=cost.gflop * _count_clips(feature, shape))
+
+
+def _count_clips(feature: ReencodedFeature, shape: VideoShape) -> int:
+    return ceil(shape.num_frames / feature.clip_format.num_frames)
 
 
 def _estimate_embeddings(feature: Embeddings, shape: VideoShape) -> NetworkCost:

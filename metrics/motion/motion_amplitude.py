@@ -18,6 +18,7 @@ from numpy.typing import NDArray
 from metrics.api import Frames, Score, metric
 from metrics.features.base import Arrays, Feature, FeatureReader, Loaded, VideoFacts
 from metrics.per_frame import SeriesMean
+from metrics.vbench.resizing import resized_height
 
 __all__ = ["MotionAmplitude"]
 
@@ -61,7 +62,7 @@ class MeanFlowPass:
         import av
         import cv2
 
-        height = max(2, 2 * round(WIDTH * frame.shape[0] // frame.shape[1] / 2))
+        height = resized_height(frame.shape[0], frame.shape[1], WIDTH)
         gray = av.VideoFrame.from_ndarray(np.asarray(cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY), np.uint8), "gray")
         resized = self._resizer.reformat(gray, WIDTH, height, interpolation="FAST_BILINEAR", threads=1)
         return np.array(resized.to_ndarray(), np.uint8)

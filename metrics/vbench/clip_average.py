@@ -11,7 +11,6 @@ from __future__ import annotations
 from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import partial
 from typing import ClassVar
 
 import numpy as np
@@ -19,9 +18,10 @@ from numpy.typing import NDArray
 
 from metrics.api import AssumedFps, Score, Series, mean_or_none
 from metrics.errors import SettingError
-from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, VideoFacts
+from metrics.features.base import Arrays, Feature, VideoFacts
+from metrics.features.wrapped import WrappedFeatureReader
 from metrics.per_frame import Columns, SeriesMean
-from metrics.vbench.clip_features import PerClip, ReencodedFeature, split_clips
+from metrics.vbench.clip_features import PerClip, split_clips
 from metrics.vbench.clips import ClipFormat
 
 NO_FRAME_RATE_REASON = "the video states no frame rate, which is needed to cut it into clips"
@@ -49,16 +49,7 @@ class ClipwiseSettings:
             raise SettingError(f"`clip_seconds` must be 0 for the whole video, or positive, not {self.clip_seconds}")
 
 
-class ReencodingReader(FeatureReader):
-    """A metric whose features may be computed on re-encoded clips. Each network is still loaded only once."""
-
-    def open(self, feature: Feature, prompt: str) -> FeaturePass:
-        if isinstance(feature, ReencodedFeature):
-            return feature.wrap(partial(self.open, feature.feature, prompt))
-        return super().open(feature, prompt)
-
-
-class ClipwiseReader(ClipwiseSettings, ReencodingReader):
+class ClipwiseReader(ClipwiseSettings, WrappedFeatureReader):
     """A metric that scores the whole video, or with `clip_seconds` averages the scores of its clips.
 
     Series with `clip_seconds`, one entry per clip: `clip_start`, `clip_stop` (frames) and `clip_score`.
@@ -76,11 +67,12 @@ class ClipwiseReader(ClipwiseSettings, ReencodingReader):
         return tuple(PerClip(feature, ClipFormat.for_video(self.clip_seconds, fps)) for feature in self.features())
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+        computed = [tables[feature] for feature in self.features_at(video.fps)]
         if not self.clip_seconds:
-            return self._read_video(tables, video)
+            return self._read_video(dict(zip(self.features(), computed, strict=True)), video)
         if isinstance(video.fps, AssumedFps):
             return Score(None, {}, clip_series({}, []), NO_FRAME_RATE_REASON)
-        clips = [split_clips(tables[feature]) for feature in self.features_at(video.fps)]
+        clips = [split_clips(arrays) for arrays in computed]
         scores = {}
         for start, stop in clips[0]:
             clip_tables = {feature: arrays[start, stop] for feature, arrays in zip(self.features(), clips, strict=True)}

@@ -2,37 +2,23 @@
 
 from __future__ import annotations
 
-from abc import ABC, abstractmethod
 from collections import defaultdict
-from collections.abc import Callable
 from dataclasses import dataclass
-from functools import partial
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.features.base import Arrays, Feature, FeaturePass, Loaded
+from metrics.features.base import Arrays, FeaturePass
+from metrics.features.wrapped import PassFactory, WrappedFeature
 from metrics.vbench.clips import Clip, ClipFormat, ClipStream, EncodedVideo
-
-PassFactory = Callable[[], FeaturePass]
-"""Returns a new pass of the wrapped feature."""
 
 
 @dataclass(frozen=True)
-class ReencodedFeature(ABC):
+class ReencodedFeature(WrappedFeature):
     """A feature that applies another feature to re-encoded frames."""
 
-    feature: Feature
     clip_format: ClipFormat
-
-    @abstractmethod
-    def wrap(self, new_pass: PassFactory) -> FeaturePass:
-        """Return a pass for one video."""
-
-    def load(self) -> Loaded:
-        loaded = self.feature.load()
-        return Loaded(lambda prompt: self.wrap(partial(loaded.begin, prompt)))
 
     def _describe(self, prompt: str) -> str:
         import av

@@ -54,6 +54,11 @@ class ClipFormat:
         """Return the format for a video. As in VBench-Long, the frame rate is rounded down."""
         return cls(seconds, max(1, int(fps)))
 
+    @property
+    def num_frames(self) -> int:
+        """The length of a clip."""
+        return self.seconds * self.fps
+
 
 class EncodedVideo:
     """An H.264 video in memory. Write all frames first, and then read them any number of times."""
@@ -131,7 +136,7 @@ class ClipCutter:
 
     def __init__(self, clip_format: ClipFormat) -> None:
         self._fps = clip_format.fps
-        self._length = clip_format.seconds * clip_format.fps
+        self._length = clip_format.num_frames
         self._recent: deque[Frames] = deque(maxlen=self._length)
         self._num_frames = 0
         self._completed: list[Clip] = []

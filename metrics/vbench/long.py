@@ -25,7 +25,8 @@ from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, VideoFacts, to_json_list
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.features.networks import DinoFeatures
-from metrics.vbench.clip_average import ReencodingReader, select_clips
+from metrics.features.wrapped import WrappedFeatureReader
+from metrics.vbench.clip_average import select_clips
 from metrics.vbench.clip_features import FirstFrames, PerClip, split_clips
 from metrics.vbench.clips import ClipFormat
 from metrics.vbench.consistency import consistency, similarities
@@ -65,7 +66,7 @@ class _Reencoding:
     reencode: bool = field(default=False, kw_only=True, metadata={"added": "0.6.0"})
 
 
-class _LongConsistency(_Reencoding, ReencodingReader):
+class _LongConsistency(_Reencoding, WrappedFeatureReader):
     """Base class of the two VBench-Long consistency metrics, which differ in their features and remapping tables."""
 
     table: ClassVar[tuple[float, ...]]

@@ -25,6 +25,7 @@ from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.features.networks import MusiqScores
 from metrics.runtime.availability import find_torch_checkpoints
 from metrics.vbench.clip_average import ClipwiseMean
+from metrics.vbench.resizing import ResizingReader
 
 __all__ = ["AestheticQuality", "ImagingQuality"]
 
@@ -75,7 +76,7 @@ class ImagingQuality(ClipwiseMean):
     reads="",
 )
 @dataclass
-class AestheticQuality(ClipSettings, ClipwiseMean):
+class AestheticQuality(ClipSettings, ClipwiseMean, ResizingReader):
     """Mean of the LAION aesthetic predictor over frames, divided by 10.
 
     Series: `score`, one value per frame, about 0..10.

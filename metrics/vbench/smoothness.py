@@ -18,6 +18,7 @@ from metrics.api import Score, metric
 from metrics.features.base import Arrays, Feature, VideoFacts
 from metrics.features.networks import InterpolationErrors
 from metrics.vbench.clip_average import ClipwiseMean
+from metrics.vbench.resizing import ResizingReader
 
 __all__ = ["MotionSmoothness"]
 
@@ -31,7 +32,7 @@ __all__ = ["MotionSmoothness"]
     definition="One minus the mean error of AMT-S in predicting each odd frame from its two neighbors.",
 )
 @dataclass
-class MotionSmoothness(ClipwiseMean):
+class MotionSmoothness(ClipwiseMean, ResizingReader):
     """(255 - mean absolute difference between the odd frames and their interpolations) / 255.
 
     The metric rewards static and blurry videos. Interpret it together with the dynamic degree.
@@ -49,6 +50,7 @@ class MotionSmoothness(ClipwiseMean):
     device: str = "cpu"
     column = "error"
     per_frame = False
+    resizer = "opencv"
 
     def features(self) -> tuple[Feature, ...]:
         return (InterpolationErrors(self.weights, self.device),)

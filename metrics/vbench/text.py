@@ -16,7 +16,8 @@ from metrics.api import Part, PromptSchedule, Score, Series, StyledPrompt, metri
 from metrics.features.base import Arrays, Feature, VideoFacts, to_json_list
 from metrics.features.clip import ClipSettings
 from metrics.features.networks import ViClipFeatures
-from metrics.vbench.clip_average import CLIP_SCORE, ClipwiseMean, ClipwiseReader, mean_over_clips
+from metrics.vbench.clip_average import CLIP_SCORE, ClipwiseMean, mean_over_clips
+from metrics.vbench.resizing import ResizingReader
 
 __all__ = ["AppearanceStyle", "OverallConsistency"]
 
@@ -30,7 +31,7 @@ __all__ = ["AppearanceStyle", "OverallConsistency"]
     definition="Cosine similarity between the ViCLIP embeddings of the prompt and of eight sampled frames.",
 )
 @dataclass
-class OverallConsistency(ClipwiseReader):
+class OverallConsistency(ResizingReader):
     """VBench's overall consistency, -1..1. VBench's temporal style is the same score on different prompts.
 
     Series, one value each: `cosine`, and `frames` (the length of the video).
