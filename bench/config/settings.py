@@ -122,10 +122,14 @@ def drop_added_defaults(cls: type[Any], settings: Settings) -> Settings:
         >>> drop_added_defaults(Hold, {"chunk": 8, "fade": True})
         {'chunk': 8, 'fade': True}
     """
-    added = {field.name: field for field in dataclasses.fields(cls) if ADDED_KEY in field.metadata}
     ignored = {field.name for field in dataclasses.fields(cls) if not field.metadata.get(AFFECTS_FRAMES_KEY, True)}
-    ignored |= {name for name, field in added.items() if name in settings and settings[name] == _get_default(field)}
+    ignored |= {name for name, default in get_added_defaults(cls).items() if settings.get(name) == default}
     return {name: value for name, value in settings.items() if name not in ignored}
+
+
+def get_added_defaults(cls: type[Any]) -> dict[str, Any]:
+    """Return the defaults of the settings that a later release added. Results omit them."""
+    return {field.name: _get_default(field) for field in dataclasses.fields(cls) if ADDED_KEY in field.metadata}
 
 
 def _get_default(field: dataclasses.Field[Any]) -> Any:

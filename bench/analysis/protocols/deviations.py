@@ -20,7 +20,7 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile, packaged_profiles
 from bench.config.prompt import DIMENSION_PREFIX, Prompt
 from bench.config.protocol import Protocol, VideoRequirements
-from bench.config.settings import get_color_conversion, resolve_key_settings
+from bench.config.settings import get_added_defaults, get_color_conversion, resolve_key_settings
 from bench.inputs.known_lists import fingerprint_prompt_list
 from bench.planning.grid import metric_settings
 from bench.store.external_videos import stated_rate
@@ -231,11 +231,13 @@ def _setting_deviations(protocol: Protocol, records: Sequence[Record]) -> Iterat
         if name not in used_metrics:
             continue
         required = resolve_key_settings(catalog.metrics[name], settings)
+        unrecorded = get_added_defaults(catalog.metrics[name].cls)
         differences: list[str] = []
         for record in records:
             score = record.scores.get(name)
             if score is not None and score.value is not None:
-                differences.extend(_list_other_settings(score.settings, required))
+                used = score.settings if "imported" in score.settings else {**unrecorded, **score.settings}
+                differences.extend(_list_other_settings(used, required))
         if differences:
             yield f"{name} was computed with {'; '.join(dict.fromkeys(differences))}"
 
@@ -248,4 +250,5 @@ def _list_other_settings(settings: Mapping[str, Any], required: Mapping[str, Any
         if actual == value or (key in LOCATION_SETTINGS and not names_other_weights):
             continue
         without_fingerprint = str(actual).partition("#")[0]
-        yield f"{key} = {without_fingerprint}, not {value or 'the pretrained one'}"
+        expected = "the pretrained one" if value == "" else value
+        yield f"{key} = {without_fingerprint}, not {expected}"

@@ -118,6 +118,20 @@ def test_scores_with_the_protocol_settings_do_not_deviate(tmp_path: Path) -> Non
     assert differs == "clip was computed with weights = mini:clip_score, not the pretrained one"
 
 
+@pytest.mark.parametrize(
+    ("protocol", "stored", "expected"),
+    [
+        ("vbench-long", {}, ["aesthetic_quality was computed with clip_seconds = 0, not 2"]),
+        ("helios", {}, ["aesthetic_quality was computed with width = 0, not 640"]),
+        ("vbench", {"width": 640}, ["aesthetic_quality was computed with width = 640, not 0"]),
+        ("vbench-long", {"imported": "results.json"}, []),
+    ],
+)
+def test_a_setting_that_a_score_omits_had_its_default(protocol: str, stored: dict, expected: list[str]) -> None:
+    scored = replace(record("ours", PROMPTS[0], 0.0), scores={"aesthetic_quality": StoredScore(0.5, settings=stored)})
+    assert [*_setting_deviations(packaged_protocols()[protocol], [scored])] == expected
+
+
 def test_dimensions_of_vbench_are_means_over_their_own_prompts(tmp_path: Path) -> None:
     store = write_scored_run(tmp_path / "a", "vbench")
     assert "only that dimension's prompts" in "".join(table(store).deviations)
