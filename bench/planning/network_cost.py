@@ -27,9 +27,9 @@ from metrics.flow.estimators import RAFT_UPDATES, VBENCH_UPDATES
 from metrics.motion.motion_amplitude import MotionAmplitude
 from metrics.motion.motion_drift import MotionDrift
 from metrics.reference.fidelity import Lpips
-from metrics.stability.embeddings import Embeddings
-from metrics.stability.image_statistics import ImageStatistics
-from metrics.stability.sampling import SAMPLES_PER_SECOND
+from metrics.stability.features.embeddings import Embeddings
+from metrics.stability.features.image_statistics import ImageStatistics
+from metrics.stability.features.sampling import SAMPLES_PER_SECOND
 from metrics.stability.variants import DINOV2, variant_of
 from metrics.vbench.clip_features import FirstFrames, PerClip, ReencodedFeature
 from metrics.vbench.dynamic_degree import DynamicDegree, VBenchFlow, sampling_step

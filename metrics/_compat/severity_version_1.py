@@ -11,7 +11,7 @@ from __future__ import annotations
 import numpy as np
 
 from metrics.api import Series
-from metrics.stability.sampling import window_values
+from metrics.stability.features.sampling import window_values
 
 CLEAR = 1.5
 VISIBLE = 1.2

@@ -11,14 +11,14 @@ from metrics.api import PromptSchedule, Series
 from metrics.features.base import Arrays, VideoFacts
 from metrics.stability.calibration import Calibration, compute_distance, map_to_severity
 from metrics.stability.damage import SampleFeatures, measure_synthetic_change
-from metrics.stability.embeddings import locate_embeddings
-from metrics.stability.image_statistics import list_picture_notes
+from metrics.stability.features.embeddings import locate_embeddings
+from metrics.stability.features.image_statistics import list_picture_notes
+from metrics.stability.features.sampling import Curve
+from metrics.stability.features.texture import select_damage_strengths
 from metrics.stability.kinds import select_kinds, weigh_kinds
 from metrics.stability.pixel_changes import PixelChanges, measure_changes
-from metrics.stability.sampling import Curve
 from metrics.stability.severity import build_series
 from metrics.stability.siglip_changes import measure_siglip_changes
-from metrics.stability.texture import select_damage_strengths
 from metrics.stability.variants import PIXELS, SIGLIP, TEXTURE
 
 SEVERITY_DECIMALS = 3

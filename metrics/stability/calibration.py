@@ -14,7 +14,7 @@ import msgspec
 import numpy as np
 
 from metrics.stability.damage import DamageModel
-from metrics.stability.sampling import Curve
+from metrics.stability.features.sampling import Curve
 from metrics.stability.severity import CLEAR, COLLAPSE
 
 COEFFICIENTS_FILE = "coefficients.json"

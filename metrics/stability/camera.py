@@ -16,8 +16,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.features.base import Arrays
-from metrics.stability.image_statistics import TILES_PER_SIDE
-from metrics.stability.sampling import Curve
+from metrics.stability.features.image_statistics import TILES_PER_SIDE
+from metrics.stability.features.sampling import Curve
 
 Thumbnail = NDArray[np.float32]
 

@@ -13,9 +13,9 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.stability.embeddings import hold_values
+from metrics.stability.features.embeddings import hold_values
+from metrics.stability.features.sampling import Curve, running_median
 from metrics.stability.pixel_changes import PixelChanges
-from metrics.stability.sampling import Curve, running_median
 from metrics.stability.scene_changes import remove_scene_changes
 
 SYNTHETIC_GAIN = 30.0

@@ -22,8 +22,8 @@ from metrics.decoding import DEFAULT_FPS
 from metrics.features.base import Arrays, Feature, VideoFacts
 from metrics.stability.assessment import Assessment, VideoChanges
 from metrics.stability.calibration import load_calibration
-from metrics.stability.embeddings import EmbeddingReader, Embeddings
-from metrics.stability.image_statistics import ImageStatistics
+from metrics.stability.features.embeddings import EmbeddingReader, Embeddings
+from metrics.stability.features.image_statistics import ImageStatistics
 from metrics.stability.severity import find_onset, summarize_severity
 from metrics.stability.variants import BUNDLED, TEXTURE, attach_variants, list_simpler_variants, variant_of
 

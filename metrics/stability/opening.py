@@ -9,9 +9,9 @@ from __future__ import annotations
 import numpy as np
 
 from metrics.features.base import Arrays
-from metrics.stability.sampling import OPENING_SAMPLES, SAMPLES_PER_SECOND
+from metrics.stability.features.sampling import OPENING_SAMPLES, SAMPLES_PER_SECOND
+from metrics.stability.features.texture import select_damage_strengths
 from metrics.stability.scene_changes import find_ordinary_frames, scale_statistics
-from metrics.stability.texture import select_damage_strengths
 
 REFERENCE_SAMPLES = 3
 """The reference is the median of this many samples, so one odd frame does not affect it."""

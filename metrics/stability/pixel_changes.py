@@ -15,10 +15,10 @@ from numpy.typing import NDArray
 
 from metrics.features.base import Arrays
 from metrics.stability.camera import measure_new_view
-from metrics.stability.image_statistics import STATISTICS
+from metrics.stability.features.image_statistics import STATISTICS
+from metrics.stability.features.sampling import Curve, running_median
 from metrics.stability.layout import layout_vectors
 from metrics.stability.opening import find_reference
-from metrics.stability.sampling import Curve, running_median
 from metrics.stability.scene_changes import find_scene_changes, remove_scene_changes
 from metrics.stability.switches import discount_requested_change, mark_transitions
 

@@ -18,7 +18,7 @@ from numpy.lib.stride_tricks import sliding_window_view
 from metrics._compat import severity_version_1
 from metrics.api import Series
 from metrics.features.base import to_json_list
-from metrics.stability.sampling import SAMPLES_PER_SECOND, Curve, window_values
+from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve, window_values
 
 CLEAR = 1.5
 """Minimum severity of clear degradation: halfway between the labels 1 (slight) and 2 (clear)."""

@@ -13,9 +13,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.features.base import Arrays
-from metrics.stability.embeddings import hold_values, locate_embeddings
+from metrics.stability.features.embeddings import hold_values, locate_embeddings
+from metrics.stability.features.sampling import Curve
 from metrics.stability.pixel_changes import PixelChanges
-from metrics.stability.sampling import Curve
 from metrics.stability.scene_changes import remove_scene_changes
 
 DESCRIPTIONS = MappingProxyType(

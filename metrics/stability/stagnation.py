@@ -23,9 +23,14 @@ from metrics.api import AssumedFps, Part, Score, Series, metric
 from metrics.decoding import DEFAULT_FPS
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.stability.calibration import load_calibration
-from metrics.stability.image_statistics import THUMBNAIL_SIZE, TILES_PER_SIDE, ImageStatistics, list_picture_notes
+from metrics.stability.features.image_statistics import (
+    THUMBNAIL_SIZE,
+    TILES_PER_SIDE,
+    ImageStatistics,
+    list_picture_notes,
+)
+from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve, window_values
 from metrics.stability.layout import layout_vectors
-from metrics.stability.sampling import SAMPLES_PER_SECOND, Curve, window_values
 
 __all__ = ["Stagnation"]
 

@@ -6,9 +6,9 @@ import numpy as np
 
 from metrics.api import PromptSchedule
 from metrics.features.base import Arrays, VideoFacts
-from metrics.stability.embeddings import hold_values, locate_embeddings
+from metrics.stability.features.embeddings import hold_values, locate_embeddings
+from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve
 from metrics.stability.opening import find_reference
-from metrics.stability.sampling import SAMPLES_PER_SECOND, Curve
 
 SETTLING_SAMPLES = 5 * SAMPLES_PER_SECOND
 """The time that a model gets to show a newly requested subject."""

@@ -18,9 +18,9 @@ from metrics.decoding import DEFAULT_FPS
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, VideoFacts, to_json_list
 from metrics.stability.calibration import load_calibration
-from metrics.stability.embeddings import EmbeddingReader, Embeddings
-from metrics.stability.image_statistics import ImageStatistics
-from metrics.stability.sampling import SAMPLES_PER_SECOND, Curve, window_values
+from metrics.stability.features.embeddings import EmbeddingReader, Embeddings
+from metrics.stability.features.image_statistics import ImageStatistics
+from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve, window_values
 from metrics.stability.severity import measure_lasting_level
 from metrics.stability.subject_distance import measure_subject_distance
 from metrics.stability.variants import DINOV2, variant_of

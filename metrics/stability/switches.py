@@ -16,7 +16,7 @@ from collections.abc import Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.stability.sampling import SAMPLES_PER_SECOND, Curve
+from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve
 from metrics.stability.scene_changes import remove_scene_changes
 
 TRANSITION_SAMPLES = 2 * SAMPLES_PER_SECOND

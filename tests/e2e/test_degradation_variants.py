@@ -43,7 +43,7 @@ def _hub_with_fake_models(tmp_path, monkeypatch):
         return {"embedding": vector, "subject": vector[:384]}
 
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    monkeypatch.setattr("metrics.stability.embeddings.load_encoder", lambda model, device: encode)
+    monkeypatch.setattr("metrics.stability.features.embeddings.load_encoder", lambda model, device: encode)
     accept_mock_files(monkeypatch)
     config = {entry.repository: f'{{"name": "{entry.repository}"}}'.encode() for entry in WEIGHTS}
     repositories = {entry.repository: dict.fromkeys(entry.files, config[entry.repository]) for entry in WEIGHTS}

@@ -30,8 +30,8 @@ from bench.studies.stability.samples import load_samples
 from bench.validation.markdown import markdown_table
 from metrics.errors import SettingError, VideoError, WeightsError
 from metrics.stability.calibration import COEFFICIENTS_FILE, load_calibration
+from metrics.stability.features.texture import NETWORK_FILE
 from metrics.stability.siglip_changes import EMBEDDINGS_FILE
-from metrics.stability.texture import NETWORK_FILE
 from metrics.stability.variants import DINOV2, SIGLIP, TEXTURE, list_simpler_variants, variant_of
 
 PACKAGE_FOLDER = Path(metrics.stability.__file__).parent
@@ -152,7 +152,7 @@ def build_parser() -> argparse.ArgumentParser:
     for command in (fit, evaluate, descriptions):
         command.add_argument("--model", help="variant of degradation, or a model's folder (default: %(default)s)")
     train.add_argument("--steps", type=int, default=TRAINING_STEPS, help="training steps (default: %(default)s)")
-    train.add_argument("--out", type=Path, default=PACKAGE_FOLDER / NETWORK_FILE, help="file to write")
+    train.add_argument("--out", type=Path, default=PACKAGE_FOLDER / "features" / NETWORK_FILE, help="file to write")
     fit.add_argument("--out", type=Path, default=PACKAGE_FOLDER / COEFFICIENTS_FILE, help="file to write")
     evaluate.add_argument("--cross-validate", action="store_true", help="refit on the training videos instead")
     evaluate.add_argument("--out", type=Path, help="CSV file for the result of every video")

@@ -20,7 +20,7 @@ import pandas as pd
 from numpy.typing import NDArray
 
 from bench.analysis.stats.survival import wilson_interval
-from metrics.stability.sampling import Curve
+from metrics.stability.features.sampling import Curve
 
 RESAMPLES = 2000
 NO_VIDEOS = "no videos"

@@ -19,7 +19,7 @@ from metrics.api import Frames
 from metrics.decoding import VideoReader
 from metrics.features.base import VideoFacts
 from metrics.features.cache import content_hash
-from metrics.stability.sampling import SAMPLE_SIZE, SAMPLES_PER_SECOND, Image, resize_square
+from metrics.stability.features.sampling import SAMPLE_SIZE, SAMPLES_PER_SECOND, Image, resize_square
 
 SECONDS = 15
 MAGNIFICATIONS = (1.5, 2.5)

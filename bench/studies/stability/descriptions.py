@@ -7,7 +7,7 @@ from numpy.typing import NDArray
 
 from bench.errors import ConfigError
 from metrics.runtime.weights import load_pretrained
-from metrics.stability.embeddings import find_checkpoint
+from metrics.stability.features.embeddings import find_checkpoint
 from metrics.stability.siglip_changes import DESCRIPTIONS
 
 TEXT_LENGTH = 64

@@ -19,7 +19,7 @@ from metrics.api import Score
 from metrics.stability.calibration import Calibration, load_calibration
 from metrics.stability.damage import DamageModel
 from metrics.stability.degradation import Degradation
-from metrics.stability.sampling import Curve
+from metrics.stability.features.sampling import Curve
 from metrics.stability.severity import measure_lasting_level
 from metrics.stability.stagnation import MIN_SECONDS, measure_similarity, score_stagnation
 from metrics.stability.subject_drift import score_subject_drift

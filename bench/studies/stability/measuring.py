@@ -15,12 +15,12 @@ from bench.studies.stability.samples import SampledVideo, load_samples
 from metrics.api import Frames
 from metrics.features.base import Arrays, VideoFacts
 from metrics.stability.assessment import VideoChanges
-from metrics.stability.dinov2 import LAYERS, Dinov2, load_dinov2
-from metrics.stability.embeddings import Encoder, find_checkpoint, is_embedded, load_encoder
-from metrics.stability.image_statistics import ImageStatisticsPass
-from metrics.stability.picture import find_picture
-from metrics.stability.sampling import OPENING_SAMPLES, SAMPLES_PER_SECOND
-from metrics.stability.texture import load_network
+from metrics.stability.features.dinov2 import LAYERS, Dinov2, load_dinov2
+from metrics.stability.features.embeddings import Encoder, find_checkpoint, is_embedded, load_encoder
+from metrics.stability.features.image_statistics import ImageStatisticsPass
+from metrics.stability.features.picture import find_picture
+from metrics.stability.features.sampling import OPENING_SAMPLES, SAMPLES_PER_SECOND
+from metrics.stability.features.texture import load_network
 from metrics.stability.variants import BUNDLED, LABELS, variant_of
 
 

@@ -12,7 +12,7 @@ from metrics.api import Frames
 from metrics.decoding import VideoReader
 from metrics.features.base import VideoFacts
 from metrics.features.cache import content_hash
-from metrics.stability.sampling import SAMPLE_SIZE, FrameSampler
+from metrics.stability.features.sampling import SAMPLE_SIZE, FrameSampler
 
 
 @dataclass(frozen=True)

@@ -21,8 +21,8 @@ from torch.nn import functional
 from bench._system.console import log_message
 from bench.studies.stability.synthetic_damage import DAMAGES, add_damage, vary_harmlessly
 from metrics.api import Frames
-from metrics.stability.sampling import normalize_exposure, resize_square
-from metrics.stability.texture import INPUT_SIZE, LAYERS, Network
+from metrics.stability.features.sampling import normalize_exposure, resize_square
+from metrics.stability.features.texture import INPUT_SIZE, LAYERS, Network
 
 CELL = 12
 """Pixels per position of the network's output."""
@@ -47,7 +47,7 @@ class TrainingVideo:
 
 
 class TextureNetwork(nn.Module):
-    """The trainable form of `metrics.stability.texture`, with batch normalization and an output for DINOv2."""
+    """The trainable form of `metrics.stability.features.texture`, with batch normalization and an output for DINOv2."""
 
     def __init__(self) -> None:
         super().__init__()

@@ -13,8 +13,8 @@ from metrics.api import PromptSchedule
 from metrics.decoding import probe
 from metrics.scoring import VideoScorer
 from metrics.stability.degradation import Degradation
+from metrics.stability.features.sampling import FrameSampler
 from metrics.stability.kinds import parse_kinds
-from metrics.stability.sampling import FrameSampler
 from metrics.stability.severity import BORDERLINE_MARGIN, CLEAR
 from metrics.stability.stagnation import Stagnation
 from metrics.stability.variants import pixels_view

@@ -15,9 +15,9 @@ from bench.validation.invariances import write_h264
 from metrics.features.base import VideoFacts
 from metrics.stability.assessment import VideoChanges
 from metrics.stability.calibration import load_calibration
+from metrics.stability.features.sampling import normalize_exposure, resize_square
+from metrics.stability.features.texture import INPUT_SIZE, describe_texture, load_network
 from metrics.stability.pixel_changes import PixelChanges
-from metrics.stability.sampling import normalize_exposure, resize_square
-from metrics.stability.texture import INPUT_SIZE, describe_texture, load_network
 from metrics.stability.variants import TEXTURE
 from tests.support.synthetic_scenes import degrade, make_pan, make_still
 

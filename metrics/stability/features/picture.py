@@ -19,7 +19,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Frames
-from metrics.stability.sampling import OPENING_SAMPLES, SAMPLE_SIZE, FrameSampler, Image, resize_square
+from metrics.stability.features.sampling import OPENING_SAMPLES, SAMPLE_SIZE, FrameSampler, Image, resize_square
 
 Lines = NDArray[np.int16]
 """Gray levels [samples, lines, pixels]. The lines are rows or columns, counted from one border of the frame."""

@@ -6,8 +6,8 @@ import pytest
 from metrics.api import PromptSchedule
 from metrics.errors import SettingError
 from metrics.scoring import VideoScorer
-from metrics.stability import embeddings
 from metrics.stability.degradation import Degradation
+from metrics.stability.features import embeddings
 from metrics.stability.subject_drift import SubjectDrift
 from metrics.stability.variants import DINOV2, SIGLIP
 from tests.support.synthetic_scenes import FPS, make_still

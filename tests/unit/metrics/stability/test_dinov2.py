@@ -6,8 +6,8 @@ import torch
 from scipy.special import erf
 from transformers import Dinov2Config, Dinov2Model
 
-from metrics.stability.dinov2 import load_dinov2, load_dinov2_with_torch
-from metrics.stability.vision_transformer import gelu
+from metrics.stability.features.dinov2 import load_dinov2, load_dinov2_with_torch
+from metrics.stability.features.vision_transformer import gelu
 
 
 def test_gelu_is_close_to_the_exact_function():

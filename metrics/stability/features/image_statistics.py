@@ -20,9 +20,9 @@ from metrics.api import Frames
 from metrics.decoding import DEFAULT_FPS
 from metrics.features.base import Arrays, PreparingPass
 from metrics.features.buffers import FrameRows
-from metrics.stability.picture import PICTURE_NOTES, PictureSampler
-from metrics.stability.sampling import Image, resize_square
-from metrics.stability.texture import Network, describe_texture, load_network
+from metrics.stability.features.picture import PICTURE_NOTES, PictureSampler
+from metrics.stability.features.sampling import Image, resize_square
+from metrics.stability.features.texture import Network, describe_texture, load_network
 
 IMAGE_SIZE = 112
 THUMBNAIL_SIZE = 28

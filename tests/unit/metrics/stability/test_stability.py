@@ -10,12 +10,12 @@ from metrics.decoding import read_frames
 from metrics.errors import SettingError, WeightsError
 from metrics.features.cache import CachedFeatures, FeatureCache
 from metrics.scoring import VideoScorer
-from metrics.stability import embeddings
 from metrics.stability.camera import estimate_camera_steps
 from metrics.stability.degradation import Degradation
-from metrics.stability.image_statistics import measure_image
+from metrics.stability.features import embeddings
+from metrics.stability.features.image_statistics import measure_image
+from metrics.stability.features.sampling import FrameSampler, resize_square
 from metrics.stability.kinds import parse_kinds
-from metrics.stability.sampling import FrameSampler, resize_square
 from metrics.stability.severity import find_onset
 from metrics.stability.siglip_changes import load_directions
 from metrics.stability.stable_time import StableTime

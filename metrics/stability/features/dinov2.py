@@ -13,8 +13,8 @@ import numpy as np
 
 from metrics.features.base import Arrays
 from metrics.runtime.weights import load_pretrained
-from metrics.stability.sampling import SAMPLE_SIZE, Image, normalize_exposure
-from metrics.stability.vision_transformer import Array, VisionTransformer, standardize
+from metrics.stability.features.sampling import SAMPLE_SIZE, Image, normalize_exposure
+from metrics.stability.features.vision_transformer import Array, VisionTransformer, standardize
 
 LAYERS = (2, 4, 6, 9)
 """The layers that the texture network imitates. The DINOv2 variant of `degradation` reads the last of them."""

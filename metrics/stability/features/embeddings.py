@@ -20,9 +20,9 @@ from metrics.features.buffers import FrameRows
 from metrics.features.hub_models import find_model_folder
 from metrics.runtime.threads import at_most_one_thread_per_core
 from metrics.runtime.weights import fingerprint_files, load_pretrained
-from metrics.stability.dinov2 import load_dinov2
-from metrics.stability.picture import PictureSampler
-from metrics.stability.sampling import SAMPLES_PER_SECOND, Curve, Image
+from metrics.stability.features.dinov2 import load_dinov2
+from metrics.stability.features.picture import PictureSampler
+from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve, Image
 from metrics.stability.variants import CHECKPOINT_FILES, CHECKPOINT_SHA256, DINOV2, LABELS, variant_of
 
 Encoder = Callable[[Image], Arrays]

@@ -18,7 +18,7 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-from metrics.stability.sampling import Image, normalize_exposure, resize_square
+from metrics.stability.features.sampling import Image, normalize_exposure, resize_square
 
 NETWORK_FILE = "texture_network.npz"
 INPUT_SIZE = 168
@@ -33,7 +33,8 @@ Network = Mapping[str, NDArray[np.float32]]
 @cache
 def load_network() -> Network:
     """Return the bundled weights."""
-    with resources.files("metrics.stability").joinpath(NETWORK_FILE).open("rb") as stream, np.load(stream) as arrays:
+    file = resources.files("metrics.stability.features") / NETWORK_FILE
+    with file.open("rb") as stream, np.load(stream) as arrays:
         return {name: array.astype(np.float32) for name, array in arrays.items()}
 
 
