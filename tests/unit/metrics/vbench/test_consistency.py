@@ -53,7 +53,7 @@ def test_consistency_does_not_depend_on_chunking():
         (AestheticQuality(), "LAION-AI"),
     ],
 )
-def test_missing_weights_are_reported_before_the_first_frame(metric, words):
+def test_missing_weights_are_reported_before_the_first_frame(metric, words, without_downloaded_weights):
     with pytest.raises(WeightsError, match=words):
         metric.begin("", 8.0)
 
