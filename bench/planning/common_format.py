@@ -15,6 +15,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from bench._system.console import join_words
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.decoding.rates import FrameSelector, common_rate, frame_stride, same_rate
@@ -94,17 +95,30 @@ def _find_compromise_size(specs: Sequence[VideoSpec]) -> tuple[int, int]:
     return round(height * aspect), round(height)
 
 
+def _find_differences(videos: Sequence[VideoSpec], common: VideoSpec) -> dict[str, str]:
+    """Return the properties in which videos differ from the common format, each with the option that converts them."""
+    differences = {}
+    if any((spec.width, spec.height) != (common.width, common.height) for spec in videos):
+        differences["resolution"] = f"--size {common.width}x{common.height}"
+    if any(spec.rate and not nearly_equal(spec.rate, common.rate) for spec in videos):
+        differences["frame rate"] = f"--rate {common.rate:.6g}"
+    if any(spec.frames_at(common.rate) != common.frames for spec in videos):
+        differences["length"] = f"--frames {common.frames}"
+    return differences
+
+
+def describe_differences(videos: Sequence[VideoSpec]) -> str:
+    """Name the properties in which videos differ, such as "resolution and length"."""
+    return join_words(list(_find_differences(videos, common_spec(videos))))
+
+
 def suggest_format_options(external: Sequence[VideoSpec], generated: Sequence[VideoSpec] = ()) -> str:
     """Return the options that convert the external videos to the common format, or "" if they already have it."""
     if not external:
         return ""
-    width, height, rate, frames = common_spec(external, generated)
-    differs = {
-        f"--size {width}x{height}": any((spec.width, spec.height) != (width, height) for spec in external),
-        f"--rate {rate:.6g}": any(spec.rate and not nearly_equal(spec.rate, rate) for spec in external),
-        f"--frames {frames}": any(spec.frames_at(rate) != frames for spec in external),
-    }
-    options = " ".join(option for option, needed in differs.items() if needed)
+    common = common_spec(external, generated)
+    width, height, rate, _ = common
+    options = " ".join(_find_differences(external, common).values())
     needs_rate = "--rate" in options
     if needs_rate and not all(spec.rate for spec in external):
         options += UNKNOWN_RATE_NOTE

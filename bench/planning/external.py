@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from bench._system.console import WARNING_PREFIX, abbreviate, escape_text, log_message, to_one_line
+from bench._system.console import WARNING_PREFIX, abbreviate, count_noun, escape_text, log_message, to_one_line
 from bench.config.catalog import Catalog
 from bench.config.profile import Profile
 from bench.errors import ConfigError, CorruptFileError, raise_if_transient
@@ -18,7 +18,7 @@ from bench.inputs.manifest import VideoEntry
 from bench.inputs.method_names import assign_method_names, choose_model_titles
 from bench.inputs.prompt_schedules import Generator
 from bench.inputs.switch_frames import SourceVideo, resolve_switches
-from bench.planning.common_format import VideoSpec, nearly_equal, suggest_format_options
+from bench.planning.common_format import VideoSpec, describe_differences, nearly_equal, suggest_format_options
 from bench.planning.grid import Grid, external_key, metric_settings
 from bench.planning.options import ScoreOptions
 from bench.planning.scoring_settings import cache_folder
@@ -175,7 +175,8 @@ def _resolve_prompt_times(videos: Sequence[VideoEntry], options: ScoreOptions) -
             else f"{message} ({abbreviate(names, 1)})"
         )
     if (num_hidden := len(warnings_first) - MAX_SWITCH_MESSAGES) > 0:
-        log_message(f"note: {num_hidden} more messages on prompt switches; --dry-run lists the switches of each video")
+        hidden = count_noun(num_hidden, "more message")
+        log_message(f"note: {hidden} on prompt switches; --dry-run lists the switches of each video")
     return resolved
 
 
@@ -264,13 +265,14 @@ def _note_format_differences(cells: Sequence[Cell], store: Store) -> str:
     if not suggest_format_options([spec for spec, _ in formats]):
         return ""
     formats += read_formats(1, SAMPLED_HEADERS)
-    options = suggest_format_options([spec for spec, _ in formats]).replace(" (", "\n  (")  # one remark per line
+    specs = [spec for spec, _ in formats]
+    options = suggest_format_options(specs).replace(" (", "\n  (")  # one remark per line
     scope = (
         f"the first {SAMPLED_HEADERS} videos of each model"
         if max(map(len, cells_by_method.values())) > SAMPLED_HEADERS
         else "them"
     )
-    note = f"the models' videos differ in resolution, frame rate or length. To make {scope} match, pass {options}"
+    note = f"the models' videos differ in {describe_differences(specs)}. To make {scope} match, pass {options}"
     if options.startswith("--frames"):
         note += " (here, or later to `report`)"
     if not all(exact for _, exact in formats):

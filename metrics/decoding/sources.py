@@ -81,7 +81,11 @@ class Condition:
             >>> Condition(damaged=2, end_known=False, uneven=(60, 14.2)).flags()
             ('2 damaged frames', 'completeness unknown', 'states 60 fps, shows 14.2')
         """
-        flags = [f"{self.damaged} damaged frame{'s' * (self.damaged > 1)}"] if self.damaged else []
+        flags = []
+        if self.damaged == 1:
+            flags.append("1 damaged frame")
+        elif self.damaged:
+            flags.append(f"{self.damaged} damaged frames")
         if self.end_known is False:
             flags.append(END_UNKNOWN)
         if self.uneven:

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
+from bench._system.console import count_noun
 from bench.analysis.protocols.deviations import find_deviations, has_dimension_tags
 from bench.analysis.protocols.imports import MAX_RATING, ImportedResults
 from bench.analysis.ranking.rows import TableRow
@@ -80,7 +81,7 @@ class ProtocolTable:
         if not self.deviations:
             return ()
         first, *others = self.deviations
-        suffix = f", and {len(others)} more differences" if others else ""
+        suffix = f", and {count_noun(len(others), 'more difference')}" if others else ""
         return (f"Not comparable with the published results of {self.protocol.title}: {first}{suffix}.",)
 
     @property

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import PurePath
 from textwrap import shorten
 
-from bench._system.console import abbreviate, escape_text
+from bench._system.console import abbreviate, count_noun, escape_text
 from bench.config.prompt import Prompt
 from bench.inputs.manifest import VideoEntry
 from bench.planning.grid import Grid
@@ -67,7 +67,8 @@ def format_plan(grid: Grid, videos: Sequence[VideoEntry], compact: bool = False)
     if compact and num_hidden > 1:  # Hiding a single model would save no line.
         lines = [
             format_text_table([header, *rows[:COMPACT_MODELS]]),
-            f"… and {num_hidden} more models, {len(grid.cells)} videos in all; --dry-run lists every model",
+            f"… and {count_noun(num_hidden, 'more model')}, {len(grid.cells)} videos in all; "
+            "--dry-run lists every model",
         ]
     else:
         lines = [format_text_table([header, *rows])]

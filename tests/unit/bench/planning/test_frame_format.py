@@ -110,7 +110,8 @@ def test_plan_and_report_name_the_same_options(
         with VideoWriter(tmp_path / f"{name}.mkv", 8) as video:
             video.write(np.zeros((frames, side, side, 3), np.uint8))
     bench.score([tmp_path / "ours", tmp_path / "theirs"], metrics="scuts", out=tmp_path / "out", cache=False)
-    assert "To make them match, pass --size 32x32 --frames 18" in capsys.readouterr().err
+    note = "differ in resolution and length. To make them match, pass --size 32x32 --frames 18"
+    assert note in capsys.readouterr().err
     page = bench.report(tmp_path / "out").read_text(encoding="utf-8")
     assert "score them with --size 32x32 --frames 18" in page
     assert "≠ marks scores that are not compared with the other models" in page
