@@ -2,7 +2,8 @@
 
 A `ChunkModel` defines the number of frames per call, the number of conditioning frames and its native resolution. The
 loop pads the frames, sets the seed, drops re-rendered frames and removes the padding. Models with a varying number of
-conditioning frames use `continue_video` directly. Between chunks, frames stay uncompressed uint8 arrays.
+conditioning frames use `continue_video` directly. Between chunks, frames stay uncompressed uint8 arrays, because a
+codec would add its own drift.
 
 Example:
     >>> import numpy as np

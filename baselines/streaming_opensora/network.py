@@ -2,9 +2,10 @@
 
 The conditional attention module (CAM) is the short-term memory. A copy of the patch embedding and of the first block
 pairs encodes the clean latents of the previous frames at timestep 0. Each of the last block pairs first attends to the
-features of the corresponding copied pair. This attention runs over time at each spatial position, and has a
-zero-initialized output projection (eq. 4 and 5). The features do not depend on the noise, so they are computed once per
-chunk.
+features of the copied pair with the same index, as the U-Net's decoder uses the feature of the same depth. This
+attention runs over time at each spatial position, and has a zero-initialized output projection (eq. 4 and 5). Its
+rotary positions count across the memory and the window. The features do not depend on the noise, so they are computed
+once per chunk.
 
 The appearance preservation module (APM) is the long-term memory. It mixes the image tokens of an anchor frame into the
 text of each cross-attention layer (eq. 6).

@@ -1,16 +1,20 @@
 """Measure the false alarm rate and the detection rate of `compare --fail-if-worse`.
 
 Without arguments, the toy renderer takes the place of a model. Two versions differ either only in their seeds, or by a
-fault of known severity. Videos are scored with the `gate` profile. Each comparison samples its prompts, and two
-different seeds for each prompt.
+fault of known severity: a freeze, loop, cut, blur or noise. Videos are scored with the `gate` profile. Each comparison
+samples its prompts, and two different seeds for each prompt.
 
 With `--results` and `--labels`, both versions are resampled from the stored scores of real videos. For an unchanged
 prompt, the two videos come from one model. They show different scenes, so they differ more than two seeds would. For a
 prompt that newly degrades, the old video is labelled clean and the new one clearly degraded.
 
+To repeat the manual's table, score the videos under `videos/` and `originals/` in bench/studies/stability/labels.csv
+with the `gate` profile, grouped by source and model. Copy that file beside the two folders, and run the second example.
+The table has 800 comparisons for unchanged versions, and 200 for each other entry.
+
 Example:
     $ python -m bench.studies.regression_gate
-    $ python -m bench.studies.regression_gate --results results/real --labels VIDEOS/labels.csv
+    $ python -m bench.studies.regression_gate --results results/real --labels VIDEOS/labels.csv --comparisons 800
 """
 
 from __future__ import annotations

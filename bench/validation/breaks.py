@@ -14,10 +14,8 @@ from pathlib import Path
 import pandas as pd
 
 from bench._system.console import log_message
-from bench.analysis.temporal import breaks as rule
 from bench.analysis.temporal import subject_change
 from bench.analysis.temporal.breaks import Break, Kind, find_breaks
-from bench.analysis.temporal.findings import NEIGHBORHOOD
 from bench.analysis.temporal.single_video import WEIGHT_FREE_METRICS, score_and_find_breaks
 from bench.validation.markdown import render_page
 from bench.validation.measuring import Rows, collect_rows
@@ -137,9 +135,7 @@ def render_card(faults: pd.DataFrame, alarms: pd.DataFrame) -> str:
         found=pd.DataFrame(detection_rates).T.rename_axis("corruption"),
         sums=sums,
         alarms=sums[["minutes", *MEASURED_KINDS]].rename_axis("videos"),
-        rule=rule,
         subject=subject_change,
-        neighborhood=NEIGHBORHOOD,
     )
 
 

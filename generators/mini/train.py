@@ -1,4 +1,12 @@
-"""Train one of the toy models and export its weights."""
+"""Train one of the toy models and export its weights.
+
+`raft` and `scorer` are independent. Train the others in this order: `autoencoder`, `narrow_autoencoder` (which replaces
+it), `light_autoencoder`, `image_encoder`, `text_to_image`, `text_to_video`, then the rest.
+
+Try a command first with `--steps 20 --batch 2 --cache /tmp/try --weights /tmp/try`. The training data (5.5 GB) is
+rendered once, into `generators/mini/cache/`. Repeat a command to resume it. You can raise `--steps`, but not change the
+batch size or seed. `python -m bench.studies.mini_figures` plots the losses and draws sample videos.
+"""
 
 from __future__ import annotations
 

@@ -2,7 +2,8 @@
 
 Pillow and libwebp merge equal consecutive frames into one frame with a longer delay. Such a held frame has to be
 repeated, or a frozen video would look as if it never froze. Delays are read from the file's structure, because Pillow
-reports them only after decoding each frame.
+reports them only after decoding each frame. The frame rate comes from the base delay: the shortest one that at least
+two frames and `RARE_FRACTION` of all frames have.
 
 Example:
     >>> timeline = build_timeline([125, 125, 500, 125], step=1)

@@ -2,7 +2,8 @@
 
 Jumps (cuts, flashes, seams, loops) stand out from the differences between neighboring frames. Drifts of the image
 (color, exposure, sharpness, noise, structure) start at the onset that the `degradation` metric reports. A change of the
-subject is detected from the series of `subject_consistency`. A change that a later prompt requests is not a break.
+subject is the onset of `subject_drift`, or without that metric is detected from the series of `subject_consistency`.
+A change that a later prompt requests is not a break.
 
 Example: a video that freezes after its twentieth frame.
     >>> series = {"difference": [5.0] * 20 + [0.0] * 20, "frozen": [0.0] * 20 + [1.0] * 20}
@@ -124,7 +125,10 @@ NOISE_FLOOR = 1.0
 """Gray levels added to the numerator and denominator of a jump ratio. Smaller differences are invisible."""
 
 FLASH_CORRELATION = 0.9
-"""The minimum correlation at which two thumbnails show the same scene in the same pose."""
+"""The minimum correlation at which two thumbnails show the same scene in the same pose.
+
+This and the next two thresholds were chosen on the flashes and jumps of real videos.
+"""
 
 FLASH_CONTRAST = 0.1
 """The smallest relative change of contrast that makes a flash."""
