@@ -10,7 +10,7 @@ import pandas as pd
 import pytest
 from click.testing import CliRunner
 
-from bench.analysis.temporal import breaks
+from bench.analysis.temporal import breaks, subject_change
 from bench.cli import cli
 from bench.validation.breaks import render_card
 from bench.validation.cuts import CUT_FRAMES, VIDEO_KINDS, measure_cuts, sample_cuts, summarize_cuts
@@ -244,4 +244,4 @@ def test_breaks_card_renders_with_the_current_thresholds():
     card = render_card(faults, alarms)
     assert "| freeze (3, 6 frames) | freeze | 0% | 100% | 100% |" in card
     assert "| clean toy videos | 2 | 1 | 1 | 1 | 1 | 1 |" in card
-    assert f"by {breaks.KEYFRAME_MARGIN:g} gray levels" in card
+    assert f"a median distance of {subject_change.MIN_DISTANCE} from" in card
