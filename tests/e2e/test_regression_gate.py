@@ -62,7 +62,8 @@ def code(frames: np.ndarray, path: Path, quality: int) -> np.ndarray:
     """Encode frames as H.264 with the given CRF, and return the decoded frames."""
     path.parent.mkdir(exist_ok=True)
     with av.open(str(path), "w") as target:
-        stream = target.add_stream("libx264", rate=10, options={"crf": str(quality)})
+        options = {"crf": str(quality), "x264-params": "cpu-independent=1:threads=1"}  # the same on every machine
+        stream = target.add_stream("libx264", rate=10, options=options)
         stream.height, stream.width, stream.pix_fmt = *frames.shape[1:3], "yuv420p"
         for frame in frames:
             target.mux(stream.encode(av.VideoFrame.from_ndarray(frame, format="rgb24")))
@@ -75,7 +76,9 @@ def test_reencoded_videos_pass_and_frozen_videos_win_no_metric(tmp_path: Path) -
     for number in range(9):
         clip = FaultyClip(random_scene(np.random.default_rng(number)), number, Fault("freeze", 0.0), 24)
         file = f"{number}.mp4"
-        frames = code(clip.render(0, 24), tmp_path / "old" / file, quality=18)
+        # At 64 pixels, CRF 30 changes the exposure by more than the gate's limit, which it does not in real videos.
+        enlarged = clip.render(0, 24).repeat(4, axis=1).repeat(4, axis=2)
+        frames = code(enlarged, tmp_path / "old" / file, quality=18)
         code(frames, tmp_path / "again" / file, quality=30)
         code(np.repeat(frames[:1], 24, axis=0), tmp_path / "frozen" / file, quality=18)
     runs = {name: tmp_path / "runs" / name for name in ("old", "again", "frozen")}
