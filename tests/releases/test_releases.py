@@ -6,9 +6,11 @@ Each folder next to this file is named after a release and contains the output o
 from __future__ import annotations
 
 import json
+import re
 import shutil
 from pathlib import Path
 
+import cv2
 import pandas as pd
 import pytest
 from click.testing import CliRunner, Result
@@ -60,8 +62,9 @@ def test_run_opens_with_its_original_numbers(sample: Path) -> None:
     pd.testing.assert_frame_equal(now.loc[then.index, means], then[means])
     scores = load("run").pivot_table("value", "method", "metric")
     assert {f"{metric}_mean" for metric in scores} <= set(means)
+    digits = pd.read_csv(sample / "table1.csv", dtype=str).set_index("method")  # pandas 2 misreads the last digit
     for metric in scores:
-        assert scores[metric].to_dict() == then[f"{metric}_mean"].to_dict()
+        assert scores[metric].to_dict() == digits[f"{metric}_mean"].map(float).to_dict()
     over_time = pd.read_csv(sample / "run/report/curves.csv")
     assert set(over_time["metric"]) == set(scores)
     tables = tables_of(sample / "run/report")
@@ -92,10 +95,17 @@ def test_scores_open_with_their_original_numbers(sample: Path) -> None:
     assert sorted(path.name for path in (sample / "scores").iterdir()) == before
 
 
+def recorded_opencv_versions(folder: Path) -> set[str]:
+    records = "".join(path.read_text() for path in folder.rglob("*.json"))
+    return set(re.findall(r'"opencv": "([^"]+)"', records))
+
+
 def test_scores_are_reused_or_recomputed_with_a_reason(sample: Path) -> None:
     said = bench(*COMMANDS["scores"], "--dry-run").output
     if not (sample / "scores/run.json").is_file():
         assert "2 videos were scored by release 0.1.0 (d6e5b39)" in said
+    elif recorded_opencv_versions(sample / "scores") - {cv2.__version__}:
+        assert "the settings of mawe changed" in said  # its optical flow depends on OpenCV's version
     else:
         assert "0 videos to score, 0 to score again" in said
     bench(*COMMANDS["scores"])

@@ -96,7 +96,8 @@ def test_an_assumed_frame_rate_gives_no_segments(run):
 
 def test_every_definition_of_every_metric_has_a_row_and_a_test(run):
     data = read(*run)
-    drifts, tests = data.summary.set_index(["method", "reading"]), drift_tests(data)
+    drifts = data.summary[data.summary["reading"].isin(list(DRIFTS))].set_index(["method", "reading"])
+    tests = drift_tests(data)
     assert {(method, name) for method in METHODS for name in DRIFTS} <= set(drifts.index)
     assert len(tests) == len(DRIFTS)
     assert drifts["mean"]["steady", "start_end_15"] == 0
