@@ -133,6 +133,6 @@ def sentencepiece_model() -> bytes:
     SentencePieceTrainer.train(
         sentence_iterator=iter([" ".join(tiny_modern.LETTERS)] * 2), model_writer=written, model_type="unigram",
         vocab_size=100, hard_vocab_limit=False, pad_id=0, eos_id=1, unk_id=2, bos_id=-1,
-        normalization_rule_name="identity", minloglevel=2,
+        minloglevel=2,
     )  # fmt: skip
     return written.getvalue()

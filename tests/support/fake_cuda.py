@@ -213,7 +213,10 @@ def unwrap(tensor: Tensor) -> Tensor:
 def check_operands(name: str, function: Any, tensors: Sequence[Tensor]) -> None:
     """Raise RuntimeError if a GPU would reject the devices or dtypes of the operands."""
     cpu_tensors = [tensor for tensor in tensors if not isinstance(tensor, FakeCudaTensor)]
-    only_scalars = torch.Tag.pointwise in function.tags and all(tensor.ndim == 0 for tensor in cpu_tensors)
+    # Older versions of PyTorch implement `tensor[index] = 0` as `fill_` with a scalar on the CPU.
+    fills_gpu_tensor = name == "fill_" and isinstance(tensors[0], FakeCudaTensor)
+    accepts_scalars = torch.Tag.pointwise in function.tags or fills_gpu_tensor
+    only_scalars = accepts_scalars and all(tensor.ndim == 0 for tensor in cpu_tensors)
     if cpu_tensors and len(cpu_tensors) < len(tensors) and not only_scalars and name not in COPY_OPS + INDEX_OPS:
         devices = ", ".join(f"{list(tensor.shape)} on {tensor.device}" for tensor in tensors)
         raise RuntimeError(f"{name} takes tensors of one device, not {devices}")
