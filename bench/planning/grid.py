@@ -319,6 +319,7 @@ def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
         columns=column_order([name for name, _ in cell.external.extra] for cell in grid.cells if cell.external),
         reference=grid.reference,
         profile_named=grid.profile_named,
+        named_metrics=grid.named_metrics,
     )
 
 

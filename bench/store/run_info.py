@@ -53,6 +53,7 @@ class RunInfo:
         columns: The names of additional manifest columns, in order. Records store their values by name.
         reference: The name of the model that the others are compared with, or "".
         profile_named: Whether a `score` command named its profile. It is false in runs of earlier releases.
+        named_metrics: The metrics that any command requested by name. It is empty in runs of earlier releases.
     """
 
     schema: int
@@ -74,6 +75,7 @@ class RunInfo:
     columns: tuple[str, ...] = ()
     reference: str = ""
     profile_named: bool = False
+    named_metrics: tuple[str, ...] = ()
 
 
 def external_method_info(name: str, title: str) -> MethodInfo:
@@ -121,6 +123,7 @@ def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
     if set(new.methods) <= set(old.methods):
         methods = old.methods
     cells = [*new.cells, *(cell for cell in old.cells if _method_name(cell) in kept)]
+    named_metrics = {*old.named_metrics, *new.named_metrics}
     return replace(
         base,
         created=old.created,
@@ -134,6 +137,7 @@ def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
         columns=column_order([new.columns, old.columns]),
         reference=new.reference or old.reference,
         profile_named=new.profile_named or old.profile_named,
+        named_metrics=tuple(metric.name for metric in base.metrics if metric.name in named_metrics),
     )
 
 

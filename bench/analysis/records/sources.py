@@ -423,6 +423,7 @@ def _merge_run_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) ->
         name=f"{first.name} + {other.name}",
         profile=_join_labels(first.profile, other.profile),
         profile_named=first.profile_named or other.profile_named,
+        named_metrics=tuple(dict.fromkeys((*first.named_metrics, *other.named_metrics))),
         prompt_set=_join_labels(first.prompt_set, other.prompt_set),
         methods=tuple(dict.fromkeys((*first.methods, *names.values()))),
         metrics=tuple({metric.name: metric for metric in (*other.metrics, *first.metrics)}.values()),
