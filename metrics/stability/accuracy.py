@@ -8,6 +8,7 @@ Example:
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from types import MappingProxyType
 
@@ -41,6 +42,24 @@ class DetectorAccuracy:
         return self.false_alarms / self.clean
 
 
+@dataclass(frozen=True)
+class LengthBand:
+    """The videos with `start <= seconds < stop`. The label completes the phrase "videos of ..."."""
+
+    label: str
+    start: float
+    stop: float
+
+
+SHORT = LengthBand("8 to 20 s", 7.5, 20)
+MEDIUM = LengthBand("20 to 45 s", 20, 45)
+LONG = LengthBand("45 to 180 s", 45, 180.5)
+LENGTH_BANDS = (SHORT, MEDIUM, LONG)
+"""The lengths of the test videos. The outer limits include the lengths that round to 8 s and to 180 s."""
+
+ACCURACY_BY_LENGTH: Mapping[tuple[str, str], Mapping[LengthBand, DetectorAccuracy]] = MappingProxyType({})
+"""By variant and metric version."""
+
 ACCURACY = MappingProxyType(
     {
         (PIXELS, "1"): DetectorAccuracy(21, 50, 9, 118),
@@ -58,3 +77,16 @@ ACCURACY = MappingProxyType(
 def detector_accuracy(variant: str, version: str) -> DetectorAccuracy | None:
     """Return the accuracy for a score's `parts["variant"]` and metric version, or None if it was not measured."""
     return ACCURACY.get((variant, version))
+
+
+def find_length_band(seconds: float) -> LengthBand | None:
+    """Return the band of a duration, or None if the test set has no videos that short or that long."""
+    return next((band for band in LENGTH_BANDS if band.start <= seconds < band.stop), None)
+
+
+def accuracy_at_length(variant: str, version: str, seconds: float) -> DetectorAccuracy | None:
+    """Return the accuracy on the test videos in the band of a duration, or None if it was not measured."""
+    band = find_length_band(seconds)
+    if band is None or (variant, version) not in ACCURACY_BY_LENGTH:
+        return None
+    return ACCURACY_BY_LENGTH[variant, version][band]

@@ -1,0 +1,47 @@
+"""Tell from a stored series whether a video stays degraded, recovers, or degrades only in its last seconds.
+
+Example: a video of 20 s that is degraded from 5 s to 11 s, and its first 10, 8.5 and 5 s.
+    >>> series = build_series(list(range(0, 160, 4)), np.repeat([0.0, 3.0, 0.0], [10, 12, 18]), fps=8.0)
+    >>> [classify_persistence(series, stop) for stop in (160, 80, 68, 40)]
+    ['recovered', 'lasting', 'only_at_end', None]
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import numpy as np
+
+from metrics.api import Series
+from metrics.stability.severity import LASTING_SECONDS, build_series, find_onset
+
+Persistence = Literal["lasting", "recovered", "only_at_end"]
+"""The course of a degradation.
+
+- "lasting": The video is still degraded at its end.
+- "recovered": The degradation has passed by the end.
+- "only_at_end": The onset is within the last `LASTING_SECONDS`, so a longer video might not have an onset.
+"""
+
+
+def classify_persistence(series: Series, num_frames: int) -> Persistence | None:
+    """Return the course of the degradation in the first `num_frames` frames.
+
+    Args:
+        series: The series of a `degradation` or `stable_time` score.
+        num_frames: The length of the video, or of the part that is reported.
+
+    Returns:
+        None if there is no onset, or if the score is of version 1, which did not detect recoveries.
+    """
+    onset = find_onset(series, 0, num_frames)
+    if onset is None or "degraded" not in series:
+        return None
+    fps = float(np.array(series["fps"], float)[0])
+    if num_frames - onset <= LASTING_SECONDS * fps:
+        return "only_at_end"
+    # The stored `degraded` may have looked at frames after `num_frames`.
+    frames = np.array(series["frame"], int)
+    is_kept = frames < num_frames
+    prefix = build_series(frames[is_kept].tolist(), np.array(series["severity"], float)[is_kept], fps)
+    return "lasting" if prefix["degraded"][-1] else "recovered"
