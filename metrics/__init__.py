@@ -43,7 +43,7 @@ from metrics._compat import register_finder as _register_finder
 
 _register_finder()  # The modules below have deprecated names, too.
 
-from metrics.api import Accumulator, AssumedFps, Frames, Metric, MetricInfo, Score, Series, metric
+from metrics.api import Accumulator, AssumedFps, Frames, Metric, MetricInfo, Onset, Score, Series, metric, onset_parts
 from metrics.errors import MetricError, SettingError, VideoError, WeightsError
 from metrics.features.base import FeatureReader, TrackReader
 from metrics.per_frame import PerFrame
@@ -220,6 +220,7 @@ __all__ = [
     "Metric",
     "MetricError",
     "MetricInfo",
+    "Onset",
     "PerFrame",
     "Score",
     "Series",
@@ -229,6 +230,7 @@ __all__ = [
     "VideoScores",
     "WeightsError",
     "metric",
+    "onset_parts",
     "read_frames",
     "score",
     "score_frames",

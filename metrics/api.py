@@ -34,10 +34,11 @@ Example:
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import ClassVar, Literal, Protocol, TypeVar, runtime_checkable
+from typing import ClassVar, Literal, Protocol, TypeVar, get_args, runtime_checkable
 
 import numpy as np
 from numpy.typing import NDArray
@@ -53,15 +54,19 @@ __all__ = [
     "Frames",
     "Metric",
     "MetricInfo",
+    "Onset",
     "Part",
+    "Prefix",
     "PromptSchedule",
     "Score",
     "Series",
     "StyledPrompt",
     "SupportsBatchedWindows",
+    "SupportsPrefix",
     "SupportsResolvedSettings",
     "mean_or_none",
     "metric",
+    "onset_parts",
     "row_means",
 ]
 
@@ -190,6 +195,50 @@ class AssumedFps(float):
     """
 
 
+OnsetKind = Literal["colour", "exposure", "sharpness", "noise", "structure", "text", "identity"]
+"""The kinds of breaks that persist once they have started."""
+
+
+@dataclass(frozen=True)
+class Onset:
+    """Declares that a metric finds the frame from which a video has a lasting fault, which reports list as a break.
+
+    The metric gives that frame in `Score.parts`; see `onset_parts`.
+
+    Attributes:
+        kind: The kind of break.
+        threshold: The score at which the metric starts to report an onset. A break is more certain the further the
+            score is beyond it.
+        label: The name that readers see. Defaults to `kind`.
+        unit: The words that follow the score in a list of breaks. Defaults to the metric's unit.
+    """
+
+    kind: OnsetKind
+    threshold: float
+    label: str = ""
+    unit: str = ""
+
+    def __post_init__(self) -> None:
+        if self.kind not in get_args(OnsetKind):
+            raise SettingError(f"unknown kind of onset {self.kind!r}. Available: {', '.join(get_args(OnsetKind))}")
+        if not 0 < self.threshold < math.inf:
+            raise SettingError(f"the threshold of an onset must be a number above 0, not {self.threshold!r}")
+        if not (self.label + self.unit).isprintable():
+            raise SettingError("the label and the unit of an onset must each be a single line of printable text")
+
+
+def onset_parts(frame: int | None, fps: float) -> dict[str, Part]:
+    """Return the entries of `Score.parts` that state an onset. `frame` is None if the video has no onset.
+
+    Example:
+        >>> onset_parts(20, fps=8.0)
+        {'onset_frame': 20, 'onset_seconds': 2.5}
+    """
+    if frame is None or isinstance(fps, AssumedFps):
+        return {"onset_frame": frame, "onset_seconds": None}
+    return {"onset_frame": frame, "onset_seconds": frame / fps}
+
+
 @dataclass(frozen=True)
 class MetricInfo:
     """The description of a metric, as printed by `list metrics` and stored in results folders.
@@ -208,6 +257,14 @@ class MetricInfo:
             "switches" (the `switch_frames` and `cuts` of a `PromptSchedule`, without its texts). A score is recomputed
             when one of them changes. Use `inputs` to test for an input.
         same_series: Earlier versions whose stored series have the same meaning, so that `window` can still use them.
+        resolution: The smallest difference between two means that the metric can resolve, in its unit. A regression
+            gate ignores smaller losses.
+        onset: The break that starts at the metric's onset, or None if the metric reports no such break.
+        position: The place among the leading columns of a report, where lower numbers come first. With None, the
+            column follows them.
+        is_plugin: Whether the class is defined outside this package. `@metric` sets it. Use `is_built_in` to test it.
+
+    A built-in metric declares `resolution`, `onset` and `position` on its card. See `metrics.cards.apply_card`.
     """
 
     name: str
@@ -219,6 +276,16 @@ class MetricInfo:
     package: str = ""
     reads: str = DEFAULT_INPUTS
     same_series: tuple[str, ...] = ()
+    resolution: float = 0.0
+    onset: Onset | None = None
+    position: int | None = None
+    is_plugin: bool = field(default=False, compare=False)
+
+    @property
+    def is_built_in(self) -> bool:
+        """False for a plugin, even if it has the name of a built-in metric."""
+        has_file_hash = "+" in self.version  # the only mark of a plugin in the results of earlier releases
+        return not self.is_plugin and not has_file_hash
 
     @property
     def inputs(self) -> frozenset[str]:
@@ -321,6 +388,37 @@ class SupportsBatchedWindows(Protocol):
         ...
 
 
+@dataclass(frozen=True)
+class Prefix:
+    """The first frames of a scored video.
+
+    Attributes:
+        num_frames: The length of the prefix.
+        fps: The frame rate. An `AssumedFps` if the video does not specify one.
+        value: The result of `Metric.window` for the prefix.
+        series: The series without the values of later frames. A series is cut if it has one value per frame, per frame
+            pair, or per entry of a series `frame` of frame indices. Other series are unchanged.
+        full_score: The stored score of the whole video.
+        full_num_frames: The length of the whole video.
+    """
+
+    num_frames: int
+    fps: float
+    value: float
+    series: Series
+    full_score: Score
+    full_num_frames: int
+
+
+@runtime_checkable
+class SupportsPrefix(Protocol):
+    """An optional interface that keeps a metric's `parts`, such as its onset, when a report shortens a video."""
+
+    def score_prefix(self, prefix: Prefix) -> Score:
+        """Return the score of a video's first frames, with the `parts` that the series give. Must not load weights."""
+        ...
+
+
 @runtime_checkable
 class SupportsResolvedSettings(Protocol):
     """An optional interface for a metric whose values depend on more than its literal settings."""
@@ -348,13 +446,16 @@ def metric(
     package: str = "",
     reads: str | Iterable[str] = DEFAULT_INPUTS,
     same_series: tuple[str, ...] = (),
+    resolution: float = 0.0,
+    onset: Onset | None = None,
+    position: int | None = None,
 ) -> Callable[[type[MetricT]], type[MetricT]]:
     """Declare a class as a metric by setting its `info` attribute. See `MetricInfo` for the arguments.
 
     `reads` may be a collection of input names, such as `{"prompt", "fps"}`, or a comma-separated string.
 
     Raises:
-        SettingError: If `name`, `better` or `reads` is invalid. This is both a `MetricError` and a `ValueError`.
+        SettingError: If an argument is invalid. This is both a `MetricError` and a `ValueError`.
     """
     if not re.fullmatch("[a-z0-9_]{1,64}", name):
         raise SettingError(f"invalid metric name {name!r}: use 1 to 64 lowercase letters, digits and underscores")
@@ -363,11 +464,28 @@ def metric(
     inputs = _parse_inputs(reads) if isinstance(reads, Iterable) else None
     if inputs is None or not (inputs <= set(_OPTIONAL_INPUTS) or inputs == _parse_inputs(REFERENCE_INPUTS)):
         raise SettingError(f"metric {name!r}: reads must be any of {', '.join(_OPTIONAL_INPUTS)}, not {reads!r}")
+    if not 0 <= resolution < math.inf:
+        raise SettingError(f"metric {name!r}: resolution must be a number of 0 or more, not {resolution!r}")
+    if not isinstance(onset, Onset | None):
+        raise SettingError(f"metric {name!r}: onset must be a metrics.Onset, not {onset!r}")
     stored_reads = ", ".join(key for key in (*_OPTIONAL_INPUTS, "reference") if key in inputs)
-    info = MetricInfo(name, title, unit, better, version, definition, package, stored_reads, same_series)
 
     def decorate(cls: type[MetricT]) -> type[MetricT]:
-        cls.info = info  # type: ignore[attr-defined]
+        cls.info = MetricInfo(  # type: ignore[attr-defined]
+            name=name,
+            title=title,
+            unit=unit,
+            better=better,
+            version=version,
+            definition=definition,
+            package=package,
+            reads=stored_reads,
+            same_series=same_series,
+            resolution=resolution,
+            onset=onset,
+            position=position,
+            is_plugin=not cls.__module__.startswith("metrics."),
+        )
         return cls
 
     return decorate

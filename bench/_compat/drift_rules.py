@@ -11,9 +11,8 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from bench.analysis.temporal.changepoint import SATURATING_RAMPS, fit_ramp
-from bench.analysis.temporal.findings import Finding, Kind, SeriesByMetric, read_series
-from bench.analysis.temporal.trends import (
+from bench._compat.changepoint import SATURATING_RAMPS, fit_ramp
+from bench._compat.trends import (
     MIN_FRAMES,
     DriftRule,
     find_trend,
@@ -21,6 +20,7 @@ from bench.analysis.temporal.trends import (
     is_reset_by_jumps,
     remove_steps,
 )
+from bench.analysis.temporal.findings import Finding, Kind, SeriesByMetric, read_series
 from bench.store.records import Record
 
 LAST_LEGACY_RELEASE = (0, 4)

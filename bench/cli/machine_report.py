@@ -21,7 +21,7 @@ from bench.planning.readiness import (
 )
 from bench.planning.scoring_settings import DEFAULT_PROFILE
 from bench.planning.unusable_metrics import find_unusable_metrics, lacks_network
-from bench.planning.variants import select_variant, with_subject_drift
+from bench.planning.variants import select_variant, with_dinov2_metrics
 from bench.reporting.terminal.scores_table import suggest_substitutes
 from bench.reporting.terminal.text_table import format_text_table
 from generators.weights import Weights, fetch_command, find_weights, weights_table
@@ -40,7 +40,8 @@ def describe_scoring(catalog: Catalog, profile: Profile, overrides: Overrides = 
     with_all_metrics = profile.with_metrics(tuple(catalog.metrics))
     everything = metric_settings(catalog, select_variant(with_all_metrics, catalog, None, overrides, use_fetched=True))
     if profile.name == DEFAULT_PROFILE:
-        profile = with_subject_drift(select_variant(profile, catalog, None, overrides, use_fetched=True), catalog, None)
+        profile = select_variant(profile, catalog, None, overrides, use_fetched=True)
+        profile = with_dinov2_metrics(profile, catalog, None)
     defaults = {name: everything[name] for name in catalog.choose_metrics(profile.run.metrics)}
     unusable = find_unusable_metrics(catalog, everything, weights_dir)
     with_networks = [name for name, settings in everything.items() if not lacks_network(name, settings, weights_dir)]

@@ -39,7 +39,7 @@ from bench.planning.scoring_settings import (
     with_flow,
     without_absent_metrics,
 )
-from bench.planning.variants import select_variant, with_subject_drift
+from bench.planning.variants import select_variant, with_dinov2_metrics
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 from bench.store.store import Store, open_store
@@ -144,7 +144,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     settings = select_variant(settings, catalog, run, options.overrides, use_fetched=use_fetched)
     chose_metrics = bool(metrics) or is_set_by_user("run.metrics", profile, options.overrides)
     if use_fetched and not chose_metrics and settings.name == DEFAULT_PROFILE:
-        settings = with_subject_drift(settings, catalog, run)
+        settings = with_dinov2_metrics(settings, catalog, run)
     grid, notes = plan_external(catalog, settings, videos, replace(options, plugins=files), store)
     for note in (*kept_conversion, *absent, *left_out, *notes, *note_replaced_videos(store, grid)):
         log_message(f"note: {note}")

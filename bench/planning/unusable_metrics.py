@@ -68,7 +68,7 @@ def find_unusable_metrics(catalog: Catalog, metrics: Mapping[str, Settings], wei
         if package and not installed_version(package):
             requirement = f"'longvideo-bench[{EXTRAS[package]}]'" if package in EXTRAS else package
             reasons[name] = f"the package {package} is not installed. Run `pip install {requirement}`"
-        elif plugin.origin != BUILT_IN.get(name) or lacks_network(name, settings, weights_dir):
+        elif not plugin.info.is_built_in or lacks_network(name, settings, weights_dir):
             continue
         elif _has_custom_weights(settings, resolve_settings(plugin.cls, published.get(name, {}), {}, name)):
             reasons[name] = _try_loading(plugin, settings, weights_dir)

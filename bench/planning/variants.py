@@ -8,7 +8,7 @@ The first rule that applies decides:
 4. The command is `score`, and the user has run `fetch degradation`: the fetched model.
 5. Otherwise `texture`.
 
-If `score` uses DINOv2 and its default metrics, it also scores `subject_drift`, which shares the network's pass.
+If `score` uses DINOv2 and its default metrics, it also scores the metrics that share the network's pass.
 """
 
 from __future__ import annotations
@@ -25,12 +25,15 @@ from bench.config.profile import Overrides, Profile, merge_overrides
 from bench.errors import ConfigError
 from bench.store.run_info import RunInfo
 from generators.weights import MissingWeightsError, resolve_weights
-from metrics.registry import BUILT_IN
-from metrics.stability import DEGRADATION, STABLE_TIME, SUBJECT_DRIFT
+from metrics.cards import metrics_with_trait
+from metrics.stability import DEGRADATION, STABLE_TIME
 from metrics.stability.variants import BUNDLED, DINOV2, LABELS, SIGLIP, TEXTURE, variant_of
 
 VARIANT_METRICS = (DEGRADATION, STABLE_TIME)
 """The metrics that have variants. They always use the same one."""
+
+DINOV2_METRICS = metrics_with_trait("shares_dinov2")
+"""The metrics that read the DINOv2 features of `degradation`."""
 
 REQUIRED_PACKAGES = {DINOV2: ("safetensors",), SIGLIP: ("torch", "transformers")}
 
@@ -50,38 +53,41 @@ def select_variant(
     Raises:
         ConfigError: The overrides set different models for the two metrics.
     """
-    origins = {name: plugin.origin for name, plugin in catalog.metrics.items()}
-    names = [name for name in VARIANT_METRICS if origins.get(name) == BUILT_IN[name]]
+    names = _select_built_in(VARIANT_METRICS, catalog)
     profile = _without_bundled_setting(profile, [name for name in VARIANT_METRICS if name not in names])
     chosen = catalog.choose_metrics(profile.run.metrics)
     if set(names) & set(chosen):
         profile = _set_model(profile, names, run, overrides, use_fetched)
-    if SUBJECT_DRIFT in chosen and origins[SUBJECT_DRIFT] == BUILT_IN[SUBJECT_DRIFT]:
-        profile = _share_dinov2(profile, names)
+    for name in _select_built_in(DINOV2_METRICS, catalog):
+        if name in chosen:
+            profile = _share_dinov2(profile, name, names)
     return profile
 
 
-def with_subject_drift(profile: Profile, catalog: Catalog, run: RunInfo | None) -> Profile:
-    """Add `subject_drift` to the default metrics if DINOv2 runs anyway. An existing folder keeps its metrics."""
-    if run is not None and all(metric.name != SUBJECT_DRIFT for metric in run.metrics):
-        return profile
+def with_dinov2_metrics(profile: Profile, catalog: Catalog, run: RunInfo | None) -> Profile:
+    """Add `DINOV2_METRICS` to the default metrics if DINOv2 runs anyway. An existing folder keeps its metrics."""
     chosen = catalog.choose_metrics(profile.run.metrics)
-    if DEGRADATION not in chosen or SUBJECT_DRIFT in chosen:
+    if DEGRADATION not in _select_built_in(chosen, catalog) or not _uses_dinov2(profile, [DEGRADATION]):
         return profile
-    is_built_in = all(catalog.metrics[name].origin == BUILT_IN[name] for name in (DEGRADATION, SUBJECT_DRIFT))
-    if is_built_in and _uses_dinov2(profile, [DEGRADATION]):
-        return _share_dinov2(profile.with_metrics((*profile.run.metrics, SUBJECT_DRIFT)), [DEGRADATION])
+    for name in _select_built_in(DINOV2_METRICS, catalog):
+        fits_folder = run is None or any(metric.name == name for metric in run.metrics)
+        if fits_folder and name not in chosen:
+            profile = _share_dinov2(profile.with_metrics((*profile.run.metrics, name)), name, [DEGRADATION])
     return profile
 
 
-def _share_dinov2(profile: Profile, names: Sequence[str]) -> Profile:
-    """Give `subject_drift` the weights and the device that `degradation` has, unless it has its own."""
+def _select_built_in(names: Sequence[str], catalog: Catalog) -> list[str]:
+    return [name for name in names if name in catalog.metrics and catalog.metrics[name].info.is_built_in]
+
+
+def _share_dinov2(profile: Profile, metric: str, names: Sequence[str]) -> Profile:
+    """Give a metric the weights and the device that the metrics `names` have, unless it has its own."""
     if _uses_dinov2(profile, names):
         shared = dict(profile.metrics[names[0]])
     else:
         shared = {"model": _locate_weights(DINOV2, profile.run.weights_dir)}
-    section = {**shared, **profile.metrics.get(SUBJECT_DRIFT, {})}
-    return msgspec.structs.replace(profile, metrics={**profile.metrics, SUBJECT_DRIFT: section})
+    section = {**shared, **profile.metrics.get(metric, {})}
+    return msgspec.structs.replace(profile, metrics={**profile.metrics, metric: section})
 
 
 def _uses_dinov2(profile: Profile, names: Sequence[str]) -> bool:

@@ -16,12 +16,14 @@ from __future__ import annotations
 
 import tomllib
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
 from pkgutil import resolve_name
 from types import MappingProxyType
 from typing import Any, Literal, get_args
+
+from metrics.api import MetricInfo, Onset
 
 QUESTIONS = MappingProxyType(
     {
@@ -44,8 +46,10 @@ Trait = Literal[
     "compares_with_start",
     "counts_cuts",
     "published_with_raft",
+    "shares_dinov2",
+    "added_default",
 ]
-"""A fact about a metric that decides how reports rank it.
+"""A fact about a metric that decides when it is scored and how reports rank it.
 
 - stability: It measures how long a video lasts. These metrics lead the tables.
 - guard: It only exposes a failure. A video that dissolves into noise scores perfectly, so no winner is named.
@@ -55,6 +59,8 @@ Trait = Literal[
 - compares_with_start: It compares a video with its beginning, so it is not ranked if the prompt changes.
 - counts_cuts: A cut worsens the score, so it is not ranked if a prompt requests one.
 - published_with_raft: Papers compute it with RAFT's optical flow.
+- shares_dinov2: It reads the DINOv2 features of `degradation`, so `score` and `breaks` add it at no further cost.
+- added_default: It became a default after the first release of `compare`, so an older baseline may lack it.
 """
 
 
@@ -101,7 +107,8 @@ class MetricCard:
         real: Results on real videos, in Markdown. Empty if there are none.
         class_path: The metric's class as "module:Class".
         validation: The numbers to validate. Empty if the metric cannot run on toy videos.
-        position: The place in lists of metrics. Lower numbers come first.
+        position: The place in lists of metrics. Lower numbers come first. Stability metrics and metrics with an
+            `onset` also lead the columns of a report, in this order.
         column_title: The display title, if the class's title is too terse. Data files keep the class's title, because
             programs read it.
         traits: The facts that decide how reports rank the metric.
@@ -110,6 +117,7 @@ class MetricCard:
         question: The key in `QUESTIONS` of the question that the metric answers.
         first_choice: Whether this is the metric to use first for its question. Each question has one.
         reproduces: The paper or benchmark whose numbers the metric exists to reproduce, if that is its purpose.
+        onset: The break that starts at the metric's onset.
     """
 
     title: str
@@ -128,6 +136,7 @@ class MetricCard:
     question: str = ""
     first_choice: bool = False
     reproduces: str = ""
+    onset: Onset | None = None
 
     @property
     def display_title(self) -> str:
@@ -149,8 +158,32 @@ class MetricCard:
 
 def load_cards() -> dict[str, MetricCard]:
     """Return the card of every built-in metric by name, in display order."""
-    cards = {path.stem: _read_card(path) for path in sorted(Path(__file__).parent.glob("*.toml"))}
-    return dict(sorted(cards.items(), key=lambda item: item[1].position))
+    return dict(_read_cards())
+
+
+def apply_card(metric: MetricInfo) -> MetricInfo:
+    """Return a metric's description with the `resolution`, `onset` and `position` that apply to it.
+
+    A built-in metric gets them from its card, also in the results of earlier releases. A plugin or a derived column
+    declares them itself, and is returned unchanged.
+
+    Example:
+        >>> apply_card(MetricInfo("stagnation", "Stagnation", "%", "lower", "1")).resolution
+        5.0
+    """
+    card = _read_cards().get(metric.name)
+    if card is None or not metric.is_built_in:
+        return metric
+    is_leading = "stability" in card.traits or card.onset is not None
+    position = card.position if is_leading else None
+    return replace(metric, resolution=card.resolution, onset=card.onset, position=position)
+
+
+@cache
+def metrics_with_onset() -> tuple[MetricInfo, ...]:
+    """Return the descriptions of the built-in metrics whose card declares an onset."""
+    classes = [resolve_name(card.class_path) for card in _read_cards().values() if card.onset]
+    return tuple(apply_card(cls.info) for cls in classes)
 
 
 def metrics_with_trait(trait: Trait) -> tuple[str, ...]:
@@ -170,6 +203,11 @@ def metrics_for_question(question: str) -> list[str]:
 
 
 @cache
+def _read_cards() -> Mapping[str, MetricCard]:
+    cards = {path.stem: _read_card(path) for path in sorted(Path(__file__).parent.glob("*.toml"))}
+    return dict(sorted(cards.items(), key=lambda item: item[1].position))
+
+
 def _read_card(path: Path) -> MetricCard:
     fields = tomllib.loads(path.read_text(encoding="utf-8"))
     specs = tuple(ValidationSpec(**{"name": path.stem, **spec}) for spec in fields.pop("validation", ()))
@@ -178,4 +216,5 @@ def _read_card(path: Path) -> MetricCard:
         raise ValueError(f"{path}: unknown trait {min(unknown)!r}. Available: {', '.join(get_args(Trait))}")
     if "question" in fields and fields["question"] not in QUESTIONS:
         raise ValueError(f"{path}: unknown question {fields['question']!r}. Available: {', '.join(QUESTIONS)}")
-    return MetricCard(class_path=fields.pop("class"), validation=specs, traits=traits, **fields)
+    onset = Onset(**fields.pop("onset")) if "onset" in fields else None
+    return MetricCard(class_path=fields.pop("class"), validation=specs, traits=traits, onset=onset, **fields)

@@ -17,7 +17,7 @@ from abc import abstractmethod
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from metrics.api import AssumedFps, Part, Score, Series, metric
+from metrics.api import Part, Prefix, Score, Series, metric, onset_parts
 from metrics.decoding import DEFAULT_FPS
 from metrics.features.base import Arrays, Feature, VideoFacts
 from metrics.stability.assessment import Assessment, VideoChanges
@@ -30,6 +30,9 @@ from metrics.stability.variants import BUNDLED, TEXTURE, attach_variants, list_s
 __all__ = ["Degradation"]
 
 TOO_SHORT = "degradation compares a video with its beginning, which needs at least two frames"
+
+MIN_FRACTION_FOR_KINDS = 0.9
+"""The stored kinds of degradation describe the whole video. A prefix names them only if it covers this fraction."""
 
 
 @dataclass
@@ -98,12 +101,16 @@ class Degradation(SeverityReader):
     def window(self, series: Series, start: int, stop: int) -> float | None:
         return summarize_severity(series, start, stop)
 
+    def score_prefix(self, prefix: Prefix) -> Score:
+        onset = find_onset(prefix.series, 0, prefix.num_frames)
+        has_kinds = onset is not None and prefix.num_frames >= MIN_FRACTION_FOR_KINDS * prefix.full_num_frames
+        kinds = prefix.full_score.parts.get("kinds") if has_kinds else ""
+        return Score(prefix.value, {**onset_parts(onset, prefix.fps), "kinds": kinds}, prefix.series)
+
     def build_score(self, assessment: Assessment, video: VideoFacts) -> Score:
-        onset = find_onset(assessment.series)
         parts: dict[str, Part] = {
             "variant": assessment.variant,
-            "onset_frame": onset,
-            "onset_seconds": None if onset is None or isinstance(video.fps, AssumedFps) else onset / video.fps,
+            **onset_parts(find_onset(assessment.series), video.fps),
             "kinds": assessment.kinds,
             "notes": assessment.notes,
         }

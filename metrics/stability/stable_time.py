@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from metrics.api import AssumedFps, Part, Score, Series, metric
+from metrics.api import AssumedFps, Part, Prefix, Score, Series, metric, onset_parts
 from metrics.features.base import VideoFacts
 from metrics.stability.assessment import Assessment
 from metrics.stability.degradation import SeverityReader
@@ -47,6 +47,15 @@ class StableTime(SeverityReader):
             return None
         onset = find_onset(series, start, stop)
         return ((stop if onset is None else onset) - start) / fps
+
+    def score_prefix(self, prefix: Prefix) -> Score:
+        onset = find_onset(prefix.series, 0, prefix.num_frames)
+        parts: dict[str, Part] = {
+            "capped": onset is None,
+            "length_seconds": prefix.num_frames / prefix.fps,
+            **onset_parts(onset, prefix.fps),
+        }
+        return Score(prefix.value, parts, prefix.series)
 
     def build_score(self, assessment: Assessment, video: VideoFacts) -> Score:
         if isinstance(video.fps, AssumedFps):

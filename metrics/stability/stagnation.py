@@ -19,7 +19,7 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-from metrics.api import AssumedFps, Part, Score, Series, metric
+from metrics.api import AssumedFps, Prefix, Score, Series, metric, onset_parts
 from metrics.decoding import DEFAULT_FPS
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.stability.calibration import load_calibration
@@ -121,6 +121,13 @@ class Stagnation(FeatureReader):
         values = window_values(np.array(series["frame"], float), np.array(series["stagnant"], float), start, stop)
         return 100 * float(values.mean())
 
+    def score_prefix(self, prefix: Prefix) -> Score:
+        if prefix.num_frames < MIN_SECONDS * prefix.fps:
+            return Score(None, reason=TOO_SHORT)
+        frames = [int(frame or 0) for frame in prefix.series["frame"]]
+        onset = find_stagnation_onset(frames, np.array(prefix.series["stagnant"], float), prefix.num_frames)
+        return Score(prefix.value, onset_parts(onset, prefix.fps), prefix.series)
+
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         return score_stagnation(tables[ImageStatistics(video.fps)], load_calibration().stagnant_similarity, video)
 
@@ -130,8 +137,7 @@ class Stagnation(FeatureReader):
         stagnant = (1 / (1 + ((1 - similarity) / (1 - threshold)) ** 4)).round(4)
         series: Series = {"frame": list(frames), "stagnant": to_json_list(stagnant)}
         onset = find_stagnation_onset(frames, stagnant, video.num_frames)
-        parts: dict[str, Part] = {"onset_frame": onset, "onset_seconds": None if onset is None else onset / video.fps}
-        return Score(self.window(series, 0, video.num_frames), parts, series)
+        return Score(self.window(series, 0, video.num_frames), onset_parts(onset, video.fps), series)
 
 
 def score_stagnation(statistics: Arrays, threshold: float, video: VideoFacts) -> Score:

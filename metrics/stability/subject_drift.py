@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from metrics.api import AssumedFps, Part, Score, Series, metric
+from metrics.api import Prefix, Score, Series, metric, onset_parts
 from metrics.decoding import DEFAULT_FPS
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, VideoFacts, to_json_list
@@ -83,6 +83,12 @@ class SubjectDrift(EmbeddingReader):
             return None
         return float(_measure_level(series, start, stop).max())
 
+    def score_prefix(self, prefix: Prefix) -> Score:
+        if prefix.num_frames < MIN_SECONDS * prefix.fps:
+            return Score(None, reason=TOO_SHORT)
+        onset = find_subject_onset(prefix.series, prefix.num_frames, load_calibration().changed_subject_distance)
+        return Score(prefix.value, onset_parts(onset, prefix.fps), prefix.series)
+
 
 def score_subject_drift(statistics: Arrays, embeddings: Arrays, threshold: float, video: VideoFacts) -> Score:
     """Return the score of a video, given its features and the distance at which the subject counts as changed."""
@@ -91,10 +97,7 @@ def score_subject_drift(statistics: Arrays, embeddings: Arrays, threshold: float
     distance = measure_subject_distance(statistics, embeddings, video).round(DISTANCE_DECIMALS)
     series = {"frame": statistics["frame"].tolist(), "distance": to_json_list(distance), "fps": [float(video.fps)]}
     onset = find_subject_onset(series, video.num_frames, threshold)
-    parts: dict[str, Part] = {"onset_frame": onset, "onset_seconds": None}
-    if onset is not None and not isinstance(video.fps, AssumedFps):
-        parts["onset_seconds"] = onset / video.fps
-    return Score(float(_measure_level(series, 0, video.num_frames).max()), parts, series)
+    return Score(float(_measure_level(series, 0, video.num_frames).max()), onset_parts(onset, video.fps), series)
 
 
 def find_subject_onset(series: Series, stop: int, threshold: float) -> int | None:

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.api import Accumulator, AssumedFps, Frames, MetricInfo, Part, Score, Series, mean_or_none, metric
+from metrics.api import Accumulator, AssumedFps, Frames, MetricInfo, Part, Prefix, Score, Series, mean_or_none, metric
 from metrics.features.base import Arrays, Loaded, to_json_list
 from metrics.features.buffers import DeviceRows
 from metrics.features.preprocessing import frames_to_tensor, pad_to_multiple
@@ -191,6 +191,17 @@ class DynamicDegree(VBenchFlow, ClipwiseSettings):
         mean = mean_or_none(inside)
         limit = series["threshold"][0] if series["threshold"] else None
         return None if mean is None or limit is None else mean / limit
+
+    def score_prefix(self, prefix: Prefix) -> Score:
+        series = prefix.series
+        step = series["step"][0] or 0.0
+        motions = []
+        for frame, motion in zip(series["frame"], series["top5"], strict=True):
+            second_frame = (frame or 0) + step
+            if second_frame < prefix.num_frames:
+                motions.append(motion or 0.0)
+        dynamic = is_dynamic(motions, len(motions) + 1, series["threshold"][0] or 0.0)
+        return Score(prefix.value, {"dynamic": dynamic}, series)
 
 
 class _SampledFlow:

@@ -19,6 +19,7 @@ from bench.analysis.temporal.onset_breaks import find_stagnation
 from bench.analysis.temporal.switches import Switches
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
+from metrics.api import MetricInfo
 from metrics.content import KINDS as BROKEN_KINDS
 from metrics.stability import STAGNATION
 
@@ -29,17 +30,19 @@ CUT_TOLERANCE_FRAMES = 2
 """Two detected cuts this close together are the same cut. A dissolve has no exact frame."""
 
 
-def build_breaks_table(records: Sequence[Record], shared: Callable[[Record], int]) -> pd.DataFrame:
+def build_breaks_table(
+    records: Sequence[Record], shared: Callable[[Record], int], metrics: Sequence[MetricInfo] = ()
+) -> pd.DataFrame:
     """Return the breaks of all finished videos. `shared` gives the length of a video's shared first chunk."""
     rows = []
     for video, record in enumerate(records):
         if record.status == "ok":
-            for event in _breaks_after_first_chunk(record, shared(record)):
+            for event in _breaks_after_first_chunk(record, shared(record), metrics):
                 rows.append((video, record.method, *astuple(event)))
     return pd.DataFrame(rows, columns=["video", "method", *FIELDS, "label"]).astype({"video": int, "seconds": float})
 
 
-def _breaks_after_first_chunk(record: Record, shared: int) -> list[Break]:
+def _breaks_after_first_chunk(record: Record, shared: int, metrics: Sequence[MetricInfo]) -> list[Break]:
     """Return the breaks that the model caused.
 
     Jumps within the shared first chunk are dropped. Drifts that start there are moved to its end. A broken video
@@ -49,7 +52,8 @@ def _breaks_after_first_chunk(record: Record, shared: int) -> list[Break]:
     if record.broken:
         label = f"broken ({BROKEN_KINDS[record.broken]})"
         return [Break(0, 0.0 if fps else None, "broken", 1.0, "content", 1.0, "video", label)]
-    found = find_breaks(record.scores, fps, record.seams, Switches.of(record), legacy=is_legacy_record(record))
+    legacy = is_legacy_record(record)
+    found = find_breaks(record.scores, fps, record.seams, Switches.of(record), legacy=legacy, metrics=metrics)
     if not any(event.kind == "stagnation" for event in found):
         # The report also counts videos as stagnating that are static from the start, or that end in a freeze.
         found += to_breaks([*find_stagnation(record.scores.get(STAGNATION), from_start=True)], fps)

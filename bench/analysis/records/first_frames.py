@@ -1,45 +1,37 @@
 """Apply `report --frames` and `--seconds`: score the beginning of each video from its stored series.
 
 A metric's `window` gives the value. The series are cut too, so that curves and breaks end there. Details in
-`parts` describe the whole video, so they are dropped, except for those that a report needs and that the series give.
+`parts` describe the whole video, so they are dropped, unless the metric computes them again in `score_prefix`.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
-
-import numpy as np
 
 from bench._system.console import join_words, log_message
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import PROMPT_TRUNCATED_KEY, STILLNESS
 from bench.analysis.records.sources import Sources
 from bench.analysis.temporal import switch_scores
-from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE, DYNAMIC_DEGREE_LONG
+from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE_LONG
 from bench.analysis.temporal.windows import can_read_series, restore_metric
 from bench.analysis.titles import display_title
 from bench.errors import ConfigError, PluginError, wrap_errors
+from bench.execution.contracts import validate_score
 from bench.planning.common_format import nearly_equal
 from bench.store.external_videos import stated_rate, truncation_flag
-from bench.store.records import Number, Record, StoredScore
+from bench.store.records import Record, StoredScore
 from metrics.aggregation.drift import window_value
-from metrics.api import Part, Series
-from metrics.stability import DEGRADATION, STABLE_TIME, STAGNATION, SUBJECT_DRIFT, stagnation, subject_drift
-from metrics.stability.calibration import load_calibration
-from metrics.stability.severity import find_onset
-from metrics.vbench.dynamic_degree import is_dynamic
+from metrics.api import AssumedFps, Part, Prefix, Score, Series, SupportsPrefix
 
 POSITION_SERIES = ("frame", "cuts", "seam", "clip_start")
 """Series that hold frame indices. A score's other series of the same length have one value for each of them."""
 
 KEPT_PARTS = ("variant", "notes", PROMPT_TRUNCATED_KEY)
 """Details that do not depend on the length of the video."""
-
-MIN_FRACTION_FOR_KINDS = 0.9
-"""The stored kinds of degradation describe the whole video. They are named only if this much of it is kept."""
 
 DERIVED_METRICS = frozenset({DYNAMIC_DEGREE_LONG.name, *(column.info.name for column in switch_scores.COLUMNS)})
 """Columns that are derived again from the shortened scores."""
@@ -185,15 +177,18 @@ def _shorten_score(score: StoredScore, cls: type[Any] | None, record: Record, fr
         value = window_value(metric, score.series, 0, frames)
         if value is None:
             return replace(undefined, reason=score.reason or undefined.reason)
-        if window_value(metric, series, 0, frames) != value:
+        shortened = Score(value, {}, series)
+        fps = stated_rate(record) or AssumedFps(record.fps)
+        full_score = Score(score.value, score.parts, score.series, score.reason)
+        prefix = Prefix(frames, fps, value, series, full_score, record.num_frames)
+        if isinstance(metric, SupportsPrefix):
+            shortened = validate_score(metric.score_prefix(prefix), "score_prefix")
+        elif cls.info.name == STILLNESS:
+            shortened = _score_stillness_prefix(prefix)
+        if shortened.series and window_value(metric, shortened.series, 0, frames) != shortened.value:
             # The series have a layout that `_cut_series` does not know.
-            series = {}
-    shortened = replace(score, value=value, series=series, reason="")
-    is_built_in = cls.__module__.startswith("metrics.")
-    if not series or not is_built_in or cls.info.name not in UPDATES:
-        return replace(shortened, parts=parts)
-    updated = UPDATES[cls.info.name](shortened, record, frames)
-    return replace(updated, parts={**parts, **updated.parts})
+            shortened = replace(shortened, series={})
+    return score.with_score(replace(shortened, parts={**parts, **shortened.parts}))
 
 
 def _cut_series(series: Series, length: int, frames: int) -> Series:
@@ -211,65 +206,14 @@ def _cut_series(series: Series, length: int, frames: int) -> Series:
     return {name: values[: kept_by_length.get(len(values))] for name, values in series.items()}
 
 
-def _describe_onset(onset: int | None, record: Record) -> dict[str, Number]:
-    fps = stated_rate(record)
-    if onset is None or not fps:
-        return {"onset_frame": onset, "onset_seconds": None}
-    return {"onset_frame": onset, "onset_seconds": onset / fps}
-
-
-def _update_onset(score: StoredScore, record: Record, frames: int) -> StoredScore:
-    onset = find_onset(score.series, 0, frames)
-    has_kinds = onset is not None and frames >= MIN_FRACTION_FOR_KINDS * record.num_frames
-    kinds = score.parts.get("kinds") if has_kinds else ""
-    return replace(score, parts={**_describe_onset(onset, record), "kinds": kinds})
-
-
-def _update_stagnation(score: StoredScore, record: Record, frames: int) -> StoredScore:
-    if frames < stagnation.MIN_SECONDS * record.fps:
-        return replace(score, value=None, parts={}, series={}, reason=stagnation.TOO_SHORT)
-    samples = [int(frame or 0) for frame in score.series["frame"]]
-    onset = stagnation.find_stagnation_onset(samples, np.array(score.series["stagnant"], dtype=float), frames)
-    return replace(score, parts=_describe_onset(onset, record))
-
-
-def _update_subject_drift(score: StoredScore, record: Record, frames: int) -> StoredScore:
-    if frames < subject_drift.MIN_SECONDS * record.fps:
-        return replace(score, value=None, parts={}, series={}, reason=subject_drift.TOO_SHORT)
-    onset = subject_drift.find_subject_onset(score.series, frames, load_calibration().changed_subject_distance)
-    return replace(score, parts=_describe_onset(onset, record))
-
-
-def _update_stillness(score: StoredScore, record: Record, frames: int) -> StoredScore:
+def _score_stillness_prefix(prefix: Prefix) -> Score:
     """Decide again whether the video is frozen. It still counts as a loop if the period fits twice."""
     parts: dict[str, Part] = {}
     flag = ""
-    period = int(score.parts.get("period") or 0)
-    if 0 < 2 * period <= frames:
-        parts = {name: score.parts.get(name) for name in ("period", "repeated_share")}
+    period = int(prefix.full_score.parts.get("period") or 0)
+    if 0 < 2 * period <= prefix.num_frames:
+        parts = {name: prefix.full_score.parts.get(name) for name in ("period", "repeated_share")}
         flag = "loop"
-    if (score.value or 0.0) >= 50:
+    if prefix.value >= 50:
         flag = "frozen"
-    return replace(score, parts={**parts, "flag": flag})
-
-
-def _update_dynamic(score: StoredScore, record: Record, frames: int) -> StoredScore:
-    step = score.series["step"][0] or 0.0
-    threshold = score.series["threshold"][0] or 0.0
-    motions = []
-    for frame, motion in zip(score.series["frame"], score.series["top5"], strict=True):
-        second_frame = (frame or 0) + step
-        if second_frame < frames:
-            motions.append(motion or 0.0)
-    return replace(score, parts={"dynamic": is_dynamic(motions, len(motions) + 1, threshold)})
-
-
-UPDATES: Mapping[str, Callable[[StoredScore, Record, int], StoredScore]] = {
-    DEGRADATION: _update_onset,
-    STABLE_TIME: _update_onset,
-    STAGNATION: _update_stagnation,
-    SUBJECT_DRIFT: _update_subject_drift,
-    STILLNESS: _update_stillness,
-    DYNAMIC_DEGREE: _update_dynamic,
-}
-"""By built-in metric: a function that replaces the `parts` of a shortened score by those that its series give."""
+    return Score(prefix.value, {**parts, "flag": flag}, prefix.series)

@@ -12,26 +12,17 @@ from collections.abc import Collection, Sequence
 from bench._system.console import join_words, pluralize
 from bench.analysis.results import Results
 from bench.analysis.titles import display_title
-from bench.config.catalog import is_from_plugin_file
 from bench.store.records import Record
 from metrics.api import MetricInfo
+from metrics.cards import metrics_with_trait
 
-ADDED_METRICS = (
-    "breaks",
-    "degradation",
-    "stagnation",
-    "stable_time",
-    "cuts_made",
-    "switch_response",
-    "switch_jump",
-    "subject_drift",
-)
-"""Default metrics added since the first release of `compare`. Append new default metrics here."""
+ADDED_METRICS = (*metrics_with_trait("added_default"), "breaks", "cuts_made", "switch_response", "switch_jump")
+"""Default metrics added since the first release of `compare`. Derived columns have no card, and are listed here."""
 
 
 def is_added(metric: MetricInfo) -> bool:
-    """Return whether a metric is one of `ADDED_METRICS`, and not a plugin file's metric of the same name."""
-    return metric.name in ADDED_METRICS and not is_from_plugin_file(metric)
+    """Return whether a metric is one of `ADDED_METRICS`, and not a plugin of the same name."""
+    return metric.name in ADDED_METRICS and metric.is_built_in
 
 
 def list_versions(records: Sequence[Record], metric: str) -> list[str]:

@@ -1,8 +1,8 @@
 """Find the moments at which a video gets worse, from its stored scores.
 
 Jumps (cuts, flashes, seams, loops) stand out from the differences between neighboring frames. Drifts of the image
-(color, exposure, sharpness, noise, structure) start at the onset that the `degradation` metric reports. A change of the
-subject is the onset of `subject_drift`, or without that metric is detected from the series of `subject_consistency`.
+(color, exposure, sharpness, noise, structure) start at the onset that the `degradation` metric reports. Other metrics
+declare the break that starts at their onset, such as a change of the subject.
 A change that a later prompt requests is not a break.
 
 Example: a video that freezes after its twentieth frame.
@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from types import MappingProxyType
+from typing import get_args
 
 import numpy as np
 from numpy.typing import NDArray
@@ -31,13 +32,18 @@ from bench.analysis.temporal.findings import (
     read_series,
     slice_series,
 )
-from bench.analysis.temporal.onset_breaks import find_degradation, find_stagnation, has_degradation
-from bench.analysis.temporal.subject_change import find_subject_change, find_subject_drift
+from bench.analysis.temporal.onset_breaks import (
+    find_declared_onsets,
+    find_degradation,
+    find_stagnation,
+    has_degradation,
+)
+from bench.analysis.temporal.subject_change import find_subject_change
 from bench.analysis.temporal.switches import NO_SWITCHES, Switches
-from metrics.api import Series
+from metrics.api import MetricInfo, OnsetKind, Series
 from metrics.continuity.seams import NOISE_FLOORS
 from metrics.features.base import to_json_list
-from metrics.stability import DEGRADATION, STAGNATION, SUBJECT_DRIFT, reports_onset
+from metrics.stability import DEGRADATION, STAGNATION
 from metrics.stability.variants import ScoreLike
 
 __all__ = ["CUT_DETECTORS", "DRIFTS", "GAUGES", "JUMP_UNIT", "KINDS", "Break", "Kind", "breaks_of", "find_breaks"]
@@ -63,7 +69,7 @@ KINDS: Mapping[Kind, str] = MappingProxyType(
         "broken": "the video is broken from the start",
     }
 )
-"""A description of each kind of break. Only the rules of `breaks_of` find the kind "text"."""
+"""A description of each kind of break. Only plugins and the rules of `breaks_of` find the kind "text"."""
 
 
 @dataclass(frozen=True)
@@ -91,7 +97,7 @@ class Break:
     label: str = ""
 
 
-DRIFTS: frozenset[Kind] = frozenset({"colour", "exposure", "sharpness", "noise", "structure", "text", "identity"})
+DRIFTS: frozenset[Kind] = frozenset(get_args(OnsetKind))
 """The kinds of breaks that persist once they have started."""
 
 JUMP_UNIT = "× the usual difference"
@@ -156,6 +162,7 @@ def find_breaks(
     switches: Switches = NO_SWITCHES,
     *,
     legacy: bool = True,
+    metrics: Sequence[MetricInfo] = (),
 ) -> list[Break]:
     """Return the breaks of a video, the most certain first.
 
@@ -165,17 +172,20 @@ def find_breaks(
         seams: The declared first frames of chunks.
         switches: The prompt switches. Requested cuts are not breaks, and neither is a new subject after a switch.
         legacy: Whether to find drifts as in `breaks_of` if there is no `degradation` score. Pass False for new videos.
+        metrics: The descriptions of the metrics. Needed only for plugins that declare an onset.
     """
     series = {name: score.series for name, score in scores.items()}
+    onsets_by_kind = find_declared_onsets(scores, metrics)
+    onsets = [finding for findings in onsets_by_kind.values() for finding in findings]
     if legacy and not has_degradation(scores):
-        return breaks_of(series, fps, seams, switches)
+        breaks = [*breaks_of(series, fps, seams, switches), *to_breaks(onsets, fps)]
+        return sorted(breaks, key=lambda event: (-event.certainty, event.frame))
     jumps = list(_find_jumps(series, seams))
     findings = [*_drop_requested(jumps, switches, fps), *_find_freezes(series, fps)]
     if has_degradation(scores):
         findings += find_degradation(scores[DEGRADATION])
-    if SUBJECT_DRIFT in scores and reports_onset(scores[SUBJECT_DRIFT]):
-        findings += find_subject_drift(scores[SUBJECT_DRIFT])
-    else:
+    findings += onsets
+    if "identity" not in onsets_by_kind:
         findings += find_subject_change(_slice_first_prompt(series, switches))
     last_frozen = max((finding.frame + finding.size for finding in findings if finding.kind == "freeze"), default=0)
     is_frozen_at_end = last_frozen > len(series.get("stillness", {}).get("frozen", ()))

@@ -1,13 +1,20 @@
-"""Turn the onsets that `degradation` and `stagnation` report into breaks."""
+"""Turn the onsets that metrics report into breaks.
+
+A metric declares its break with `metrics.api.Onset`. Two metrics need rules of their own: `degradation` names several
+kinds per video, and `stagnation` from the first frame on is not a change for the worse.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from types import MappingProxyType
 
 import numpy as np
 
 from bench.analysis.temporal.findings import Finding, Kind
+from bench.errors import PluginError
+from metrics.api import MetricInfo
+from metrics.cards import apply_card, metrics_with_onset
 from metrics.stability import DEGRADATION, STAGNATION, reports_onset
 from metrics.stability.kinds import KINDS, parse_kinds
 from metrics.stability.notes import describe_notes
@@ -29,6 +36,37 @@ BREAK_KINDS: Mapping[str, Kind] = MappingProxyType(
 
 MIN_STAGNANT_PERCENT = 100 / 3
 """The minimum percentage of a video that its final stagnant segment covers."""
+
+
+def find_declared_onsets(
+    scores: Mapping[str, ScoreLike], metrics: Sequence[MetricInfo] = ()
+) -> dict[Kind, list[Finding]]:
+    """Return the findings of the metrics that declare an onset, by kind. A kind that no score checks has no entry.
+
+    Args:
+        scores: The scores of a video by metric.
+        metrics: The descriptions of these metrics. Built-in metrics may be left out.
+    """
+    described = {metric.name: metric for metric in (*metrics_with_onset(), *metrics)}
+    findings: dict[Kind, list[Finding]] = {}
+    for name, score in scores.items():
+        if name not in described or not reports_onset(score):
+            continue
+        metric = apply_card(described[name])
+        onset = metric.onset
+        if onset is None:
+            continue
+        of_kind = findings.setdefault(onset.kind, [])
+        frame = score.parts["onset_frame"]
+        if frame is None or score.value is None:
+            continue
+        if isinstance(frame, str) or frame < 0:
+            raise PluginError(f"metric {name}: parts['onset_frame'] is {frame!r}; return a frame index or None")
+        excess = onset.threshold - score.value if metric.better == "higher" else score.value - onset.threshold
+        evidence = 1 + excess / onset.threshold
+        unit = onset.unit or metric.unit
+        of_kind.append(Finding(int(frame), onset.kind, evidence, name, score.value, unit, onset.label))
+    return findings
 
 
 def has_degradation(scores: Mapping[str, ScoreLike]) -> bool:

@@ -8,18 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from pathlib import Path
+from pkgutil import resolve_name
 
 from bench.analysis.temporal.breaks import Break, find_breaks
-from bench.planning.variants import choose_fetched_model
+from bench.planning.variants import DINOV2_METRICS, VARIANT_METRICS, choose_fetched_model
 from metrics.api import AssumedFps
 from metrics.features.networks import transnet_version
 from metrics.files import ScoredFile, score_file
 from metrics.motion.stillness import Stillness
-from metrics.registry import find_profile_color_conversion, resolve_metrics
-from metrics.stability import DEGRADATION, STABLE_TIME, STAGNATION, SUBJECT_DRIFT
-from metrics.stability.degradation import Degradation
-from metrics.stability.stable_time import StableTime
-from metrics.stability.subject_drift import SubjectDrift
+from metrics.registry import BUILT_IN, find_profile_color_conversion, resolve_metrics
+from metrics.stability import DEGRADATION, STABLE_TIME, STAGNATION
 from metrics.stability.variants import DINOV2, variant_of
 
 WEIGHT_FREE_METRICS = ("scuts", "exposure", "collapse")
@@ -59,7 +57,7 @@ def score_and_find_breaks(
     """
     names = [*WEIGHT_FREE_METRICS, *STABILITY]
     if networks:
-        names.append(SUBJECT_DRIFT)
+        names += DINOV2_METRICS
     if networks and has_cut_network():
         names.append("tcuts")
     if prompt:
@@ -68,9 +66,8 @@ def score_and_find_breaks(
     if networks and not profile:
         model = choose_fetched_model()
         if variant_of(model) == DINOV2:  # The verdict then agrees with the verdict of `score`.
-            metrics[DEGRADATION] = Degradation(model)
-            metrics[STABLE_TIME] = StableTime(model)
-            metrics[SUBJECT_DRIFT] = SubjectDrift(model)
+            for name in (*VARIANT_METRICS, *DINOV2_METRICS):
+                metrics[name] = resolve_name(BUILT_IN[name])(model=model)
     color_conversion = find_profile_color_conversion(profile)
     scored = score_file(video, metrics, prompt, seams, num_frames, color_conversion=color_conversion)
     rate = 0.0 if isinstance(scored.probe.fps, AssumedFps) else scored.probe.fps

@@ -1,6 +1,6 @@
 """Detect when the main subject of a video is replaced or vanishes.
 
-The change is the onset of `subject_drift`. Without that metric, it is estimated from `subject_consistency`.
+This estimate from `subject_consistency` is used if no metric reports an onset of the kind "identity".
 
 Example:
     >>> similarity = [0.9] * 59 + [0.1] * 40
@@ -16,27 +16,17 @@ import numpy as np
 
 from bench.analysis.stats.intervals import Array
 from bench.analysis.temporal.findings import Finding, SeriesByMetric, read_series
-from bench.analysis.temporal.trends import MIN_FRAMES
-from metrics.stability import SUBJECT_DRIFT
-from metrics.stability.calibration import load_calibration
-from metrics.stability.variants import ScoreLike
 
 SUBJECT = "subject_consistency"
+
+MIN_FRAMES = 24
+"""The shortest video that is checked. A single movement can fill a shorter one."""
 
 MIN_DISTANCE = 0.6
 """The smallest `final_distance` at which the subject counts as changed."""
 
 ONSET_FRACTION = 0.75
 """The fraction of the final distance that marks the onset. Ordinary motion often reaches half of it."""
-
-
-def find_subject_drift(score: ScoreLike) -> Iterator[Finding]:
-    """Yield a finding at the onset of `subject_drift`, if it has one."""
-    onset = score.parts.get("onset_frame")
-    if onset is None or score.value is None:
-        return
-    evidence = score.value / load_calibration().changed_subject_distance
-    yield Finding(int(onset), "identity", evidence, SUBJECT_DRIFT, score.value, "in cosine distance")
 
 
 def final_distance(similarity: Array) -> float:

@@ -18,7 +18,6 @@ from bench.analysis.temporal.breaks import find_jump_frames
 from bench.analysis.temporal.findings import read_series
 from bench.analysis.temporal.switches import TRANSITION_FRAMES, Switches
 from bench.analysis.temporal.windows import restore_metric
-from bench.config.catalog import is_from_plugin_file
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
@@ -195,8 +194,8 @@ def _add_score(column: SwitchColumn, record: Record, switches: Switches) -> Reco
 
 
 def _select_built_in(metrics: Sequence[MetricInfo]) -> set[str]:
-    """Return the names of the metrics that do not come from a plugin file."""
-    return {metric.name for metric in metrics if not is_from_plugin_file(metric)}
+    """Return the names of the metrics that are not plugins."""
+    return {metric.name for metric in metrics if metric.is_built_in}
 
 
 def find_excused_metrics(metrics: Sequence[MetricInfo], records: Sequence[Record]) -> frozenset[str]:

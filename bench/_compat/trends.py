@@ -9,8 +9,8 @@ from typing import Literal
 import numpy as np
 import pandas as pd
 
+from bench._compat.changepoint import SATURATING_RAMPS, SUSTAINED_RAMPS, fit_change, fit_ramp, step_r_squared
 from bench.analysis.stats.intervals import Array
-from bench.analysis.temporal.changepoint import SATURATING_RAMPS, SUSTAINED_RAMPS, fit_change, fit_ramp, step_r_squared
 from bench.analysis.temporal.findings import ASSUMED_FPS, NEIGHBORHOOD, Finding, Kind, SeriesByMetric, read_series
 
 MIN_FRAMES = 24
