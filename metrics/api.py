@@ -259,12 +259,14 @@ class MetricInfo:
         same_series: Earlier versions whose stored series have the same meaning, so that `window` can still use them.
         resolution: The smallest difference between two means that the metric can resolve, in its unit. A regression
             gate ignores smaller losses.
+        large_loss: A loss of this size, in its unit, makes a regression gate inconclusive if it is not significant.
+            With 0, a loss is large relative to the spread between prompts.
         onset: The break that starts at the metric's onset, or None if the metric reports no such break.
         position: The place among the leading columns of a report, where lower numbers come first. With None, the
             column follows them.
         is_plugin: Whether the class is defined outside this package. `@metric` sets it. Use `is_built_in` to test it.
 
-    A built-in metric declares `resolution`, `onset` and `position` on its card. See `metrics.cards.apply_card`.
+    A built-in metric declares its limits, its onset and its position on its card. See `metrics.cards.apply_card`.
     """
 
     name: str
@@ -277,6 +279,7 @@ class MetricInfo:
     reads: str = DEFAULT_INPUTS
     same_series: tuple[str, ...] = ()
     resolution: float = 0.0
+    large_loss: float = 0.0
     onset: Onset | None = None
     position: int | None = None
     is_plugin: bool = field(default=False, compare=False)
@@ -447,6 +450,7 @@ def metric(
     reads: str | Iterable[str] = DEFAULT_INPUTS,
     same_series: tuple[str, ...] = (),
     resolution: float = 0.0,
+    large_loss: float = 0.0,
     onset: Onset | None = None,
     position: int | None = None,
 ) -> Callable[[type[MetricT]], type[MetricT]]:
@@ -464,8 +468,9 @@ def metric(
     inputs = _parse_inputs(reads) if isinstance(reads, Iterable) else None
     if inputs is None or not (inputs <= set(_OPTIONAL_INPUTS) or inputs == _parse_inputs(REFERENCE_INPUTS)):
         raise SettingError(f"metric {name!r}: reads must be any of {', '.join(_OPTIONAL_INPUTS)}, not {reads!r}")
-    if not 0 <= resolution < math.inf:
-        raise SettingError(f"metric {name!r}: resolution must be a number of 0 or more, not {resolution!r}")
+    for option, limit in (("resolution", resolution), ("large_loss", large_loss)):
+        if not 0 <= limit < math.inf:
+            raise SettingError(f"metric {name!r}: {option} must be a number of 0 or more, not {limit!r}")
     if not isinstance(onset, Onset | None):
         raise SettingError(f"metric {name!r}: onset must be a metrics.Onset, not {onset!r}")
     stored_reads = ", ".join(key for key in (*_OPTIONAL_INPUTS, "reference") if key in inputs)
@@ -482,6 +487,7 @@ def metric(
             reads=stored_reads,
             same_series=same_series,
             resolution=resolution,
+            large_loss=large_loss,
             onset=onset,
             position=position,
             is_plugin=not cls.__module__.startswith("metrics."),

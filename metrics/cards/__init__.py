@@ -118,6 +118,7 @@ class MetricCard:
         first_choice: Whether this is the metric to use first for its question. Each question has one.
         reproduces: The paper or benchmark whose numbers the metric exists to reproduce, if that is its purpose.
         onset: The break that starts at the metric's onset.
+        large_loss: The loss that makes a regression gate inconclusive. See `metrics.api.MetricInfo`.
     """
 
     title: str
@@ -137,6 +138,7 @@ class MetricCard:
     first_choice: bool = False
     reproduces: str = ""
     onset: Onset | None = None
+    large_loss: float = 0.0
 
     @property
     def display_title(self) -> str:
@@ -162,7 +164,7 @@ def load_cards() -> dict[str, MetricCard]:
 
 
 def apply_card(metric: MetricInfo) -> MetricInfo:
-    """Return a metric's description with the `resolution`, `onset` and `position` that apply to it.
+    """Return a metric's description with the `resolution`, `large_loss`, `onset` and `position` that apply to it.
 
     A built-in metric gets them from its card, also in the results of earlier releases. A plugin or a derived column
     declares them itself, and is returned unchanged.
@@ -176,7 +178,7 @@ def apply_card(metric: MetricInfo) -> MetricInfo:
         return metric
     is_leading = "stability" in card.traits or card.onset is not None
     position = card.position if is_leading else None
-    return replace(metric, resolution=card.resolution, onset=card.onset, position=position)
+    return replace(metric, resolution=card.resolution, large_loss=card.large_loss, onset=card.onset, position=position)
 
 
 @cache

@@ -148,6 +148,7 @@ JUMP = MetricInfo(
     "lower",
     "1",
     "Change at the prompt switches that are not requested cuts, divided by the typical change; 1 means no jump.",
+    resolution=0.1,
 )
 
 COLUMNS = (
