@@ -43,6 +43,7 @@ class Column(Struct, frozen=True, forbid_unknown_fields=True):
         rated: The Helios dimension whose rating from 1 to 10 replaces the mean; empty for none.
         decimals: The number of decimals in the published table.
         note: How our measurement differs from the paper's; empty if it does not.
+        part: The detail of each video's score (a key of its `parts`) that is averaged instead of the score.
     """
 
     title: str
@@ -54,6 +55,11 @@ class Column(Struct, frozen=True, forbid_unknown_fields=True):
     rated: str = ""
     decimals: int = 2
     note: str = ""
+    part: str = ""
+
+    def __post_init__(self) -> None:
+        if self.part and self.reading != "video":
+            raise ValueError("`part` describes a whole video, so it cannot be combined with `reading`")
 
 
 class VideoRequirements(Struct, frozen=True, forbid_unknown_fields=True):
@@ -129,6 +135,7 @@ class Protocol:
         differs: Ways in which our computation always differs from the source.
         published: The published results.
         own_prompts: Whether each column averages only the videos whose prompt has the tag "dimension:COLUMN".
+        notes: Sentences that are printed below the table.
     """
 
     name: str
@@ -141,6 +148,7 @@ class Protocol:
     differs: tuple[str, ...]
     published: tuple[PublishedRows, ...]
     own_prompts: bool = False
+    notes: tuple[str, ...] = ()
 
 
 def packaged_protocols() -> dict[str, Protocol]:
@@ -187,6 +195,7 @@ def read_protocol(name: str, table: Settings, published: Sequence[Settings]) -> 
             section.differs,
             tuple(_parse_published(rows, section.columns) for rows in published),
             section.own_prompts,
+            section.notes,
         )
     except ConfigError as error:
         raise ConfigError(f"profile {name}: {error}") from None
@@ -201,7 +210,7 @@ def is_same_table(first: Settings, second: Settings) -> bool:
 
 
 def _strip_descriptions(table: Settings) -> object:
-    stripped = {key: value for key, value in table.items() if key not in ("unknown", "differs")}
+    stripped = {key: value for key, value in table.items() if key not in ("unknown", "differs", "notes")}
     columns = table.get("columns")
     if isinstance(columns, Mapping):
         stripped["columns"] = {
@@ -233,6 +242,7 @@ class _Table(Struct, frozen=True, forbid_unknown_fields=True):
     unknown: tuple[str, ...] = ()
     differs: tuple[str, ...] = ()
     own_prompts: bool = False
+    notes: tuple[str, ...] = ()
 
 
 class _Published(Struct, frozen=True, forbid_unknown_fields=True):
