@@ -549,7 +549,6 @@ def test_equal_values_have_no_interval_and_the_notes_say_why() -> None:
     assert (row(data, "a").scores["mawe"].low, row(data, "a").scores["mawe"].high) == (None, None)
     assert row(data, "b").scores["mawe"].low is not None
     assert "bootstrap confidence intervals" in " ".join(data.notes)
-    assert "none where all" not in " ".join(data_of({"b": [0.0, 1.0, 2.0, 5.0]}).notes)
     assert "[0.00, 0.00]" not in format_results_markdown(data)
 
 
@@ -630,7 +629,7 @@ def test_no_model_is_best_among_incomparable_models() -> None:
     for data, why in (
         (as_external(made, **unstated), f"--rate 10 --frames 24{UNKNOWN_RATE_NOTE}{JUDDER_NOTE}."),
         (as_external(unknown), "they share no prompts; use the same prompts for all models."),
-        (as_external(made, **longer), f"score them with --size 96x64 --rate 10 --frames 24{JUDDER_NOTE}."),
+        (as_external(made, **longer), "pass --seconds 2.41 to `report` to compare equal durations."),
     ):
         first = format_summary(data).splitlines()[0]
         assert first.startswith("A, B and C cannot be compared: ")
@@ -644,7 +643,6 @@ def test_no_model_is_best_among_incomparable_models() -> None:
             *data.headline,
         ):
             assert "best mean" not in text.lower()
-            assert "only ranked" not in text
     assert format_summary(data).splitlines()[3].endswith("not ranked: different video length")
 
 

@@ -128,8 +128,8 @@ def _vbench_scaled_value(metric: str, score: StoredScore) -> float | None:
     if score.value is None:
         return None
     if metric == "dynamic_degree":
-        is_dynamic = bool(score.parts.get("dynamic"))
-        return final_scale(metric, float(is_dynamic))
+        # An import from VBench-Long has the fraction of dynamic clips here.
+        return final_scale(metric, float(score.parts.get("dynamic") or 0))
     return final_scale(metric, score.value)
 
 

@@ -25,7 +25,7 @@ from bench.planning.common_format import nearly_equal
 from bench.store.external_videos import stated_rate, truncation_flag
 from bench.store.records import Record, StoredScore
 from metrics.aggregation.drift import window_value
-from metrics.api import AssumedFps, Part, Prefix, Score, Series, SupportsPrefix
+from metrics.api import AssumedFps, Part, Prefix, Score, Series, SupportsPrefix, onset_parts
 
 POSITION_SERIES = ("frame", "cuts", "seam", "clip_start")
 """Series that hold frame indices. A score's other series of the same length have one value for each of them."""
@@ -59,10 +59,10 @@ def keep_first_frames(sources: Sources, frames: int, classes: Mapping[str, type[
     """
     if frames < MIN_FRAMES:
         raise ConfigError(f"--frames {frames}: a score needs {MIN_FRAMES} frames or more")
-    rates = _list_rates(sources.records)
+    rates = list_rates(sources.records)
     if not rates or nearly_equal(rates[0], rates[-1]):
         limits = {record.key: frames for record in sources.records}
-        return _shorten_sources(sources, limits, classes, extent=f"{frames} frames")
+        return _shorten_with_notes(sources, limits, classes, extent=f"{frames} frames")
 
     seconds = frames / rates[-1]
     note = (
@@ -71,9 +71,9 @@ def keep_first_frames(sources: Sources, frames: int, classes: Mapping[str, type[
     )
     log_message(f"note: {note}")
     limits = {record.key: frames for record in sources.records}  # for the videos without a frame rate
-    limits |= _count_frames(sources.records, seconds, f"--frames {frames}")
+    limits |= count_frames(sources.records, seconds, f"--frames {frames}")
     sources = replace(sources, notes=(*sources.notes, note))
-    return _shorten_sources(sources, limits, classes, extent=f"{seconds:.4g} s")
+    return _shorten_with_notes(sources, limits, classes, extent=f"{seconds:.4g} s")
 
 
 def keep_first_seconds(sources: Sources, seconds: float, classes: Mapping[str, type[Any]]) -> Sources:
@@ -90,21 +90,21 @@ def keep_first_seconds(sources: Sources, seconds: float, classes: Mapping[str, t
     if without_rate:
         models = join_words([*dict.fromkeys(without_rate)], most=3)
         raise ConfigError(f"{option}: videos of {models} state no frame rate. Score them with --fps, or use --frames")
-    limits = _count_frames(sources.records, seconds, option)
-    return _shorten_sources(sources, limits, classes, extent=f"{seconds:g} s")
+    limits = count_frames(sources.records, seconds, option)
+    return _shorten_with_notes(sources, limits, classes, extent=f"{seconds:g} s")
 
 
-def _list_rates(records: Sequence[Record]) -> list[float]:
+def list_rates(records: Sequence[Record]) -> list[float]:
     """Return the known frame rates of the finished videos, in ascending order."""
     return sorted({stated_rate(record) for record in records if record.status == "ok"} - {0.0})
 
 
-def _count_frames(records: Sequence[Record], seconds: float, option: str) -> dict[str, int]:
+def count_frames(records: Sequence[Record], seconds: float, option: str) -> dict[str, int]:
     """Return the number of frames in `seconds`, by record key, for the finished videos that have a frame rate.
 
     Rates that count as equal, such as 29.97 and 30 fps, get the same number of frames.
     """
-    rates = _list_rates(records)
+    rates = list_rates(records)
     frames_by_rate = {}
     for rate in rates:
         lowest_equal_rate = next(other for other in rates if nearly_equal(other, rate))
@@ -115,23 +115,21 @@ def _count_frames(records: Sequence[Record], seconds: float, option: str) -> dic
     return {record.key: frames_by_rate[stated_rate(record)] for record in finished if stated_rate(record)}
 
 
-def _shorten_sources(
+def _shorten_with_notes(
     sources: Sources, limits: Mapping[str, int], classes: Mapping[str, type[Any]], *, extent: str
 ) -> Sources:
     """Shorten each video to its number of frames in `limits`, and add notes that name the `extent`."""
-    frame_limits = [limits.get(record.key, record.num_frames) for record in sources.records]
-    if all(record.num_frames <= frames for record, frames in zip(sources.records, frame_limits, strict=True)):
+    if all(record.num_frames <= limits.get(record.key, record.num_frames) for record in sources.records):
         return sources
-    derived = DERIVED_METRICS - classes.keys()
-    records = []
+    errors: list[PluginError] = []
+    shortened = shorten_sources(sources, limits, classes, errors)
+    if errors:
+        raise errors[0]
     lost_metrics: set[str] = set()
-    for record, frames in zip(sources.records, frame_limits, strict=True):
-        shortened = _shorten_record(record, frames, classes, derived)
-        records.append(shortened)
-        reason = NOT_DERIVABLE.format(frames)
-        lost_metrics.update(name for name, score in shortened.scores.items() if score.reason == reason)
+    for record in shortened.records:
+        reason = NOT_DERIVABLE.format(record.num_frames)
+        lost_metrics.update(name for name, score in record.scores.items() if score.reason == reason)
 
-    metrics = tuple(metric for metric in sources.info.metrics if metric.name not in derived)
     frame_counts = set(limits.values())
     if len(frame_counts) == 1:
         option = f"--frames {frame_counts.pop()}"
@@ -143,24 +141,50 @@ def _shorten_sources(
         f"The scores of longer videos cover their first {extent}, and come from the stored series. A metric "
         f"that looks ahead can differ slightly from `score {option}`. Costs cover the whole videos."
     ]
+    metrics = shortened.info.metrics
     lost_titles = [without_backticks(display_title(metric)) for metric in metrics if metric.name in lost_metrics]
     if lost_titles:
         notes.append(f"For {join_words(lost_titles)}, score the videos again with `{option}`{explanation}.")
-    info = replace(sources.info, metrics=metrics)
-    return replace(sources, info=info, records=tuple(records), notes=(*sources.notes, *notes)).with_derived_scores()
+    return replace(shortened, notes=(*sources.notes, *notes))
 
 
-def _shorten_record(record: Record, frames: int, classes: Mapping[str, type[Any]], derived: frozenset[str]) -> Record:
-    scores = {name: score for name, score in record.scores.items() if name not in derived}
+def shorten_sources(
+    sources: Sources, limits: Mapping[str, int], classes: Mapping[str, type[Any]], errors: list[PluginError]
+) -> Sources:
+    """Shorten the videos, and derive the columns in `DERIVED_METRICS` again.
+
+    Args:
+        sources: The runs.
+        limits: The number of frames to keep, by record key. Other videos stay whole.
+        classes: The metric classes by name.
+        errors: Receives the error of each metric that fails on its own series. That score is left out.
+    """
+    derived = DERIVED_METRICS - classes.keys()
+    records = []
+    for record in sources.records:
+        scores = {name: score for name, score in record.scores.items() if name not in derived}
+        frames = limits.get(record.key, record.num_frames)
+        records.append(_shorten_record(replace(record, scores=scores), frames, classes, errors))
+    metrics = tuple(metric for metric in sources.info.metrics if metric.name not in derived)
+    return replace(sources, info=replace(sources.info, metrics=metrics), records=tuple(records)).with_derived_scores()
+
+
+def _shorten_record(record: Record, frames: int, classes: Mapping[str, type[Any]], errors: list[PluginError]) -> Record:
     if record.num_frames <= frames:
-        return replace(record, scores=scores)
+        return record
+    scores = {}
+    for name, score in record.scores.items():
+        try:
+            scores[name] = _shorten_score(score, classes.get(name), record, frames)
+        except PluginError as error:
+            errors.append(error)
     flags = [flag for flag in record.flags if flag != truncation_flag(record.num_frames)]
     return replace(
         record,
         num_frames=frames,
         seams=tuple(seam for seam in record.seams if seam < frames),
         flags=(*flags, truncation_flag(frames)),
-        scores={name: _shorten_score(score, classes.get(name), record, frames) for name, score in scores.items()},
+        scores=scores,
     )
 
 
@@ -177,7 +201,6 @@ def _shorten_score(score: StoredScore, cls: type[Any] | None, record: Record, fr
         value = window_value(metric, score.series, 0, frames)
         if value is None:
             return replace(undefined, reason=score.reason or undefined.reason)
-        shortened = Score(value, {}, series)
         fps = stated_rate(record) or AssumedFps(record.fps)
         full_score = Score(score.value, score.parts, score.series, score.reason)
         prefix = Prefix(frames, fps, value, series, full_score, record.num_frames)
@@ -185,10 +208,20 @@ def _shorten_score(score: StoredScore, cls: type[Any] | None, record: Record, fr
             shortened = validate_score(metric.score_prefix(prefix), "score_prefix")
         elif cls.info.name == STILLNESS:
             shortened = _score_stillness_prefix(prefix)
+        else:
+            shortened = Score(value, _keep_earlier_onset(prefix), series)
         if shortened.series and window_value(metric, shortened.series, 0, frames) != shortened.value:
-            # The series have a layout that `_cut_series` does not know.
-            shortened = replace(shortened, series={})
+            # The series have a layout that `_cut_series` does not know. `window` still reads the whole ones.
+            shortened = replace(shortened, series=score.series)
     return score.with_score(replace(shortened, parts={**parts, **shortened.parts}))
+
+
+def _keep_earlier_onset(prefix: Prefix) -> dict[str, Part]:
+    """Return the parts that state the stored onset, if it lies within the prefix."""
+    frame = prefix.full_score.parts.get("onset_frame")
+    if isinstance(frame, int | float) and frame < prefix.num_frames:
+        return onset_parts(int(frame), prefix.fps)
+    return {}
 
 
 def _cut_series(series: Series, length: int, frames: int) -> Series:

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from bench._system.console import join_words
 from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos, describe_suspect_videos
+from bench.analysis.metric_names import GUARD_METRICS
 from bench.analysis.ranking.flags import FlagKind, detect_static
 from bench.analysis.ranking.mismatches import (
     FLOW,
@@ -18,6 +19,7 @@ from bench.analysis.ranking.mismatches import (
     uses_optical_flow,
 )
 from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow
+from bench.analysis.records.first_frames import list_rates
 from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list, format_model_list, format_range
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
@@ -191,10 +193,8 @@ def _describe_incomparable_models(models: Sequence[TableRow], finished: Sequence
     if differences:
         reasons.append(f"the videos have {differences}")
 
-    commands = _suggest_commands(finished)
     shortcut = _suggest_seconds(finished)
-    if commands and shortcut:
-        commands[0] = f"{shortcut}, or {commands[0]}"
+    commands = [shortcut] if shortcut else _suggest_commands(finished)
 
     if len(models) - len(excluded) < 2:
         titles = [row.title for row in models]
@@ -251,7 +251,9 @@ def _describe_incomparable_metrics(
     models = join_words([row.title for row in excluded])
     properties = join_words([name for kind, name in FORMAT_FLAGS.items() if kind in kinds])
     finding = f"{models} cannot be compared on {format_metric_list(affected)}: the videos differ in {properties}"
-    if kinds == {FlagKind.OTHER_COMPRESSION}:  # No option of `score` changes the compression.
+    only_compression = kinds == {FlagKind.OTHER_COMPRESSION}  # No option of `score` changes the compression.
+    only_guards = all(column.name in GUARD_METRICS for column in affected)  # These never decide on a winner.
+    if only_compression or only_guards:
         yield _Obstacle(finding, [])
     else:
         yield _Obstacle(finding, _suggest_commands(finished))
@@ -333,7 +335,8 @@ def _suggest_seconds(finished: Sequence[Record]) -> str:
     """Return the advice to compare equal durations if frame rates and durations both differ, and otherwise ""."""
     if not all(map(stated_rate, finished)):
         return ""
-    if not find_mismatched_models(finished, "rate") or not find_mismatched_models(finished, "duration"):
+    rates = list_rates(finished)
+    if not find_mismatched_models(finished, "duration") or nearly_equal(rates[0], rates[-1]):
         return ""
     shortest = min(record.num_frames / stated_rate(record) for record in finished)
     return f"pass --seconds {math.floor(100 * shortest) / 100:g} to `report` to compare equal durations"
