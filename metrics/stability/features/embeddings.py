@@ -18,6 +18,7 @@ from metrics.errors import WeightsError
 from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader
 from metrics.features.buffers import FrameRows
 from metrics.features.hub_models import find_model_folder
+from metrics.runtime.precision import full_float32
 from metrics.runtime.threads import at_most_one_thread_per_core
 from metrics.runtime.weights import fingerprint_files, load_pretrained
 from metrics.stability.features.dinov2 import load_dinov2
@@ -75,7 +76,7 @@ def load_encoder(model: str, device: str) -> Encoder:
 
     def encode(image: Image) -> Arrays:
         pixels = torch.from_numpy(image[None]).to(device).permute(0, 3, 1, 2).float() / 127.5 - 1
-        with torch.inference_mode(), at_most_one_thread_per_core():
+        with torch.inference_mode(), full_float32(), at_most_one_thread_per_core():
             return {"embedding": network(pixel_values=pixels).pooler_output[0].cpu().numpy()}
 
     return encode
