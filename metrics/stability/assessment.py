@@ -1,4 +1,14 @@
-"""Combine the measured changes of a video into the severity curve of a variant."""
+"""Turn the measured changes of a video into the severity curve of a variant.
+
+Each variant averages some estimates of how far a sample is from the beginning of the video:
+
+    pixels    pixel distance
+    SigLIP    pixel distance, SigLIP distance
+    texture   pixel distance, synthetic damage, learned damage on the texture network's features
+    DINOv2    pixel distance, synthetic damage, learned damage on DINOv2's features
+
+The variant's calibration then maps this distance to a severity from 0 to 3.
+"""
 
 from __future__ import annotations
 
@@ -26,11 +36,8 @@ SEVERITY_DECIMALS = 3
 NEW_VIEW_DISCOUNT = 0.5
 """The fraction of the networks' estimates that is ignored in a new view, whose textures differ without any damage."""
 
-PIXEL_FLOOR_DIVISOR = 1.4
-"""The pixel distance also counts by itself, divided by this plus half of the change of the layout.
-
-The networks ignore the exposure, so their mean with the pixel distance would dilute a video that only gets darker.
-"""
+PIXEL_FLOOR_DIVISORS = (1.4, 1.9)
+"""The pixel distance counts by itself after division by this: with the opening's layout, and with an unrelated one."""
 
 
 @dataclass(frozen=True)
@@ -52,11 +59,18 @@ class Assessment:
 
 @dataclass(frozen=True)
 class VideoChanges:
-    """The features and the measured changes of one video, before any fitted coefficient is applied."""
+    """The features and the measured changes of one video, before any fitted coefficient is applied.
+
+    Attributes:
+        statistics: The arrays of `ImageStatistics`.
+        embeddings: The arrays of `Embeddings`. Empty for the bundled variants.
+        pixel_changes: How the image statistics move away from the beginning.
+        fps: The frame rate of the video.
+    """
 
     statistics: Arrays
     embeddings: Arrays
-    pixels: PixelChanges
+    pixel_changes: PixelChanges
     fps: float
 
     @classmethod
@@ -72,32 +86,61 @@ class VideoChanges:
         texture_and_subject = np.hstack([self.embeddings["embedding"], self.embeddings["subject"]])
         return SampleFeatures(texture_and_subject, locate_embeddings(self.embeddings, self.statistics))
 
-    def distance(self, variant: str, calibration: Calibration) -> Curve:
-        """Return the distance of each sample from the beginning of the video, as measured by a variant."""
-        pixels = compute_distance(self.pixels.signals, calibration.scales)
-        if variant == PIXELS:
-            return pixels
-        if variant == SIGLIP:
-            signals = measure_siglip_changes(self.embeddings, self.statistics, self.pixels)
-            return (pixels + compute_distance(signals, calibration.scales)) / 2
-        synthetic = measure_synthetic_change(select_damage_strengths(self.statistics["texture"]), self.pixels)
-        learned = calibration.damage_models[variant].measure_change(self.features(variant), self.pixels)
-        floor = pixels / (PIXEL_FLOOR_DIVISOR + self.pixels.layout_change / 2)
-        if variant == TEXTURE:  # Only the model on DINOv2 was fitted with camera moves.
-            learned = learned * (1 - self.pixels.new_view)
-        networks = (synthetic + learned) * (1 - NEW_VIEW_DISCOUNT * self.pixels.new_view)
-        return np.asarray(np.maximum((pixels + networks) / 3, floor))
-
     def assess(self, variant: str, calibration: Calibration) -> Assessment:
         """Return the severity curve and the kinds of change, according to a variant."""
         distance = self.distance(variant, calibration)
         severity = map_to_severity(distance, calibration.knots[variant]).round(SEVERITY_DECIMALS)
         series = build_series(self.statistics["frame"].tolist(), severity, self.fps)
-        notes = ["opening"] * (self.pixels.reference.start > 0) + list_picture_notes(self.statistics)
-        degraded = np.flatnonzero(np.array(series["degraded"]))
-        kinds = self._name_kinds(degraded.tolist(), calibration.scales) if len(degraded) else ""
-        return Assessment(variant, series, kinds, ",".join(notes))
+        return Assessment(variant, series, self._name_kinds(series, calibration.scales), self._name_notes())
 
-    def _name_kinds(self, samples: list[int], scales: Mapping[str, float]) -> str:
-        change = {name: float(curve[samples].mean()) / scales[name] for name, curve in self.pixels.signals.items()}
-        return select_kinds(weigh_kinds(change, float(self.pixels.layout_change[samples].mean())))
+    def distance(self, variant: str, calibration: Calibration) -> Curve:
+        """Return the distance of each sample from the beginning of the video, as measured by a variant."""
+        pixel_distance = compute_distance(self.pixel_changes.signals, calibration.scales)
+        if variant == PIXELS:
+            return pixel_distance
+        if variant == SIGLIP:
+            return (pixel_distance + self._measure_siglip_distance(calibration)) / 2
+        synthetic_damage = self._measure_synthetic_damage()
+        learned_damage = self._measure_learned_damage(variant, calibration)
+        mean_distance = (pixel_distance + synthetic_damage + learned_damage) / 3
+        return self._apply_pixel_floor(mean_distance, pixel_distance)
+
+    def _measure_siglip_distance(self, calibration: Calibration) -> Curve:
+        signals = measure_siglip_changes(self.embeddings, self.statistics, self.pixel_changes)
+        return compute_distance(signals, calibration.scales)
+
+    def _measure_synthetic_damage(self) -> Curve:
+        """Return the increase in the kinds of damage that the texture network was trained to recognize."""
+        strengths = select_damage_strengths(self.statistics["texture"])
+        return self._discount_new_view(measure_synthetic_change(strengths, self.pixel_changes))
+
+    def _measure_learned_damage(self, variant: str, calibration: Calibration) -> Curve:
+        """Return the increase in damage according to the linear model that was fitted to labelled failures."""
+        damage = calibration.damage_models[variant].measure_change(self.features(variant), self.pixel_changes)
+        if variant == TEXTURE:
+            # This model was fitted without camera moves, so it says nothing about a new view.
+            damage = damage * (1 - self.pixel_changes.new_view)
+        return self._discount_new_view(damage)
+
+    def _discount_new_view(self, damage: Curve) -> Curve:
+        return damage * (1 - NEW_VIEW_DISCOUNT * self.pixel_changes.new_view)
+
+    def _apply_pixel_floor(self, mean_distance: Curve, pixel_distance: Curve) -> Curve:
+        """Keep the networks, which ignore the exposure, from diluting the distance of a video that only gets darker."""
+        divisor = np.interp(self.pixel_changes.layout_change, (0, 1), PIXEL_FLOOR_DIVISORS)
+        return np.asarray(np.maximum(mean_distance, pixel_distance / divisor))
+
+    def _name_kinds(self, series: Series, scales: Mapping[str, float]) -> str:
+        is_degraded = np.array(series["degraded"], bool)
+        if not is_degraded.any():
+            return ""
+        signals = self.pixel_changes.signals
+        mean_signals = {name: float(signals[name][is_degraded].mean()) / scales[name] for name in signals}
+        mean_layout_change = float(self.pixel_changes.layout_change[is_degraded].mean())
+        return select_kinds(weigh_kinds(mean_signals, mean_layout_change))
+
+    def _name_notes(self) -> str:
+        notes = list_picture_notes(self.statistics)
+        if self.pixel_changes.reference.start > 0:
+            notes.insert(0, "opening")
+        return ",".join(notes)

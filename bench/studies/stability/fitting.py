@@ -96,7 +96,7 @@ def _select_rows(video: MeasuredVideo, variant: str) -> tuple[NDArray[np.float64
     features = video.changes.features(variant)
     values = features.values.astype(np.float64)
     rows = np.linspace(0, len(values) - 1, SAMPLES_PER_VIDEO + 1)[1:].round().astype(int)
-    beginning = np.median(values[features.select_reference(video.changes.pixels)], axis=0)
+    beginning = np.median(values[features.select_reference(video.changes.pixel_changes)], axis=0)
     seconds = video.changes.statistics["frame"][features.samples] / video.facts.fps
     # The severity is slight at the labelled onset, and reaches the label before the end.
     length, severity = seconds[-1], video.label.severity
