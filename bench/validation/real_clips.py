@@ -1,4 +1,4 @@
-"""Labels, from visual inspection, of the breaks in the clips that `bench.validation.breaks` uses.
+"""The model-labelled breaks in the clips that `bench.validation.breaks` uses.
 
 Clips are identified by file name. Unlisted clips have no break in their first 240 frames.
 

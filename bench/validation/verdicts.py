@@ -16,6 +16,7 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
+from bench.validation.correlation import spearman_correlation
 from bench.validation.metrics_under_test import MEASUREMENTS_BY_NAME, Measurement
 
 MONOTONE_CORRELATION = 0.8
@@ -75,7 +76,7 @@ def classify_response(curves: pd.DataFrame, measurement: Measurement) -> Respons
     threshold = next(
         (level for level in range(len(worse_fractions)) if min(worse_fractions[level:]) >= MIN_WORSE_FRACTION), -1
     )
-    rho = losses.apply(_rank_correlation, axis=1).median()
+    rho = losses.apply(_correlate_with_severity, axis=1).median()
     worse = worse_fractions[-1]
     rise = rises.iloc[:, -1].dropna().median()
     spread = clean.quantile(0.75) - clean.quantile(0.25)
@@ -96,10 +97,8 @@ def classify_response(curves: pd.DataFrame, measurement: Measurement) -> Respons
     return Response(len(curves), verdict, rho, worse, sign * rise, size, threshold, undefined)
 
 
-def _rank_correlation(curve: pd.Series[float]) -> float:
-    """Return the Spearman correlation between the defined values and their positions, or 0 if they are constant.
-
-    Source: Spearman, The proof and measurement of association between two things, Am. J. Psychol. 15 (1904).
-    """
-    ranks = curve.dropna().rank()
-    return float(np.corrcoef(ranks, range(len(ranks)))[0, 1]) if len(ranks) > 2 and ranks.nunique() > 1 else 0.0
+def _correlate_with_severity(curve: pd.Series[float]) -> float:
+    """Return the Spearman correlation of the values with their positions, or 0 if they are too few or constant."""
+    if curve.count() < 3 or curve.nunique() == 1:
+        return 0.0
+    return spearman_correlation(curve, np.arange(len(curve)))

@@ -20,7 +20,11 @@ from bench.studies.human_ratings.fetv import list_clips, read_ratings
 from bench.validation.markdown import markdown_table
 
 SHIPPED_SCORES = Path(__file__).with_name("scores.csv")
-"""The scores behind the manual's table. `mawe_fast` used the RAFT authors' `raft-sintel.pth`."""
+"""The scores behind the manual's table.
+
+The networks ran in bfloat16, and `mawe_fast` used the RAFT authors' `raft-sintel.pth`. A metric with fewer than 140
+clips was scored on the first prompts of every model.
+"""
 
 
 def main() -> None:

@@ -7,6 +7,7 @@ from statistics import fmean
 import pandas as pd
 
 from bench.studies.human_ratings.fetv import ASPECTS, RATERS
+from bench.validation.correlation import spearman_correlation
 from metrics.registry import metric_entry_points
 
 MEASURED_ASPECTS = {
@@ -25,12 +26,8 @@ def correlate(scores: pd.Series[float], ratings: pd.Series[float]) -> tuple[floa
     Both arguments have the index (model, prompt_id). Differences between models can explain the first value alone.
     """
     pairs = pd.DataFrame({"score": scores, "rating": ratings}).dropna()
-    by_model = [_rank_correlation(clips) for _, clips in pairs.groupby("model")]
-    return _rank_correlation(pairs), fmean(by_model)
-
-
-def _rank_correlation(pairs: pd.DataFrame) -> float:
-    return float(pairs.score.rank().corr(pairs.rating.rank()))
+    by_model = [spearman_correlation(clips.score, clips.rating) for _, clips in pairs.groupby("model")]
+    return spearman_correlation(pairs.score, pairs.rating), fmean(by_model)
 
 
 def correlate_raters(ratings: pd.DataFrame) -> tuple[float, float]:

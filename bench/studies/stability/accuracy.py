@@ -20,6 +20,7 @@ import pandas as pd
 from numpy.typing import NDArray
 
 from bench.analysis.stats.survival import wilson_interval
+from bench.validation.correlation import spearman_correlation
 from metrics.stability.features.sampling import Curve
 
 RESAMPLES = 2000
@@ -76,8 +77,8 @@ def correlate_model_means(table: pd.DataFrame) -> str:
         return "too few models"
 
     def correlate(rows: Curve) -> float:
-        ranks = means.iloc[rows.astype(int)].rank()
-        return float(ranks.degradation.corr(ranks.severity))
+        resample = means.iloc[rows.astype(int)]
+        return spearman_correlation(resample.degradation, resample.severity)
 
     return f"{format_bootstrap(correlate, np.arange(len(means), dtype=float))}, {len(means)} models"
 
