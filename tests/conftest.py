@@ -1,7 +1,8 @@
 """Shared fixtures, and the lookup of test data.
 
 Golden data (outputs of the reference implementations) is searched for in `$LONGVIDEO_GOLDEN`, then in `tests/golden`,
-then in `../shared/golden`. Third-party files, such as real videos, are never committed and are read from `../shared`.
+then in `golden` in the data folder. Third-party files, such as real videos, are never committed and are read from the
+data folder: `$LONGVIDEO_TEST_DATA`, by default `../shared`. `python -m bench.studies.real_videos` downloads the videos.
 
 A test whose data is missing is skipped. With `CI=true`, missing golden data fails the test instead, if the data should
 be in the repository or if an external folder of golden data exists.
@@ -24,7 +25,7 @@ from bench._system.resources import available_memory, count_usable_cores
 
 TESTS = Path(__file__).resolve().parent
 REPOSITORY = TESTS.parent
-SHARED_DATA = REPOSITORY.parent / "shared"
+SHARED_DATA = Path(os.environ.get("LONGVIDEO_TEST_DATA") or REPOSITORY.parent / "shared").expanduser().resolve()
 
 BYTES_PER_WORKER = 3 * 10**9
 MAX_WORKERS = 8
@@ -48,6 +49,8 @@ def pytest_configure(config: pytest.Config) -> None:
 
     Subprocesses would inherit the ignored signal, and some tests interrupt their subprocesses.
     """
+    if os.environ.get("LONGVIDEO_TEST_DATA") and not SHARED_DATA.is_dir():
+        raise pytest.UsageError(f"LONGVIDEO_TEST_DATA names {SHARED_DATA}, which is not a folder. Correct or unset it.")
     collect_less_often()
     keep_freed_memory()
     _isolate_user_cache(config)
@@ -172,8 +175,8 @@ def golden_roots() -> list[Path]:
 
 
 def shared_data(*parts: str) -> Path:
-    """Return the path of third-party data in `../shared`. Skip the test if it is missing."""
+    """Return the path of third-party data in the data folder. Skip the test if it is missing."""
     path = SHARED_DATA.joinpath(*parts)
     if not path.exists():
-        pytest.skip(f"{'/'.join(parts)} was not found in ../shared", allow_module_level=True)
+        pytest.skip(f"{path} was not found: see LONGVIDEO_TEST_DATA in CONTRIBUTING.md", allow_module_level=True)
     return path

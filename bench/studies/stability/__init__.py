@@ -2,14 +2,15 @@
 
 `labels.csv` lists public videos, with the repository, commit, path and SHA-256 of each. Where the file name spells out
 a prompt, only its folder is given, and the hash identifies the file. The videos are model-labelled from contact sheets:
-in two passes over 12 frames, or in one pass over 8 or 12 frames (`label_passes`). Download them into one folder, under
-the names in the column `path`. The videos under `videos/` were scaled to 240 lines before use.
+in two passes over 12 frames, or in one pass over 8 or 12 frames (`label_passes`). `bench.studies.real_videos` downloads
+the originals. For the shipped weights, those under `videos/`, except `resampling/`, were first scaled to 240 lines.
 
 Any other label file with the same columns works too; see `bench.studies.stability.labels`.
 
 Example:
-    $ python -m bench.studies.stability train VIDEOS
-    $ python -m bench.studies.stability fit VIDEOS
-    $ python -m bench.studies.stability evaluate VIDEOS --model hub:facebook/dinov2-small
-    $ python -m bench.studies.stability evaluate VIDEOS --labels mine.csv
+    $ python -m bench.studies.real_videos DATA --split train fit test
+    $ python -m bench.studies.stability train DATA/real
+    $ python -m bench.studies.stability fit DATA/real
+    $ python -m bench.studies.stability evaluate DATA/real --model hub:facebook/dinov2-small
+    $ python -m bench.studies.stability evaluate FOLDER --labels mine.csv
 """

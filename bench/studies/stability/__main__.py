@@ -114,7 +114,8 @@ def _select_labels(options: argparse.Namespace, *splits: str) -> list[Label]:
     if missing := [label.path for label in labels if not (options.videos / label.path).exists()]:
         raise ConfigError(
             f"{len(missing)} of the {len(labels)} videos in {options.labels} are not in {options.videos}, "
-            f"such as {missing[0]}. Download them, or pass a label file without them."
+            f"such as {missing[0]}. Download them (see `python -m bench.studies.real_videos --help`), "
+            "or pass a label file without them."
         )
     return labels
 

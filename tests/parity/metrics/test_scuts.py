@@ -33,13 +33,15 @@ def test_cuts_of_both_rules_and_of_every_prefix(name):
         assert SceneCuts().window(score.series, 0, int(stop)) == len(cuts), stop
 
 
-@pytest.mark.parametrize("name", ["nasa_13013_multistream.mp4", "seine_long_panda_swing_100f.mp4"])
-def test_cuts_of_real_clips(name):
+@pytest.mark.parametrize(
+    ("name", "cuts"), [("nasa_13013_multistream.mp4", [127, 202]), ("seine_long_panda_swing_100f.mp4", [])]
+)
+def test_cuts_of_real_clips(name, cuts):
+    """The expected cuts are those of the `AdaptiveDetector` of PySceneDetect 0.7.2."""
     from metrics.decoding import probe, read_frames
 
-    clips = shared_data("clips")
-    manifest = {clip["file"]: clip for clip in json.loads((clips / "manifest.json").read_text())}
-    accumulator = SceneCuts().begin("", probe(clips / name).fps)
-    for frames in read_frames(clips / name):
+    clip = shared_data("clips", name)
+    accumulator = SceneCuts().begin("", probe(clip).fps)
+    for frames in read_frames(clip):
         accumulator.update(frames)
-    assert accumulator.compute().series["cuts"] == manifest[name]["pyscenedetect_0.7.2"]["adaptive"]
+    assert accumulator.compute().series["cuts"] == cuts

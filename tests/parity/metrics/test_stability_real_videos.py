@@ -21,7 +21,6 @@ from metrics.stability.variants import pixels_view
 from tests.conftest import shared_data
 from tests.support.synthetic_scenes import score_frames
 
-REAL = shared_data("real")
 LABELS = {label.path: label for label in read_labels(SHIPPED_LABELS)}
 
 KIND_BY_VIDEO = {
@@ -44,7 +43,7 @@ KIND_BY_VIDEO = {
 @pytest.mark.parametrize(("name", "kind"), KIND_BY_VIDEO.items())
 def test_scores_agree_with_the_labels(name, kind):
     label = LABELS[f"videos/{name}.mp4"]
-    scores = metrics.score(REAL / label.path, metrics=["degradation", "stable_time", "stagnation"])
+    scores = metrics.score(shared_data("real", label.path), metrics=["degradation", "stable_time", "stagnation"])
     degradation, stable_time = scores["degradation"], scores["stable_time"]
     assert stable_time.parts["capped"] == (kind is None) == (label.severity == 0)
     if kind is None:
@@ -58,7 +57,7 @@ def test_scores_agree_with_the_labels(name, kind):
 @cache
 def read_samples(name):
     """Return the frames of a video at two frames per second."""
-    path = REAL / "videos" / f"{name}.mp4"
+    path = shared_data("real", "videos", f"{name}.mp4")
     sampler = FrameSampler(probe(path).fps, 224)
     return np.array([image for chunk in metrics.read_frames(path) for image in sampler.push(chunk)])
 
@@ -111,7 +110,7 @@ def score_both(frames, fps):
 @pytest.fixture(scope="module", params=["piano", "western"])
 def original(request):
     """Two frames per second of a 30 s video at 832 x 480, which are the frames that the metrics read."""
-    path = REAL / "originals" / f"self-forcing-{request.param}.mp4"
+    path = shared_data("real", "originals", f"self-forcing-{request.param}.mp4")
     frames = np.concatenate([chunk[::8].copy() for chunk in metrics.read_frames(path, chunk=8)])
     return frames, score_both(frames, 2.0)
 
@@ -142,7 +141,7 @@ def test_compression_hardly_matters(original, crf, tmp_path):
 
 
 def test_frame_rate_hardly_matters():
-    path = REAL / "videos/resampling/causvid/sheep.mp4"
+    path = shared_data("real", "videos/resampling/causvid/sheep.mp4")
     frames = np.concatenate([resize(chunk, 120) for chunk in metrics.read_frames(path)])
     native = probe(path).fps
     expected = score_both(frames, native)

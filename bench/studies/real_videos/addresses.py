@@ -1,0 +1,61 @@
+"""List the videos to download, from the tables that ship with the package."""
+
+from __future__ import annotations
+
+import csv
+from collections.abc import Collection
+from dataclasses import dataclass
+from pathlib import Path
+
+from bench.studies.stability.labels import SHIPPED_LABELS
+
+UNLABELLED_VIDEOS = Path(__file__).with_name("unlabelled.csv")
+"""The files that the tests read in addition to the labelled videos."""
+
+
+@dataclass(frozen=True)
+class Address:
+    """A file in a GitHub repository, or a folder if `path` ends with a slash."""
+
+    repository: str
+    commit: str
+    path: str
+
+    def __str__(self) -> str:
+        return f"{self.repository}/{self.commit}/{self.path}"
+
+
+@dataclass(frozen=True)
+class RemoteVideo:
+    """A video to download.
+
+    Attributes:
+        path: The destination, relative to the data folder.
+        address: The file, or only its folder if the file name spells out a third party's prompt.
+        sha256: The hash of the file.
+    """
+
+    path: str
+    address: Address
+    sha256: str
+
+
+def list_videos_of_splits(splits: Collection[str]) -> list[RemoteVideo]:
+    """Return the labelled videos in these splits."""
+    return [_parse_row(row, "real/") for row in _read_rows(SHIPPED_LABELS) if row["split"] in splits]
+
+
+def list_videos_for_tests() -> list[RemoteVideo]:
+    """Return the videos that the test suite reads."""
+    labelled = [_parse_row(row, "real/") for row in _read_rows(SHIPPED_LABELS) if row["path"].startswith("videos/")]
+    return labelled + [_parse_row(row) for row in _read_rows(UNLABELLED_VIDEOS)]
+
+
+def _read_rows(table: Path) -> list[dict[str, str]]:
+    with table.open(encoding="utf-8", newline="") as file:
+        return list(csv.DictReader(file))
+
+
+def _parse_row(row: dict[str, str], folder: str = "") -> RemoteVideo:
+    address = Address(row["repo"], row["commit"], row["repo_path"])
+    return RemoteVideo(folder + row["path"], address, row["original_sha256"])
