@@ -30,12 +30,14 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
+from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources, gather
 from bench.analysis.regression.gate import CompareOptions, VersionComparison, compare_versions
-from bench.analysis.regression.runs import SIDES, add_derived_metrics
-from bench.analysis.regression.verdicts import PairedScores, compare_scores
+from bench.analysis.regression.runs import SIDES
+from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import Array
+from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.temporal.derived_scores import (
     BLUR,
     BREAKS,

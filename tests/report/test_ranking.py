@@ -224,7 +224,7 @@ def with_metrics(data: Report, further: dict[str, dict[str, Sequence[float]]]) -
 
 def test_the_headline_names_significant_differences_instead_of_best_means() -> None:
     level = [50.0 + i for i in range(12)]
-    data = data_of({"old": level, "new": [v - 0.1 * (-1) ** i - 0.01 for i, v in enumerate(level)]})
+    data = data_of({"old": level, "new": [v - 0.1 * (-1) ** i - 0.03 for i, v in enumerate(level)]})
     exposure = {"old": [0.25 + 0.01 * i for i in range(12)], "new": [10.9 + 0.1 * i for i in range(12)]}
     report = with_metrics(data, {"exposure": exposure})
     assert report.headline == ("On Exposure change, Old is significantly better than New.",)
@@ -597,17 +597,15 @@ def test_flickering_is_not_compared_at_another_rate() -> None:
 
 
 def test_two_models_are_corrected_over_metrics_as_in_compare() -> None:
-    """With six prompts the smallest p-value is 0.031, which is significant for one metric but not for two."""
+    """Six prompts show a consistent difference, which Holm's correction for two metrics would hide."""
     near = {"a": [1.0 + i for i in range(6)], "b": [2.0 + i + 0.1 * (i % 2) for i in range(6)]}
     one = data_of(near)
-    two = with_metrics(one, {"exposure": {"a": [1.0, 3.0] * 3, "b": [2.0] * 6}})
-    assert ["b" in rank_models(data.rows, MAWE, data.comparisons).beats.get("a", ()) for data in (one, two)] == [
-        True,
-        False,
-    ]
+    two = with_metrics(one, {"exposure": {"a": [1.0, 3.0, 1.5, 4.0, 0.0, 2.5], "b": [2.0] * 6}})
+    assert rank_models(two.rows, MAWE, two.comparisons).beats == {"a": ["b"]}
     sides = combine_versions(*((two.results.sources, method, method) for method in "ab"))
-    assert two.comparisons["p_holm"].tolist() == compare_versions(sides, CompareOptions()).table["p_holm"].tolist()
-    assert "Holm-corrected over the 2 tested metrics" in " ".join(two.notes)
+    columns = ["p", "p_holm", "p_adjusted"]
+    assert two.comparisons[columns].equals(compare_versions(sides, CompareOptions()).table[columns])
+    assert "Westfall-Young-corrected over the 2 tested metrics" in " ".join(two.notes)
 
 
 def as_external(data: Report, **changes: dict[str, object]) -> Report:

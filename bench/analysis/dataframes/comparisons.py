@@ -8,30 +8,57 @@ Columns (NaN where undefined):
 - low, high: the 95 % confidence interval of the difference.
 - p, p_holm: the p-value before and after Holm's correction.
 - exact: whether all sign flips were enumerated.
+- p_adjusted: the corrected p-value that decides significance, and with which the interval agrees.
+- correction: "Holm" over the pairs of models on one column or, for two models, "Westfall-Young" over their metrics.
+- family_size: the number of tests that the correction covers. For two models, it includes the metrics that only
+  `compare` shows.
+- equivalent_tests: the size of the Bonferroni family from which the number of prompts needed is estimated.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from itertools import combinations
+from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
 
 from bench.analysis.metric_names import is_stable_time
 from bench.analysis.stats.intervals import DECIBELS, Array
-from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, PairedTest, paired_tests
+from bench.analysis.stats.joint_test import MIN_PROMPTS, PairedScores, run_joint_test
+from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, PairedTest, fewest_prompts, paired_tests
+from bench.analysis.temporal.paired_qualities import RELATIVE_METRICS, relative_to_larger
 from bench.analysis.temporal.windows import DIFFERENCES, VIDEO, column_metric, column_reading
 from metrics.api import MetricInfo
-from metrics.stability import STABLE_TIME
+
+HOLM = "Holm"
+WESTFALL_YOUNG = "Westfall-Young"
 
 COLUMNS = {
     **dict.fromkeys(("metric", "first", "second"), "str"),
     "prompts": "int64",
     **dict.fromkeys(("difference", "low", "high", "std", "p", "p_holm"), "float64"),
     "exact": "bool",
+    "p_adjusted": "float64",
+    "correction": "str",
+    **dict.fromkeys(("family_size", "equivalent_tests"), "int64"),
 }
 """The dtype of every column."""
+
+
+class _Row(NamedTuple):
+    metric: str
+    first: str
+    second: str
+    test: PairedTest
+    correction: str
+    family_size: int
+    equivalent_tests: int
+
+    def to_dict(self) -> dict[str, object]:
+        return {**self._asdict(), **vars(self.test), "prompts": self.test.n}
 
 
 def compare_pairs(
@@ -41,6 +68,7 @@ def compare_pairs(
     *,
     over_metrics: bool = True,
     durations: Array | None = None,
+    derive_scores: Callable[[Sequence[str]], list[PairedScores]] | None = None,
 ) -> pd.DataFrame:
     """Test all pairs of models on each column, with Holm's correction over the pairs of that column.
 
@@ -48,42 +76,84 @@ def compare_pairs(
         methods: The methods to compare, by column name.
         columns: The columns to compare them on.
         scores: The `scores` DataFrame.
-        over_metrics: If only one pair of models shares prompts, correct over the columns instead. If no pair does,
-            return no rows.
+        over_metrics: If only one pair of models shares prompts, use the joint test of `compare` instead. If no pair
+            does, return no rows.
         durations: The duration of each record's video in seconds. See `censor_stable_times`.
+        derive_scores: Given two methods, returns further metrics for their joint test. These get no rows.
     """
-    prompts = prompt_codes(scores)
     scored = scores.groupby(["metric", "reading"], observed=True)["method"].unique().to_dict()
-    labels: list[tuple[str, str, str]] = []
-    values: list[Array] = []
-    decibel_flags: list[bool] = []
-    tests: list[PairedTest] = []
-    for column in columns:
-        if column.better == "neither":
-            continue
-        reading = column_reading(column.name)
-        available = scored.get((column_metric(column.name), reading), ())
-        names = [method for method in methods[column.name] if method in available]
-        pairs = list(combinations(range(len(names)), 2))
-        if not pairs:
-            continue
-        pair_indices = np.array(pairs).T
-        pair_values = paired_values(scores, column.name, names)[pair_indices]  # [2, pairs, videos]
-        if durations is not None and is_stable_time(column):
-            pair_values = censor_stable_times(pair_values, paired_durations(scores, names, durations)[pair_indices])
-        in_decibels = [column.unit == DECIBELS and reading not in DIFFERENCES] * len(pairs)
-        labels += [(column.name, names[first], names[second]) for first, second in pairs]
-        values.append(pair_values)
-        decibel_flags += in_decibels
-        tests += paired_tests(pair_values[0], pair_values[1], prompts, in_decibels)
-    tested_pairs = {label[1:] for label, test in zip(labels, tests, strict=True) if test.n}
-    if over_metrics and len(tested_pairs) == 1:
-        first, second = np.concatenate(values, axis=1)
-        tests = paired_tests(first, second, prompts, decibel_flags)
-    rows = [[*label, *_test_to_row(test)] for label, test in zip(labels, tests, strict=True)]
+    by_name = {column.name: _as_tested(column) for column in columns if column.better != "neither"}
+    rows = []
+    for name, column in by_name.items():
+        available = scored.get((column_metric(name), column_reading(name)), ())
+        rows += _test_column(scores, column, [method for method in methods[name] if method in available], durations)
+
+    tested = [row for row in rows if row.test.n]
+    tested_pairs = {(row.first, row.second) for row in tested}
     if over_metrics and not tested_pairs:
         rows = []
-    return pd.DataFrame(rows, columns=[*COLUMNS]).astype(COLUMNS)
+    elif over_metrics and len(tested_pairs) == 1:
+        ((first, second),) = tested_pairs
+        old_and_new = (second, first)  # A difference is first minus second here, and new minus old in the joint test.
+        family = [pair_scores(scores, by_name[row.metric], old_and_new, durations) for row in tested]
+        if derive_scores is not None:
+            family += derive_scores(old_and_new)
+        joint_rows = _test_jointly(family, first, second, prompt_codes(scores))
+        rows = [joint_rows[row.metric] if row.test.n else row for row in rows]
+    return pd.DataFrame([row.to_dict() for row in rows], columns=[*COLUMNS]).astype(COLUMNS)
+
+
+def _as_tested(column: MetricInfo) -> MetricInfo:
+    """Return a column without its unit if it holds differences. Only levels in decibels are tested as errors."""
+    return replace(column, unit="") if column_reading(column.name) in DIFFERENCES else column
+
+
+def _test_column(
+    scores: pd.DataFrame, column: MetricInfo, methods: Sequence[str], durations: Array | None
+) -> list[_Row]:
+    """Test all pairs of models on one column, as one Holm family."""
+    pairs = list(combinations(range(len(methods)), 2))
+    if not pairs:
+        return []
+    pair_indices = np.array(pairs).T
+    values = paired_values(scores, column.name, methods)[pair_indices]  # [2, pairs, videos]
+    if durations is not None and is_stable_time(column):
+        values = censor_stable_times(values, paired_durations(scores, methods, durations)[pair_indices])
+    tests = paired_tests(values[0], values[1], prompt_codes(scores), [column.unit == DECIBELS] * len(pairs))
+    family_size = sum(test.n > 0 for test in tests)
+    return [
+        _Row(column.name, methods[first], methods[second], test, HOLM, family_size, equivalent_tests=family_size)
+        for (first, second), test in zip(pairs, tests, strict=True)
+    ]
+
+
+def _test_jointly(family: Sequence[PairedScores], first: str, second: str, prompts: Sequence[int]) -> dict[str, _Row]:
+    """Test two models on all metrics at once, and return the rows by metric."""
+    joint = run_joint_test(family, prompts)
+    family_size = sum(test.n > 0 for test in joint.tests)
+    rows = {}
+    for paired, test, equivalent_tests in zip(family, joint.tests, joint.equivalent_tests, strict=True):
+        name = paired.metric.name
+        rows[name] = _Row(name, first, second, test, WESTFALL_YOUNG, family_size, equivalent_tests)
+    return rows
+
+
+def pair_scores(
+    scores: pd.DataFrame, metric: MetricInfo, old_and_new: Sequence[str], durations: Array | None
+) -> PairedScores:
+    """Return the scores of two methods as they are tested, for the pairs in which both videos have one."""
+    values = paired_values(scores, metric.name, old_and_new)
+    if durations is not None and is_stable_time(metric):
+        values = censor_stable_times(values, paired_durations(scores, old_and_new, durations))
+    return pair_values(metric, values)
+
+
+def pair_values(metric: MetricInfo, values: Array) -> PairedScores:
+    """Return the old and the new values, given as [2, videos], for the pairs in which both are defined."""
+    if metric in RELATIVE_METRICS:
+        values = relative_to_larger(values)
+    old, new = np.where(np.isfinite(values).all(axis=0), values, np.nan)
+    return PairedScores(metric, old, new)
 
 
 def paired_values(scores: pd.DataFrame, column: str, methods: Sequence[str]) -> Array:
@@ -102,9 +172,10 @@ def _count_places(scores: pd.DataFrame) -> int:
 
 
 def paired_durations(scores: pd.DataFrame, methods: Sequence[str], durations: Array) -> Array:
-    """Arrange the duration of each record's video like the `paired_values` of `stable_time`."""
-    whole_videos = scores[scores["reading"] == VIDEO]
-    return paired_values(whole_videos.assign(value=durations[whole_videos["video"].to_numpy()]), STABLE_TIME, methods)
+    """Arrange the duration of each record's video like `paired_values`."""
+    videos = scores[scores["reading"] == VIDEO].drop_duplicates("video")
+    videos = videos.assign(metric="duration", value=durations[videos["video"].to_numpy()])
+    return paired_values(videos, "duration", methods)
 
 
 def censor_stable_times(stable_times: Array, durations: Array) -> Array:
@@ -132,19 +203,32 @@ def prompt_codes(scores: pd.DataFrame) -> list[int]:
     return numbers
 
 
-def _test_to_row(test: PairedTest) -> list[object]:
-    return [test.n, test.difference, test.low, test.high, test.std, test.p, test.p_holm, test.exact]
-
-
 def significant_pairs(comparisons: pd.DataFrame) -> pd.DataFrame:
-    """Return the comparisons that are significant after Holm's correction."""
-    return comparisons[comparisons["p_holm"] < SIGNIFICANCE_LEVEL]
+    """Return the comparisons that are significant after their correction."""
+    return comparisons[comparisons["p_adjusted"] < SIGNIFICANCE_LEVEL]
+
+
+def _is_joint_test(comparisons: pd.DataFrame) -> bool:
+    return bool((comparisons["correction"] == WESTFALL_YOUNG).any())
 
 
 def holm_family_size(comparisons: pd.DataFrame) -> tuple[int, str]:
-    """Return the size of the largest Holm family, and a phrase for its members (metrics or pairs of models)."""
-    tested = comparisons[comparisons["prompts"] > 0]
-    if len(tested[["first", "second"]].drop_duplicates()) == 1:
-        return len(tested), "metrics"
-    pairs_per_metric = tested.groupby("metric").size()
-    return int(max(pairs_per_metric, default=0)), "pairs of a metric"
+    """Return the size of the largest family of tests, and a phrase for its members (metrics or pairs of models)."""
+    members = "metrics" if _is_joint_test(comparisons) else "pairs of a metric"
+    return int(max(comparisons["family_size"], default=0)), members
+
+
+def name_test(comparisons: pd.DataFrame) -> str:
+    """Return the name of the test and of its correction, for a note under a table."""
+    family_size, members = holm_family_size(comparisons)
+    if family_size <= 1:
+        return "paired sign-flip test"
+    correction = WESTFALL_YOUNG if _is_joint_test(comparisons) else HOLM
+    return f"paired sign-flip test, {correction}-corrected over the {family_size} tested {members}"
+
+
+def has_too_few_prompts(comparisons: pd.DataFrame) -> bool:
+    """Return whether no difference can be significant, however large it is."""
+    family_size, _ = holm_family_size(comparisons)
+    needed = MIN_PROMPTS if _is_joint_test(comparisons) else fewest_prompts(max(1, family_size))
+    return int(comparisons["prompts"].max()) < needed

@@ -1,8 +1,8 @@
-"""Keep regression gates working when a release adds default metrics.
+"""Keep default metrics that nobody requested from failing a regression gate.
 
 An older baseline has no scores for a newer metric, or scores from an earlier version of it. Either could fail a gate
 that passed before the upgrade. `compare` therefore leaves an added metric out in these cases and prints a note, unless
-the user asks for the metric by name.
+the user asks for the metric by name. The same goes for a default metric whose weights neither version had.
 """
 
 from __future__ import annotations
@@ -10,9 +10,11 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from bench._system.console import join_words, pluralize
+from bench.analysis.records.comparison_scores import list_versions
 from bench.analysis.results import Results
 from bench.analysis.titles import display_title
-from bench.store.records import Record
+from bench.config.profile import load_profile
+from bench.planning.scoring_settings import DEFAULT_PROFILE
 from metrics.api import MetricInfo
 from metrics.cards import metrics_with_trait
 
@@ -25,18 +27,13 @@ def is_added(metric: MetricInfo) -> bool:
     return metric.name in ADDED_METRICS and metric.is_built_in
 
 
-def list_versions(records: Sequence[Record], metric: str) -> list[str]:
-    """Return the versions of a metric that computed the scores of these videos."""
-    scores = (record.scores.get(metric) for record in records if record.status == "ok")
-    return sorted({score.version for score in scores if score is not None and score.status == "ok"})
-
-
 def drop_unusable(
     results: Results, metrics: Sequence[MetricInfo], requested: Collection[str]
 ) -> tuple[list[MetricInfo], list[str]]:
     """Drop the added metrics that were never run on some finished video, or that were run in several versions.
 
-    A metric that was run and failed is kept, so that it fails the gate like any other metric.
+    Also drop the default metrics that both versions skipped for lack of weights. A metric that was run and failed is
+    kept, so that it fails the gate like any other metric.
 
     Args:
         results: Both versions.
@@ -49,8 +46,7 @@ def drop_unusable(
     remaining = []
     dropped_titles: dict[str, list[str]] = {}
     for metric in metrics:
-        is_optional = is_added(metric) and metric.name not in requested
-        reason = _why_unusable(results, metric.name) if is_optional else ""
+        reason = "" if metric.name in requested else _why_unusable(results, metric)
         if reason:
             dropped_titles.setdefault(reason, []).append(display_title(metric))
         else:
@@ -62,7 +58,27 @@ def drop_unusable(
     return remaining, notes
 
 
-def _why_unusable(results: Results, metric: str) -> str:
+def _why_unusable(results: Results, metric: MetricInfo) -> str:
+    if is_added(metric):
+        return _why_outdated(results, metric.name)
+    if _is_always_skipped(results, metric.name) and _was_scored_by_default(results, metric):
+        return "the weights were missing for both versions. `python -m bench doctor` shows how to get them."
+    return ""
+
+
+def _is_always_skipped(results: Results, metric: str) -> bool:
+    scores = [record.scores.get(metric) for record in results.records if record.status == "ok"]
+    return bool(scores) and all(score is not None and score.status == "skipped" for score in scores)
+
+
+def _was_scored_by_default(results: Results, metric: MetricInfo) -> bool:
+    """Return whether a run has a metric although the user named neither the metric nor a profile."""
+    if results.info.profile_named or metric.name in results.info.named_metrics:
+        return False
+    return metric.is_built_in and metric.name in load_profile(DEFAULT_PROFILE).run.metrics
+
+
+def _why_outdated(results: Results, metric: str) -> str:
     unscored = []
     versions = []
     for side in results.info.methods:

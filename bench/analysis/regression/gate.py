@@ -18,24 +18,26 @@ import pandas as pd
 from bench._system.console import split_commas
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos
 from bench.analysis.dataframes.comparisons import (
-    censor_stable_times,
+    pair_scores,
     paired_durations,
-    paired_values,
     prompt_codes,
 )
 from bench.analysis.metric_names import is_stable_time
 from bench.analysis.ranking.flags import find_static_flag
+from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources
 from bench.analysis.regression import runs
 from bench.analysis.regression.added_metrics import drop_unusable
 from bench.analysis.regression.broken_videos import compare_broken_videos
 from bench.analysis.regression.metric_comparison import Change, Margin, MarginTest, MetricComparison, Verdict
 from bench.analysis.regression.runs import NEW, OLD
-from bench.analysis.regression.verdicts import PairedScores, compare_scores
+from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
+from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.errors import ConfigError
 from metrics.api import MetricInfo
+from metrics.cards import metrics_for_question
 
 __all__ = [
     "Change",
@@ -107,6 +109,8 @@ class VersionComparison:
         only_new: Number of videos that only the new version has.
         notes: Notes on corrupt records and omitted metrics.
         metrics: The rows of `table` as objects, with the full tests.
+        checks_prompt_following: Whether the gate includes a metric of prompt following, such as `clip`. None for a
+            frame-by-frame comparison, which needs none.
     """
 
     old: str
@@ -118,6 +122,7 @@ class VersionComparison:
     only_new: int
     notes: tuple[str, ...] = ()
     metrics: tuple[MetricComparison, ...] = field(default=(), repr=False)
+    checks_prompt_following: bool | None = None
 
     @property
     def rows(self) -> list[Any]:
@@ -146,55 +151,63 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     Raises:
         ConfigError: No videos can be paired, or a requested metric is unknown or diagnostic.
     """
-    results = Results(runs.add_derived_metrics(versions))
+    results = Results(add_derived_metrics(runs.cut_to_common_duration(versions)))
     runs.pair_videos(results)  # raises if the versions have no video in common
     selected, notes = drop_unusable(results, choose_metrics(results, options), options.named)
     if not selected:
         raise ConfigError(" ".join(("The two versions have no ranking metric in common.", *notes)))
     no_gain_note = _explain_no_gain(results)
-    comparisons = _compare_metrics(results, selected, options, no_gain=bool(no_gain_note))
+    comparisons = _compare_metrics(results, selected, options, gains_count=not no_gain_note)
     notes += describe_broken_videos(results.records)
     notes += describe_suspect_videos(results.records)
     if no_gain_note:
         notes.append(no_gain_note)
-    return assemble_comparison(results, comparisons, notes)
+    comparison = assemble_comparison(results, comparisons, notes)
+    return replace(comparison, checks_prompt_following=_checks_prompt_following(comparisons, options))
 
 
 def _compare_metrics(
-    results: Results, metrics: Sequence[MetricInfo], options: CompareOptions, *, no_gain: bool
+    results: Results, metrics: Sequence[MetricInfo], options: CompareOptions, *, gains_count: bool
 ) -> list[MetricComparison]:
-    """Test the metrics as one family, and decide on which of them the gate fails."""
+    """Compare the scores that both versions have, describe the others, and apply the user's options."""
     old_videos, new_videos = zip(*runs.pair_videos(results), strict=True)
     obstacles = [runs.why_incomparable([*old_videos, *new_videos], metric.name) for metric in metrics]
-    scores = [
-        _pair_scores(results, metric, options.margins.get(metric.name), is_comparable=not obstacle)
-        for metric, obstacle in zip(metrics, obstacles, strict=True)
-    ]
-    tested = compare_scores(scores, prompt_codes(results.scores), no_gain=no_gain)
-    tolerate_missing = options.allow_missing and any(comparison.videos for comparison in tested)
+    scores = []
+    for metric, obstacle in zip(metrics, obstacles, strict=True):
+        paired = pair_scores(results.scores, metric, runs.SIDES, results.durations)
+        scores.append(_discard_values(paired) if obstacle else paired)
+    judged = compare_scores(scores, prompt_codes(results.scores), options.margins, gains_count=gains_count)
+
+    # A gate that has compared nothing must not pass.
+    allow_missing = options.allow_missing and any(paired.num_pairs for paired in scores)
     comparisons = []
-    for comparison, paired, obstacle in zip(tested, scores, obstacles, strict=True):
-        name = comparison.metric.name
+    for comparison, paired, obstacle in zip(judged, scores, obstacles, strict=True):
+        name = paired.metric.name
         missing = () if obstacle else runs.describe_missing_scores(results, name)
-        described = replace(comparison, missing=missing, obstacle=obstacle, lower_bounds=_find_bounds(results, paired))
-        if not options.decides(name):
-            failures: tuple[str, ...] = ()
-        elif tolerate_missing and not obstacle:
-            failures = described.failures
-        else:
-            failures = (*described.lacks, *described.failures)
-        comparisons.append(replace(described, failures=failures))
+        described = replace(comparison, obstacle=obstacle, missing=missing, lower_bounds=_find_bounds(results, paired))
+        comparisons.append(_apply_options(described, can_fail=options.decides(name), allow_missing=allow_missing))
     return comparisons
 
 
-def _pair_scores(results: Results, metric: MetricInfo, margin: Margin | None, *, is_comparable: bool) -> PairedScores:
-    """Return a metric's scores for the pairs in which both videos have one. Incomparable scores are all left out."""
-    values = paired_values(results.scores, metric.name, runs.SIDES)
-    if is_stable_time(metric):
-        values = censor_stable_times(values, paired_durations(results.scores, runs.SIDES, results.durations))
-    is_paired = np.isfinite(values).all(axis=0) & is_comparable
-    old, new = np.where(is_paired, values, np.nan)
-    return PairedScores(metric, old, new, margin)
+def _apply_options(comparison: MetricComparison, *, can_fail: bool, allow_missing: bool) -> MetricComparison:
+    """Clear the failures of a metric that is only displayed. Any other metric also fails for the scores it lacks."""
+    if not can_fail:
+        return replace(comparison, failures=())
+    is_comparable = not comparison.obstacle
+    if allow_missing and is_comparable:
+        return comparison
+    return replace(comparison, failures=(*comparison.lacks, *comparison.failures))
+
+
+def _discard_values(paired: PairedScores) -> PairedScores:
+    undefined = np.full_like(paired.old, np.nan)
+    return PairedScores(paired.metric, undefined, undefined)
+
+
+def _checks_prompt_following(comparisons: Sequence[MetricComparison], options: CompareOptions) -> bool:
+    """Return whether videos that ignore their prompts could have failed the gate on a built-in metric."""
+    compared = {comparison.metric.name for comparison in comparisons if comparison.videos}
+    return any(name in compared and options.decides(name) for name in metrics_for_question("prompt"))
 
 
 def _find_bounds(results: Results, paired: PairedScores) -> tuple[bool, bool]:

@@ -24,7 +24,7 @@ Verdict = Literal["worse", "better", "not worse", "equal", "no difference shown"
 """The result for the new version on one metric.
 
 "equal" means that every pair of scores is identical. "not worse" means that the difference is significant, but the loss
-is too small to see or the improvement does not count (see `bench.analysis.regression.verdicts.NO_GAIN_METRICS`).
+is too small to see or the improvement does not count (see `bench.analysis.regression.verdicts.decide_verdict`).
 """
 
 
@@ -52,12 +52,22 @@ class MarginTest:
         size: The margin in the metric's unit.
         shown: Whether the loss is significantly smaller than the margin.
         prompts: The approximate number of prompts needed to show this. None if the measured loss reaches the margin.
+        failure: Why the margin is missed. Empty if it is met, or if there are no scores.
+        unseen_failure_rate: For a margin that is met, the fraction of all prompts that a failure could affect although
+            no tested prompt shows it (the upper 95 % confidence bound).
     """
 
     margin: Margin
     size: float
     shown: bool
     prompts: int | None
+    failure: str = ""
+    unseen_failure_rate: float | None = None
+
+
+def format_loss(loss: float, p: float) -> str:
+    """Return a significant loss in words, with the p-value that decides."""
+    return f"worse by {loss:.3g}, p = {p:.2g}"
 
 
 class Change(NamedTuple):
@@ -67,14 +77,15 @@ class Change(NamedTuple):
         old, new: The means of the two versions.
         difference, low, high, p: The paired test of new minus old.
         p_adjusted: The p-value that decides the verdict, with Westfall and Young's correction over the metrics.
-        p_holm: The p-value with Holm's correction, as in a report of two models.
+        p_holm: The p-value with Holm's correction. It decides nothing.
         inconclusive: Whether the loss is large, but not significant.
         smallest: The minimum detectable difference at 80 % power.
         margin: The largest accepted loss, in the metric's unit.
+        unseen_failure_rate: See `MarginTest`.
         failures: Why the gate fails on this metric.
         lacks: Why scores are missing or cannot be compared.
         prompts_needed: The estimated number of prompts that would detect the difference with 80 % power. None unless
-            the verdict is "no difference shown".
+            the verdict is "no difference shown" and fewer than 1,000 prompts suffice.
         old_is_lower_bound, new_is_lower_bound: Whether a mean stable time includes videos that never degrade.
         interval: How `low` and `high` were computed. "sign-flip" is the interval that agrees with `p_adjusted`.
             Where that interval is unbounded or a single point, "bootstrap" is the uncorrected 95 % bootstrap interval,
@@ -107,6 +118,7 @@ class Change(NamedTuple):
     new_is_lower_bound: bool = False
     p_adjusted: float | None = None
     inconclusive: bool = False
+    unseen_failure_rate: float | None = None
 
 
 @dataclass(frozen=True)
@@ -119,7 +131,7 @@ class MetricComparison:
         new: The mean of the new version, or None likewise.
         videos: The number of video pairs.
         test: The paired test of new minus old.
-        p: The p-value, Holm-corrected over the compared metrics. The verdict follows `test.p_adjusted`.
+        p: `test.p_holm`, which earlier releases offered here. The verdict follows `test.p_adjusted`.
         smallest: The minimum detectable difference at 80 % power, or None if there are too few prompts.
         missing: Descriptions of the scores that are missing on either side.
         obstacle: Why the scores are not comparable. Empty if they are.
@@ -169,7 +181,7 @@ class MetricComparison:
         p = self.p if self.test.p_adjusted is None else self.test.p_adjusted
         if self.verdict != "worse" or self.loss is None or p is None:
             return ""
-        return f"worse by {self.loss:.3g}, p = {p:.2g}"
+        return format_loss(self.loss, p)
 
     def to_row(self) -> Change:
         """Return the comparison as a table row."""
@@ -203,4 +215,5 @@ class MetricComparison:
             new_is_lower_bound=self.lower_bounds[1],
             p_adjusted=test.p_adjusted,
             inconclusive=self.inconclusive,
+            unseen_failure_rate=self.margin.unseen_failure_rate if self.margin else None,
         )

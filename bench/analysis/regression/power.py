@@ -9,13 +9,14 @@ from dataclasses import dataclass
 import numpy as np
 import pandas as pd
 
+from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources
 from bench.analysis.regression.gate import CompareOptions, Margin, choose_metrics
-from bench.analysis.regression.runs import add_derived_metrics
-from bench.analysis.regression.verdicts import count_equivalent_tests, is_degradation
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import DECIBELS, DECIBELS_PER_RELATIVE_ERROR, db_to_mse
+from bench.analysis.stats.joint_test import count_equivalent_tests, is_degradation
 from bench.analysis.stats.significance import prompts_needed
+from bench.analysis.temporal.paired_qualities import RELATIVE_METRICS
 from bench.analysis.temporal.windows import VIDEO
 from metrics.api import MetricInfo
 
@@ -59,6 +60,8 @@ def analyze_power(old: Sources, options: CompareOptions) -> list[PowerAnalysis]:
     has_primary = any(map(is_degradation, metrics))
     analyses = []
     for metric in metrics:
+        if metric in RELATIVE_METRICS:  # They have no value without the new version.
+            continue
         scores = video_scores[video_scores["metric"] == metric.name]
         if scores.empty or (options.margins and metric.name not in options.margins):
             continue

@@ -13,15 +13,15 @@ from pathlib import Path
 
 from bench._system.console import count_noun, join_words
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.metric_names import EXPOSURE
 from bench.analysis.ranking import mismatches
+from bench.analysis.records.common_duration import keep_common_duration
 from bench.analysis.records.seeds import use_name_as_prompt
 from bench.analysis.records.sources import Sources, gather
-from bench.analysis.regression.added_metrics import ADDED_METRICS, is_added, list_versions
+from bench.analysis.regression.added_metrics import is_added
 from bench.analysis.regression.outdated_frames import OUTDATED_FRAMES, OUTDATED_OBSTACLE, flag_outdated
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import is_defined
-from bench.analysis.temporal import derived_scores as derived
+from bench.config.catalog import find_plugins
 from bench.config.settings import COLOR_CONVERSION, get_color_conversion
 from bench.errors import ConfigError, StoreError
 from bench.store.bundles import open_records
@@ -33,18 +33,6 @@ from bench.store.store import find_latest_run, open_store
 
 SIDES = OLD, NEW = "old", "new"
 """The method names of the two versions."""
-
-NO_NOISE_AND_BLUR_NOTE = (
-    "Noise and blur are not compared: they need `exposure` scores, which are missing or outdated for some videos. "
-    "Score both versions into new folders, with `exposure` among the metrics."
-)
-"""The warning for a comparison that cannot detect added noise or blur."""
-
-NO_BREAKS_NOTE = (
-    "Freezes, loops and cuts are not counted: they need the metrics scuts, stillness, exposure and collapse. Score "
-    "both versions with `--profile gate`, which needs neither weights nor optical flow."
-)
-"""The warning for a comparison that cannot detect frozen videos."""
 
 RESULTS_FOLDER = Path("results")
 """The folder whose latest run holds the models that are given by name alone."""
@@ -143,11 +131,24 @@ def combine_versions(*versions: tuple[Sources, str, str], named: Collection[str]
         old,
         methods=tuple(titles),
         metrics=(*old.metrics, *(metric for metric in only_new if metric.name in named or is_added(metric))),
+        named_metrics=(*old.named_metrics, *runs[-1].info.named_metrics),
+        profile_named=any(run.info.profile_named for run in runs),
         cells=tuple(cells),
         method_infos={side: external_method_info(side, title) for side, title in titles.items()},
     )
     notes = tuple(note for run in runs for note in run.notes)
     return Sources(info, flag_outdated(records), places, notes).with_common_variant()
+
+
+def cut_to_common_duration(versions: Sources) -> Sources:
+    """Cut videos of nearly equal lengths to their common duration, as `report` does, and add a note if any was cut."""
+    if len({(record.num_frames, record.fps) for record in versions.records if record.status == "ok"}) < 2:
+        return versions  # This saves importing every metric.
+    classes = {name: plugin.cls for name, plugin in find_plugins().metrics.items()}
+    common = keep_common_duration(versions, classes)
+    if not common.note:
+        return versions
+    return replace(common.sources, notes=(*common.sources.notes, common.note))
 
 
 def version_title(results: Results, side: str) -> str:
@@ -190,36 +191,6 @@ def _resolve_method(run: Sources, model: str, location: str) -> str:
     if method not in run.info.methods:
         raise ConfigError(f"{location}:{model}: unknown model. Available: {', '.join(run.info.methods) or 'none'}")
     return method
-
-
-def add_derived_metrics(versions: Sources) -> Sources:
-    """Add the metrics noise, blur and breaks if they can be derived for every finished video of both versions.
-
-    Otherwise add a note, because a noisy or frozen version could pass unnoticed. Runs that never scored `exposure` are
-    returned unchanged.
-    """
-    if not any(EXPOSURE in record.scores for record in versions.records):
-        return versions
-    # Breaks are counted without the metrics whose versions differ, so that both sides follow the same rules.
-    mixed = {name for name in ADDED_METRICS if len(list_versions(versions.records, name)) > 1}
-    count_breaks = derived.create_break_counter([_without_scores(record, mixed) for record in versions.records])
-    for derive, metrics, note in (
-        (derived.with_noise_and_blur, (derived.NOISE, derived.BLUR), NO_NOISE_AND_BLUR_NOTE),
-        (count_breaks, (derived.BREAKS,), NO_BREAKS_NOTE),
-    ):
-        if any(existing.name == metric.name for existing in versions.info.metrics for metric in metrics):
-            continue  # a plugin metric has this name
-        records = tuple(map(derive, versions.records))
-        if all(metrics[0].name in record.scores for record in records if record.status == "ok"):
-            info = replace(versions.info, metrics=(*versions.info.metrics, *metrics))
-            versions = replace(versions, info=info, records=records)
-        else:
-            versions = replace(versions, notes=(*versions.notes, note))
-    return versions
-
-
-def _without_scores(record: Record, metrics: Collection[str]) -> Record:
-    return replace(record, scores={name: score for name, score in record.scores.items() if name not in metrics})
 
 
 # -- Missing and incomparable scores -----------------------------------------------------------------------------------

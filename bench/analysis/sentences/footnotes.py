@@ -9,13 +9,13 @@ from enum import Enum, auto
 import pandas as pd
 
 from bench._system.console import join_words, pluralize
-from bench.analysis.dataframes.comparisons import holm_family_size
+from bench.analysis.dataframes.comparisons import has_too_few_prompts, name_test
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import STILLNESS
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.caveats import MOTION_METRICS, WON_BY_FROZEN_VIDEOS
-from bench.analysis.sentences.ranking import describe_tested_prompts, has_too_few_prompts
+from bench.analysis.sentences.ranking import describe_tested_prompts
 from bench.analysis.stats.intervals import ENOUGH_CLUSTERS, MIN_CLUSTERS
 from bench.analysis.temporal.windows import column_metric, column_reading
 from bench.analysis.titles import display_title
@@ -170,22 +170,14 @@ def _explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
 
 
 def _explain_ties(comparisons: pd.DataFrame) -> Note:
-    text = f"{TIED}: no significant difference from the best ({_name_test(comparisons)})."
+    text = f"{TIED}: no significant difference from the best ({name_test(comparisons)})."
     return Note(NoteKind.TESTS, text + _warn_of_few_prompts(comparisons))
 
 
 def describe_tests(comparisons: pd.DataFrame) -> Note:
     """Return the note on the significance tests for a table that marks no ties."""
-    text = f"Significance: {_name_test(comparisons)}."
+    text = f"Significance: {name_test(comparisons)}."
     return Note(NoteKind.TESTS, text + _warn_of_few_prompts(comparisons))
-
-
-def _name_test(comparisons: pd.DataFrame) -> str:
-    num_tests, family = holm_family_size(comparisons)
-    test = "paired sign-flip test"
-    if num_tests > 1:
-        test += f", Holm-corrected over the {num_tests} tested {family}"
-    return test
 
 
 def _warn_of_few_prompts(comparisons: pd.DataFrame) -> str:

@@ -4,7 +4,7 @@ Example:
     >>> describe_prompts_needed(difference=0.5, std=1.0, prompts=12, tests=1)
     'about 37 prompts (a rough estimate: 16 to 710)'
     >>> describe_prompts_needed(difference=0.01, std=1.0, prompts=50, tests=1)
-    'more than 10,000 prompts'
+    ''
     >>> describe_prompts_needed(difference=0.3, std=1.0, prompts=4, tests=3)
     'about 130 prompts (a rough estimate: 19 or more, and there may be no difference)'
 """
@@ -15,7 +15,7 @@ import math
 from statistics import NormalDist
 from typing import NamedTuple
 
-from bench.analysis.stats.significance import prompts_needed
+from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, prompts_needed
 
 RANGE_CONFIDENCE = 0.8
 """The confidence level of the range around an estimate."""
@@ -23,8 +23,8 @@ RANGE_CONFIDENCE = 0.8
 MIN_PILOT_PROMPTS = 3
 """With fewer prompts, the variance of the differences is too uncertain for any estimate."""
 
-MAX_STATED_PROMPTS = 10_000
-"""A difference that needs more prompts is practically 0, so larger numbers are not printed."""
+MAX_STATED_PROMPTS = 999
+"""A difference that needs more prompts is practically 0, so it gets no estimate."""
 
 
 class PromptEstimate(NamedTuple):
@@ -59,16 +59,32 @@ def estimate_prompts_needed(
     return PromptEstimate(max(needed, more), max(low, more), high)
 
 
-def describe_prompts_needed(difference: float | None, std: float | None, prompts: int, tests: int) -> str:
-    """Return `estimate_prompts_needed` in words, to follow "80% power takes". Empty if there is no estimate."""
+def estimate_practical_prompts(
+    difference: float | None, std: float | None, prompts: int, tests: int
+) -> PromptEstimate | None:
+    """Return `estimate_prompts_needed`, or None if that exceeds `MAX_STATED_PROMPTS`."""
     estimate = estimate_prompts_needed(difference, std, prompts, tests)
+    return estimate if estimate and estimate.prompts <= MAX_STATED_PROMPTS else None
+
+
+def bound_unseen_rate(prompts: int) -> float:
+    """Return the upper 95 % confidence bound for the rate of an event that none of the prompts shows.
+
+    Example:
+        >>> round(bound_unseen_rate(12), 2), round(bound_unseen_rate(59), 2)
+        (0.22, 0.05)
+    """
+    return 1 - math.pow(SIGNIFICANCE_LEVEL, 1 / prompts)
+
+
+def describe_prompts_needed(difference: float | None, std: float | None, prompts: int, tests: int) -> str:
+    """Return `estimate_practical_prompts` in words, to follow "80% power takes". Empty if there is no estimate."""
+    estimate = estimate_practical_prompts(difference, std, prompts, tests)
     return format_estimate(estimate) if estimate else ""
 
 
 def format_estimate(estimate: PromptEstimate) -> str:
     """Return an estimate in words, with its range."""
-    if estimate.prompts > MAX_STATED_PROMPTS:
-        return f"more than {MAX_STATED_PROMPTS:,} prompts"
     needed = _format_count(estimate.prompts)
     low = _format_count(estimate.low)
     if estimate.high is None or estimate.high > MAX_STATED_PROMPTS:

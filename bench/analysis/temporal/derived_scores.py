@@ -40,9 +40,15 @@ DYNAMIC_DEGREE_LONG = MetricInfo(
 
 
 NOISE = MetricInfo(
-    "noise", "Noise", "grey levels", "lower", "1", "Standard deviation of the noise in smooth image regions."
+    "noise",
+    "Noise",
+    "grey levels",
+    "lower",
+    "1",
+    "Standard deviation of the noise in smooth image regions.",
+    resolution=0.25,
 )
-BLUR = MetricInfo("blur", "Blur", "pixels", "lower", "1", "The width of edges.")
+BLUR = MetricInfo("blur", "Blur", "pixels", "lower", "1", "The width of edges.", resolution=0.1)
 
 EXPOSURE_SERIES = {NOISE: "noise", BLUR: "edge_width"}
 """Derived metrics that are the mean of one series of `EXPOSURE`."""

@@ -17,9 +17,9 @@ from bench._system.console import count_noun, escape_text, join_words
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.regression.gate import Margin, Verdict, VersionComparison
 from bench.analysis.regression.power import PowerAnalysis
-from bench.analysis.regression.verdicts import MIN_PROMPTS
 from bench.analysis.sentences.footnotes import LOWER_BOUND
-from bench.analysis.stats.sample_size import format_estimate
+from bench.analysis.stats.joint_test import MIN_PROMPTS
+from bench.analysis.stats.sample_size import MAX_STATED_PROMPTS, format_estimate
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.titles import display_title
 from bench.reporting.tables.formatting import ARROWS, format_header, format_value
@@ -147,7 +147,7 @@ def summarize_comparison(comparison: VersionComparison, gate: bool = False) -> s
     else:
         summary = " ".join([*open_questions, *findings])
     if gate:
-        return f"{_name_outcome(comparison)}: {summary}"
+        return " ".join([f"{_name_outcome(comparison)}: {summary}", *_describe_blind_spots(comparison)])
     if comparison.inconclusive:
         return f"The result is inconclusive. {summary}"
     return summary
@@ -259,6 +259,22 @@ def _describe_large_losses(comparison: VersionComparison) -> list[str]:
     return sentences
 
 
+def _describe_blind_spots(comparison: VersionComparison) -> list[str]:
+    """Return sentences on the regressions that a met margin or a pass does not rule out."""
+    sentences = []
+    met = [row for row in comparison.rows if row.unseen_failure_rate is not None]
+    if met:
+        weakest = min(met, key=lambda row: row.prompts)
+        percent = 100 * weakest.unseen_failure_rate
+        sentences.append(
+            f"The margin is met on {join_words([row.title for row in met])}, but {weakest.prompts} prompts cannot "
+            f"exclude a failure that affects up to {percent:.2g}% of all prompts."
+        )
+    if comparison.passed and comparison.checks_prompt_following is False:
+        sentences.append("Prompt following was not checked; the metric `clip` does that.")
+    return sentences
+
+
 def _describe_uncounted_changes(comparison: VersionComparison) -> list[str]:
     """Return sentences about the changes that count as neither worse nor better."""
     untested = []
@@ -336,6 +352,8 @@ def _format_prompts_needed(estimate: PowerAnalysis, loss: Margin) -> str:
     prompts = estimate.prompts.get(loss)
     if not prompts:
         return "–"
+    if prompts > MAX_STATED_PROMPTS:
+        return "too many" if estimate.several_seeds else "unknown"
     return str(prompts) if estimate.several_seeds else f"≤ {prompts}"
 
 

@@ -13,9 +13,10 @@ import numpy as np
 import pytest
 
 from bench import compare
+from bench.analysis.records.comparison_scores import NO_BREAKS_NOTE, NO_MOTION_NOTE
 from bench.analysis.regression.gate import CompareOptions
 from bench.analysis.regression.power import DEFAULT_LOSSES, analyze_power
-from bench.analysis.regression.runs import NO_BREAKS_NOTE, open_versions
+from bench.analysis.regression.runs import open_versions
 from bench.analysis.stats.significance import detectable_difference, paired_tests, prompts_needed
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
@@ -380,7 +381,7 @@ def test_noise_and_blur_are_compared_without_a_metric_of_their_own(tmp_path: Pat
     comparison = compare(*runs)
     assert {one.metric: one.verdict for one in comparison.rows if one.verdict != "equal"} == {metric: "worse"}
     assert not comparison.passed
-    assert comparison.notes == (NO_BREAKS_NOTE,)
+    assert comparison.notes == (NO_BREAKS_NOTE, NO_MOTION_NOTE)
     back = {one.metric: one.verdict for one in compare(*reversed(runs)).rows if one.verdict != "equal"}
     assert back == {metric: "not worse"}, "compression takes noise out, too"
 

@@ -8,7 +8,8 @@ import numpy as np
 import pytest
 
 from bench import compare
-from bench.analysis.regression.verdicts import PairedScores, compare_scores
+from bench.analysis.regression.verdicts import compare_scores
+from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.stats.significance import holm, paired_tests, sign_flip_p
 from bench.analysis.stats.westfall_young import correct_jointly
 from bench.config.prompt import Prompt

@@ -1,0 +1,50 @@
+"""Test the ranked models of a table against each other. Two models get the same test as in `compare`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+
+import pandas as pd
+
+from bench.analysis.dataframes.comparisons import compare_pairs, pair_scores
+from bench.analysis.ranking.mismatches import depends_on_duration, find_incomparable_metrics, find_mismatched_models
+from bench.analysis.ranking.rows import TableRow, ranked_methods
+from bench.analysis.records.comparison_scores import add_derived_metrics
+from bench.analysis.results import Results
+from bench.analysis.stats.joint_test import PairedScores
+from bench.analysis.temporal.windows import VIDEO, column_reading
+from metrics.api import MetricInfo
+
+
+def compare_models(results: Results, rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> pd.DataFrame:
+    """Return the `comparisons` DataFrame. Pass all columns, even those that are not displayed."""
+    has_plain_scores = all(column_reading(column.name) == VIDEO for column in columns)
+    return compare_pairs(
+        ranked_methods(rows, columns),
+        columns,
+        results.scores,
+        durations=results.durations,
+        derive_scores=partial(_derive_scores, results) if has_plain_scores else None,
+    )
+
+
+def _derive_scores(results: Results, methods: Sequence[str]) -> list[PairedScores]:
+    """Return the scores of two models on the metrics that `compare` adds to those of the table."""
+    sources = results.sources
+    records = tuple(record for record in sources.records if record.method in methods)
+    pair = add_derived_metrics(replace(sources, records=records))
+    metrics = [metric for metric in pair.info.metrics if metric not in sources.info.metrics]
+    if not metrics:
+        return []
+    incomparable = find_incomparable_metrics(pair.records, [metric.name for metric in metrics])
+    metrics = [metric for metric in metrics if not any(metric.name in names for names in incomparable.values())]
+    if find_mismatched_models(pair.records, "duration"):
+        metrics = [metric for metric in metrics if not depends_on_duration(metric.name)]
+
+    # The other models stay in the table, so that its prompts and seeds keep their indices.
+    extended = iter(pair.records)
+    all_records = tuple(next(extended) if record.method in methods else record for record in sources.records)
+    derived = Results(replace(pair, records=all_records))
+    return [pair_scores(derived.scores, metric, methods, derived.durations) for metric in metrics]

@@ -1,0 +1,74 @@
+"""Add the scores that only a comparison of two models has: noise, blur, breaks, motion and contrast."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from bench.analysis.metric_names import EXPOSURE
+from bench.analysis.records.sources import Sources
+from bench.analysis.temporal.derived_scores import BLUR, BREAKS, NOISE, create_break_counter, with_noise_and_blur
+from bench.analysis.temporal.paired_qualities import RELATIVE_METRICS, with_motion_and_contrast
+from bench.store.records import Record
+from metrics.cards import metrics_with_trait
+
+NO_NOISE_AND_BLUR_NOTE = (
+    "Noise and blur are not compared: they need `exposure` scores, which are missing or outdated for some videos. "
+    "Score both versions into new folders, with `exposure` among the metrics."
+)
+"""The warning for a comparison that cannot detect added noise or blur."""
+
+NO_BREAKS_NOTE = (
+    "Freezes, loops and cuts are not counted: they need the metrics scuts, stillness, exposure and collapse. Score "
+    "both versions with `--profile gate`, which needs neither weights nor optical flow."
+)
+"""The warning for a comparison that cannot detect frozen videos."""
+
+NO_MOTION_NOTE = "Motion and contrast are not compared: they need the metrics stillness and exposure."
+"""The warning for a comparison that cannot detect slow or pale videos."""
+
+
+def add_derived_metrics(versions: Sources) -> Sources:
+    """Add each of these metrics if it can be derived for every finished video.
+
+    Otherwise add a note, because a noisy or frozen version could pass unnoticed. Runs that never scored `exposure` are
+    returned unchanged.
+    """
+    if not any(EXPOSURE in record.scores for record in versions.records):
+        return versions
+    existing_names = {metric.name for metric in versions.info.metrics}
+    for derive, metrics, note in (
+        (_add_noise_and_blur, (NOISE, BLUR), NO_NOISE_AND_BLUR_NOTE),
+        (_add_breaks, (BREAKS,), NO_BREAKS_NOTE),
+        (with_motion_and_contrast, RELATIVE_METRICS, NO_MOTION_NOTE),
+    ):
+        if any(metric.name in existing_names for metric in metrics):
+            continue  # a plugin metric has this name
+        records = tuple(derive(versions.records))
+        if all(metrics[0].name in record.scores for record in records if record.status == "ok"):
+            info = replace(versions.info, metrics=(*versions.info.metrics, *metrics))
+            versions = replace(versions, info=info, records=records)
+        else:
+            versions = replace(versions, notes=(*versions.notes, note))
+    return versions
+
+
+def list_versions(records: Sequence[Record], metric: str) -> list[str]:
+    """Return the versions of a metric that computed the scores of these videos."""
+    scores = (record.scores.get(metric) for record in records if record.status == "ok")
+    return sorted({score.version for score in scores if score is not None and score.status == "ok"})
+
+
+def _add_noise_and_blur(records: Sequence[Record]) -> list[Record]:
+    return [with_noise_and_blur(record) for record in records]
+
+
+def _add_breaks(records: Sequence[Record]) -> list[Record]:
+    """Count the breaks without the metrics whose versions differ, so that all videos follow the same rules."""
+    mixed = {name for name in metrics_with_trait("added_default") if len(list_versions(records, name)) > 1}
+    comparable = []
+    for record in records:
+        scores = {name: score for name, score in record.scores.items() if name not in mixed}
+        comparable.append(replace(record, scores=scores))
+    count_breaks = create_break_counter(comparable)
+    return [count_breaks(record) for record in records]

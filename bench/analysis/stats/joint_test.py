@@ -1,0 +1,112 @@
+"""The test of two models on all of their metrics at once, which `compare` and `report` share.
+
+Example:
+    >>> cuts = MetricInfo("scuts", "SCuts", "cuts", "lower", "1")
+    >>> (test,) = run_joint_test([PairedScores(cuts, old=np.zeros(6), new=np.arange(1.0, 7.0))], prompts=range(6)).tests
+    >>> test.difference, test.p_adjusted
+    (3.5, 0.03125)
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import NamedTuple
+
+import numpy as np
+
+from bench.analysis.stats.intervals import DECIBELS, Array, mean_defined
+from bench.analysis.stats.significance import Correction, PairedTest, fewest_prompts, paired_tests
+from bench.analysis.stats.westfall_young import correct_jointly
+from metrics.api import MetricInfo
+from metrics.cards import apply_card
+from metrics.stability import DEGRADATION
+
+MIN_PROMPTS = fewest_prompts(1)
+"""No result can be significant with fewer prompts. The number of metrics does not matter."""
+
+
+@dataclass(frozen=True)
+class PairedScores:
+    """The scores of two models on one metric. Swapping the models changes no p-value.
+
+    Attributes:
+        metric: The metric.
+        old: [videos] The scores of one model, with NaN wherever either model has none.
+        new: [videos] The scores of the other model for the same prompts and seeds, with NaN in the same places.
+    """
+
+    metric: MetricInfo
+    old: Array
+    new: Array
+
+    @property
+    def num_pairs(self) -> int:
+        """The number of pairs in which both videos have a score."""
+        return int(np.isfinite(self.old).sum())
+
+
+class JointTest(NamedTuple):
+    """For each metric, the test of new minus old, and its `count_equivalent_tests`."""
+
+    tests: list[PairedTest]
+    equivalent_tests: list[int]
+
+
+def run_joint_test(scores: Sequence[PairedScores], prompts: Sequence[int]) -> JointTest:
+    """Test all metrics as one family. `prompts` gives the prompt of each pair of videos."""
+    metrics = [paired.metric for paired in scores]
+    num_tested = sum(paired.num_pairs > 0 for paired in scores)
+    primary = _find_primary(scores) if num_tested > 1 else None
+    tests = paired_tests(
+        np.array([paired.new for paired in scores]),
+        np.array([paired.old for paired in scores]),
+        prompts,
+        [metric.unit == DECIBELS for metric in metrics],
+        correct=partial(_correct_differences, metrics=metrics, primary=primary),
+    )
+    equivalent_tests = [
+        count_equivalent_tests(num_tested, is_primary=index == primary, has_primary=primary is not None)
+        for index in range(len(scores))
+    ]
+    return JointTest(tests, equivalent_tests)
+
+
+def is_degradation(metric: MetricInfo) -> bool:
+    """Return whether a metric is the built-in `degradation`."""
+    return metric.name == DEGRADATION and metric.is_built_in
+
+
+def count_equivalent_tests(num_metrics: int, *, is_primary: bool, has_primary: bool) -> int:
+    """Return the number of Bonferroni-corrected tests for which a sample size also suffices for the joint test."""
+    if num_metrics <= 1:
+        return 1
+    if is_primary:
+        return 2
+    return 2 * num_metrics if has_primary else num_metrics
+
+
+def _find_primary(scores: Sequence[PairedScores]) -> int | None:
+    """Return the index of degradation if it gets its own test, at half of the significance level.
+
+    The other metrics keep that half if degradation changes too little to be called worse. This condition ignores the
+    signs of the changes, so the permutation test remains valid.
+    """
+    for index, paired in enumerate(scores):
+        if is_degradation(paired.metric):
+            mean_change = mean_defined(np.abs(paired.new - paired.old).tolist()) or 0.0
+            return index if mean_change >= apply_card(paired.metric).resolution else None
+    return None
+
+
+def _correct_differences(differences: Array, metrics: Sequence[MetricInfo], primary: int | None) -> Correction:
+    """Apply the joint correction to differences of new minus old, which are errors for metrics in decibels."""
+    losses = differences.copy()
+    for row, metric in enumerate(metrics):
+        lower_is_better = metric.better == "lower"
+        if metric.unit == DECIBELS:
+            lower_is_better = not lower_is_better
+        if not lower_is_better:
+            losses[row] = -differences[row]
+    return correct_jointly(losses, primary)
