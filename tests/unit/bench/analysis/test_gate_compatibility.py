@@ -146,3 +146,32 @@ def test_different_frame_rates_suggest_fps_only_for_equal_frame_counts(frames, m
     )
     reason = why_incomparable([old, replace(old, method="new", fps=12.0, num_frames=frames)], "stillness")
     assert ("--fps" in reason, "--rate" in reason, "optical flow" in reason) == (may_be_mislabeled, True, False)
+
+
+def write_run_without_weights(folder, **run_fields):
+    store = Store(write_run(folder, ["metric_0"], unscored=["clip"]))
+    store.open(replace(store.info(), **run_fields))
+    for video in store.records():
+        store.save(replace(video, scores={**video.scores, "clip": StoredScore(None, status="skipped")}))
+    return folder
+
+
+def test_a_default_metric_that_both_versions_skipped_is_only_a_note(tmp_path, capsys):
+    old = str(write_run_without_weights(tmp_path / "old"))
+    assert call("compare", old, old, "--fail-if-worse") == 0
+    output = capsys.readouterr().out
+    assert "left out: the weights were missing for both versions" in output
+    assert "Prompt following was not checked" in output.splitlines()[0]
+
+
+def test_a_skipped_metric_fails_if_it_was_requested_or_one_version_has_it(tmp_path):
+    skipped = write_run_without_weights(tmp_path / "skipped")
+    assert "clip" in compare(skipped, skipped, "metric_0,clip").failures
+    assert "clip" in compare(skipped, skipped, margin="clip=1").failures
+    scored = write_run(tmp_path / "scored", ["metric_0", "clip"])
+    by_name = write_run_without_weights(tmp_path / "by_name", named_metrics=("clip",))
+    by_profile = write_run_without_weights(tmp_path / "by_profile", profile_named=True)
+    for other in (scored, by_name, by_profile):
+        assert "clip" in compare(skipped, other).failures
+        assert "clip" in compare(other, skipped).failures
+    assert "Prompt following" not in repr(compare(scored, scored))

@@ -17,6 +17,7 @@ from bench.store.records import StoredScore
 from bench.store.store import Store
 from bench.studies.regression_gate import RealVideos, resample_outcome
 from metrics.api import MetricInfo
+from metrics.cards import load_cards
 from tests.support.stores import info, record
 from tests.support.tiny_grid import call
 
@@ -162,3 +163,31 @@ def test_the_study_resamples_changed_and_unchanged_prompts():
     rng = np.random.default_rng(0)
     outcomes = [resample_outcome(videos, 8, degraded, rng) for degraded in (0, 3, 7)]
     assert outcomes == ["passes", "inconclusive", "fails"]
+
+
+@pytest.mark.parametrize(("loss", "verdict"), [(0.00015, "not worse"), (0.02, "worse")])
+def test_the_resolution_of_any_card_or_plugin_applies(monkeypatch, loss, verdict):
+    cards = {"flickering": replace(load_cards()["flickering"], resolution=0.01)}
+    monkeypatch.setattr("metrics.cards._read_cards", lambda: cards)
+    built_in = MetricInfo("flickering", "Flicker-free", "", "higher", "1")
+    plugin = MetricInfo("glow", "Glow", "", "higher", "1", resolution=0.01, is_plugin=True)
+    namesake = replace(built_in, is_plugin=True)
+    old = np.linspace(0.9, 1, 8)
+    scores = [PairedScores(metric, old, old - loss) for metric in (built_in, plugin, namesake)]
+    assert [comparison.verdict for comparison in compare_scores(scores, range(8))] == [verdict, verdict, "worse"]
+
+
+def test_a_met_margin_states_the_failure_rate_that_the_prompts_cannot_exclude(tmp_path):
+    old, new = np.random.default_rng(0).normal(0.4, 0.05, (2, 12))
+    versions = write_versions(tmp_path, [PairedScores(DEGRADATION, old, new)])
+    met = compare(*versions, margin="degradation=0.2")
+    assert met.passed
+    assert (1 - met.rows[0].unseen_failure_rate) ** 12 == pytest.approx(0.05)
+    assert "12 prompts cannot exclude a failure that affects up to 22%" in repr(met).splitlines()[0]
+    assert compare(*reversed(versions), margin="degradation=0.001").rows[0].unseen_failure_rate is None
+
+
+def test_estimates_beyond_the_scale_or_any_budget_are_dropped():
+    old = np.array([0.0, 3.0] * 3)
+    (comparison,) = compare_scores([PairedScores(DEGRADATION, old, 0.99 * old[::-1])], range(6))
+    assert (comparison.verdict, comparison.smallest, comparison.prompts_needed) == ("no difference shown", None, None)
