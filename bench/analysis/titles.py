@@ -1,15 +1,38 @@
-"""The titles under which tables and plots show the metrics."""
+"""The titles and units under which tables and plots show the metrics."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
 from bench.analysis.temporal.windows import column_metric
+from bench.config.catalog import is_from_plugin_file
 from metrics.api import MetricInfo
 from metrics.cards import load_cards
 from metrics.stability.variants import LABELS
 
 CARDS = load_cards()
+
+DISPLAY_UNITS = {
+    "% of the distance before": "%; 100 = exact loop",
+    "% of the farthest distance": "%; 100 = back at the first frame",
+    "% of the range": "% of full scale",
+    "% of the first frame's hues": "%; 100 = same hues",
+    "% of frame pairs": "% of frames",
+    "× inside of chunks": "ratio; 1 = invisible",
+    "× mean motion": "ratio; 1 = steady",
+    "× usual change": "ratio; 1 = no jump",
+    "grey levels² per pixel of motion": "warp error / motion",
+    "1 - difference / 255": "0 to 1",
+    "100 × cosine": "similarity × 100",
+    "cosine": "cosine similarity",
+    "cosine, fused": "cosine similarity",
+    "share of clips": "fraction of clips",
+    "cuts": "cuts per video",
+    "a video": "per video",
+    "0..1": "0 to 1",
+    "0..100": "0 to 100",
+}
+"""Plain wording for the stored units that only make sense beside their formula."""
 
 
 def display_title(column: MetricInfo) -> str:
@@ -33,6 +56,21 @@ def display_title(column: MetricInfo) -> str:
     return card.display_title + comma + reading
 
 
+def display_unit(column: MetricInfo) -> str:
+    """Return a column's unit for everything that people read. Data files keep the stored unit.
+
+    Example:
+        >>> display_unit(MetricInfo("seams", "Seams", "× inside of chunks", "lower", "2"))
+        'ratio; 1 = invisible'
+    """
+    if is_from_plugin_file(column):
+        return column.unit
+    unit = DISPLAY_UNITS.get(column.unit, column.unit)
+    if column_metric(column.name) != column.name:  # A drift does not have the reference value of its metric.
+        return unit.partition(";")[0]
+    return unit
+
+
 def with_display_title(column: MetricInfo) -> MetricInfo:
-    """Return a column with its `display_title` in place of the stored title."""
-    return replace(column, title=display_title(column))
+    """Return a column with its `display_title` and `display_unit` in place of the stored ones."""
+    return replace(column, title=display_title(column), unit=display_unit(column))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +24,7 @@ from bench.cli.options import (
     short_help="Write an HTML report with tables, curves and previews.",
     examples=[
         "report results/scores",
+        "report results/table1 --metrics mawe,scuts,clip",
         "report results/ours results/baselines --out comparison",
         "report results/scores --metrics stable_time,degradation --highlight ours --filmstrip 'red balloon'",
     ],
@@ -62,7 +64,11 @@ from bench.cli.options import (
     metavar="S",
     help="Compare only the first S seconds of each video. Use this instead of --frames if the frame rates differ.",
 )
-@click.option("--all-videos", is_flag=True, help="Show every video, instead of at most 24 per model.")
+@click.option(
+    "--all-videos",
+    is_flag=True,
+    help="Preview every video. Default: at most 24 per model, and only the first prompts if the videos are long.",
+)
 @click.option("--title", default="", help="The heading of the page. Default: the name of the results folder.")
 @click.option("--highlight", default="", metavar="MODEL", help="A model to emphasize in the PDF figures.")
 @click.option(
@@ -96,24 +102,22 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, **report_options
     latest folder under results/. A single folder gets its report in the subdirectory report/.
     """
     from bench.analysis.leaderboard.report import ReportOptions
-    from bench.cli.progress import show_spinner
     from bench.reporting import write_report
     from bench.reporting.folder import list_report_files
     from bench.reporting.paper_files import list_paper_files
-    from bench.reporting.terminal.summary import TERMINAL_TABLE_FILE
+    from bench.reporting.terminal.progress import TerminalProgress
     from bench.store.bundles import open_runs
 
     folder = Path(out) if runs and out else None
     options = ReportOptions(**report_options)
     with open_runs(runs, out) as stores:
-        with show_spinner("writing tables, curves and previews"):
-            page = write_report(*stores, folder=folder, options=options)
+        with closing(TerminalProgress(quiet=quiet)) as progress:
+            page = write_report(*stores, folder=folder, options=options, progress=progress)
             address = stores[0].upload_report(page)
         last_line = f"Open {address}" + (f"; packed into {options.bundle}" if options.bundle else "")
-        if not quiet and (table := (page.parent / TERMINAL_TABLE_FILE).read_text(encoding="utf-8")):
+        if progress.has_summary:
             files = join_words([*list_paper_files(list_report_files(page.parent))])
             last_line = f"For a paper, take {files} from the report's folder. {last_line}"
-            print_output(f"{table}\n")
         print_output(last_line)
         for store in stores:
             store.raise_if_corrupt()  # The report lists corrupt files, and the exit code must show them too.

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from bench.errors import ConfigError, StoreError
+from bench.reporting.progress import SILENT, ReportProgress
 
 if TYPE_CHECKING:
     from bench.analysis.leaderboard.report import ReportOptions
@@ -22,7 +23,11 @@ if TYPE_CHECKING:
 
 
 def write_report(
-    *stores: Store, folder: Path | None = None, options: ReportOptions | None = None, sources: Sources | None = None
+    *stores: Store,
+    folder: Path | None = None,
+    options: ReportOptions | None = None,
+    sources: Sources | None = None,
+    progress: ReportProgress = SILENT,
 ) -> Path:
     """Write a report and return the path of its `index.html`.
 
@@ -32,6 +37,7 @@ def write_report(
         folder: The output folder. Defaults to `report` inside the first results folder.
         options: Selects the models, metrics and extra files.
         sources: The contents of `stores`, if the caller has already loaded them.
+        progress: Receives the summary as soon as it is known, and then the progress of the files.
 
     Raises:
         ConfigError: An option names an unknown model, metric or drift definition, or the bundle path is invalid.
@@ -53,7 +59,7 @@ def write_report(
         check_output(options.bundle, "--bundle", ".zip", made=folder)
     try:
         sources = sources or gather(stores, options.methods, options.imports)
-        return write_report_files(sources, folder, options)
+        return write_report_files(sources, folder, options, progress)
     except OSError as cause:
         raise StoreError(
             f"{folder}: the report cannot be written ({cause.strerror or cause}). "

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from bench.analysis.protocols.table_1 import TABLE_1
+
 PAPER_FILES = {
     "protocol.tex": "your results beside the published table",
     "paper-table.tex": "the table, with one number per cell",
@@ -30,7 +32,8 @@ def list_paper_files(files: Collection[str]) -> dict[str, str]:
     chosen = {name: text for name, text in PAPER_FILES.items() if name in files}
     if len(chosen) > MAX_FILES:
         del chosen["window-degradation.pdf"]  # The survival chart shows the same metric.
-    for name in sorted(files):
+    table_1_curves = [f"curve-{metric}.pdf" for metric in TABLE_1 if f"curve-{metric}.pdf" in files]
+    for name in (*table_1_curves, *sorted(files)):
         is_curve = name.startswith(CURVE_PREFIXES) and name.endswith(".pdf")
         if is_curve and name not in PAPER_FILES and len(chosen) < MAX_FILES:
             chosen[name] = "scores over time"

@@ -12,7 +12,7 @@ import pandas as pd
 
 from bench._system.console import escape_lines
 from bench.analysis.leaderboard.fidelity import fidelity_table
-from bench.analysis.leaderboard.preview_selection import sample_videos
+from bench.analysis.leaderboard.preview_selection import limit_previews, sample_videos
 from bench.analysis.leaderboard.report import Report, ReportOptions, build_full_report, select_frames
 from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.records.sources import Sources
@@ -31,6 +31,7 @@ from bench.reporting.folder import ReportFolder
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import write_previews
 from bench.reporting.paper_files import list_paper_files
+from bench.reporting.progress import ReportProgress
 from bench.reporting.tables import latex, protocol
 from bench.reporting.tables.display import arrange_for_display
 from bench.reporting.tables.first_seconds import build_first_seconds_table
@@ -45,7 +46,7 @@ WORKBOOK_SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "co
 """The CSV file that each sheet of the workbook repeats, by sheet name."""
 
 
-def write_report_files(sources: Sources, path: Path, options: ReportOptions) -> Path:
+def write_report_files(sources: Sources, path: Path, options: ReportOptions, progress: ReportProgress) -> Path:
     """Write a report into the folder `path` and return the path of its page. See `bench.reporting.write_report`."""
     # Check all options before the first file is written.
     sources = select_frames(sources, options)
@@ -56,16 +57,23 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions) -> 
     filmstrip_videos = choose_filmstrip_videos(for_figures, options.filmstrip)
 
     folder = ReportFolder(path)
+    progress.show_summary(_format_terminal_text(report))
+
+    progress.show_step("tables")
     tables = build_data_tables(report, sources)
     _write_tables(report, tables, options, folder)
 
+    progress.show_step("figures")
     figures = draw_figures(label_toy_models(report), folder)
     figures |= draw_time_curves(for_figures, tables[TIME_WINDOWS_FILE], folder)
     if report.stability:
         figures["survival"] = draw_survival(for_figures, folder)
 
     sampled_keys, sampling_note = sample_videos(report, every=options.all_videos)
-    previews = write_previews(sources, sampled_keys, folder)
+    previewed_keys = sampled_keys if options.all_videos else limit_previews(report, sampled_keys, filmstrip_videos)
+    previews = write_previews(sources, previewed_keys, folder, progress)
+    previews = replace(previews, num_omitted=len(sampled_keys - previewed_keys))
+    progress.show_step("filmstrips and the page")
     draw_sheets(for_figures, previews, folder)
     draw_filmstrip(for_figures, filmstrip_videos, previews, folder)
 
@@ -149,7 +157,7 @@ def build_text_files(report: Report) -> dict[str, str]:
         PAPER_TABLE_FILE: format_paper_table(label_toy_models(report)),
         "costs.tex": latex.format_costs_latex(report),
         "drift.md": format_drift_markdown(report),
-        terminal.TERMINAL_TABLE_FILE: _format_terminal_text(report),
+        terminal.TERMINAL_TABLE_FILE: _format_terminal_text(report, all_columns=True),
     }
     if report.stability:
         texts["stability.tex"] = format_stability_latex(report)
@@ -159,13 +167,13 @@ def build_text_files(report: Report) -> dict[str, str]:
     return texts
 
 
-def _format_terminal_text(report: Report) -> str:
+def _format_terminal_text(report: Report, *, all_columns: bool = False) -> str:
     """Return the text that `report` prints: the distances from a reference, the summary and the protocol's table."""
     parts = []
     first_seconds = build_first_seconds_table(report)
     if first_seconds:
         parts.append(format_text_table(first_seconds))
-    parts.append(terminal.format_summary(report))
+    parts.append(terminal.format_summary(report, all_columns=all_columns))
     if report.protocol is not None:
         parts.append(protocol.format_protocol_text(report.protocol))
     return escape_lines("\n\n".join(parts))

@@ -15,9 +15,10 @@ from bench.analysis.temporal.windows import prefix_lengths
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting import write_report
+from bench.reporting.figures.model_plot import ModelPlot
 from bench.reporting.figures.plots import _plot_means, draw_figures
 from bench.reporting.figures.saving import list_labeled_lines
-from bench.reporting.figures.style import COLORS, MARKERS, create_figure
+from bench.reporting.figures.style import COLORS, MARKERS
 from bench.reporting.folder import ReportFolder
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
@@ -104,8 +105,9 @@ def test_models_with_the_same_color_have_different_markers() -> None:
 
 def test_points_over_fewer_videos_are_hollow_and_the_legend_counts_them(data: Report) -> None:
     points = pd.DataFrame({"stop": [10, 20, 30], "mean": [1.0, 2.0, np.nan], "n": [3, 2, 0]})
-    axes = create_figure(4.0, 3.0).add_subplot()
-    _plot_means(axes, data, "beta", points["stop"], points)
+    plot = ModelPlot(data, ["beta"], "", "", "")
+    axes = plot.axes
+    _plot_means(plot, data, "beta", points["stop"], points)
     _, hollow = axes.get_lines()
     assert (list(hollow.get_xdata()), list(hollow.get_ydata())) == ([20], [2.0])
     assert hollow.get_markerfacecolor() == "white"

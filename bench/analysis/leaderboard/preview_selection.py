@@ -8,7 +8,7 @@ Example:
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from itertools import islice
 from typing import TypeVar
 
@@ -28,6 +28,9 @@ PREVIEWS_PER_RANK = 2
 
 SHARED_PROMPTS = 5
 """Number of prompts that are shown for every model."""
+
+PREVIEW_PIXELS = 10**10
+"""The pixels that a report decodes for previews, which take most of its time: 26 minutes of 832×480 video at 16 fps."""
 
 T = TypeVar("T")
 
@@ -69,6 +72,44 @@ def sample_videos(report: Report, *, every: bool = False) -> tuple[frozenset[str
     parts.append(f"those of the first {len(shared)} prompts")
     rule = f"For a model with more than {MAX_PREVIEWS} videos, the page shows {join_words(parts)}."
     return frozenset(keys), f"{rule} `python -m bench report --all-videos` shows all videos."
+
+
+def limit_previews(report: Report, keys: Collection[str], required: Sequence[Record]) -> frozenset[str]:
+    """Return `keys` without the videos that exceed `PREVIEW_PIXELS`, and with the `required` videos.
+
+    A prompt is kept for all models or for none. Whatever the limit, every model keeps a video, which shows its main
+    failure if it has one. A preview that already exists is kept too.
+    """
+    sources = report.results.sources
+    candidate_keys = sources.viewable_keys.intersection(keys)
+    candidates = [record for record in report.results.records if record.key in candidate_keys]
+    kept: set[str] = set()
+    shown_methods: set[str] = set()
+    pixels = 0
+    for group in _group_by_prompt(candidates):
+        pixels += sum(record.num_frames * record.height * record.width for record in group)
+        methods = {record.method for record in group}
+        if pixels <= PREVIEW_PIXELS or not methods <= shown_methods:
+            kept.update(record.key for record in group)
+            shown_methods |= methods
+    for model in report.stability:
+        example = model.pick_typical_video(kept) or model.pick_typical_video(candidate_keys)
+        if example is not None:
+            kept.add(example)
+    omitted = {record.key for record in candidates if record.key not in kept and sources.preview(record) is None}
+    return frozenset(keys).difference(omitted).union(record.key for record in required)
+
+
+def _group_by_prompt(records: Sequence[Record]) -> list[list[Record]]:
+    """Group videos by prompt and seed. Groups with more models come first, and models with own prompts take turns."""
+    groups: dict[tuple[str, int], list[Record]] = {}
+    positions = {}  # The position of each video among its model's videos with the same seed.
+    counts: Counter[tuple[str, int]] = Counter()
+    for record in records:
+        groups.setdefault((record.prompt_key, record.seed), []).append(record)
+        positions[record.key] = counts[record.method, record.seed]
+        counts[record.method, record.seed] += 1
+    return sorted(groups.values(), key=lambda group: (-len(group), group[0].seed, positions[group[0].key]))
 
 
 def _sort_best_first(report: Report, records: Sequence[Record], column: MetricInfo) -> list[str]:

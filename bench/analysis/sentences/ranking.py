@@ -42,7 +42,7 @@ def describe_ranking(
         yield from _describe_guard_failures(rankings, titles)
     elif not any(row.unranked and row.ok for row in rows):
         yield from _explain_no_ranking(rows, ranked_titles)
-    yield from _describe_baseline_wins(rows, contests)
+    yield from describe_baseline_wins(rows, contests)
 
 
 def _select_contests(rankings: Mapping[MetricInfo, Ranking]) -> dict[MetricInfo, Ranking]:
@@ -287,13 +287,14 @@ def _explain_no_ranking(rows: Sequence[TableRow], ranked: Sequence[str]) -> Iter
         yield "No model has a score yet."
 
 
-def _describe_baseline_wins(rows: Sequence[TableRow], rankings: Mapping[MetricInfo, Ranking]) -> Iterator[str]:
+def describe_baseline_wins(rows: Sequence[TableRow], rankings: Mapping[MetricInfo, Ranking]) -> Iterator[str]:
     """Yield the metrics on which a trivial baseline beats every model, which shows that they can be gamed."""
     baselines = [row for row in rows if row.block == "floors"]
     won_columns = []
     winners = []
     for column, ranking in rankings.items():
-        titles = [row.title for row in baselines if _beats_every_model(row, column, ranking)]
+        compared = [row for row in baselines if row.is_compared_on(column.name)]
+        titles = [row.title for row in compared if beats_every_model(row, column, ranking)]
         if titles:
             won_columns.append(column)
             winners += titles
@@ -302,9 +303,10 @@ def _describe_baseline_wins(rows: Sequence[TableRow], rankings: Mapping[MetricIn
         yield f"On {format_metric_list(won_columns)}, a trivial baseline ({names}) has a better mean than every model."
 
 
-def _beats_every_model(baseline: TableRow, column: MetricInfo, ranking: Ranking) -> bool:
-    mean = baseline.scores[column.name].mean
-    if mean is None or not ranking.order or not baseline.is_compared_on(column.name):
+def beats_every_model(row: TableRow, column: MetricInfo, ranking: Ranking) -> bool:
+    """Return whether a row has a better mean than every model in a ranking."""
+    mean = row.scores[column.name].mean
+    if mean is None or not ranking.order:
         return False
     _, best_mean = ranking.order[0]
     if is_same_mean(mean, best_mean):

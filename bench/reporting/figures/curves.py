@@ -77,6 +77,7 @@ def use_log_scale_if_wide(axes: Axes, curves: ModelCurves) -> None:
     if needs_log_scale(list_means(curves)):
         axes.set_yscale("log")
         axes.yaxis.set_major_formatter("{x:g}")
+        axes.minorticks_off()
 
 
 def fit_y_axis(axes: Axes, curves: ModelCurves) -> None:

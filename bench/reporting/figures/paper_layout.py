@@ -52,7 +52,7 @@ def fit_to_paper(figure: Figure, lines: Sequence[Line2D], highlight: str) -> Non
             line.set_linewidth(min(line.get_linewidth(), LINE_WIDTH))
     if highlight:
         _highlight_line(figure, lines, highlight)
-        _highlight_panel(figure, highlight)
+        highlight_panel(figure, highlight)
     if lines:
         _add_legend(figure, lines, legend_columns)  # The legend copies the style that the lines have now.
     if highlight:
@@ -128,8 +128,9 @@ def _highlight_line(figure: Figure, lines: Sequence[Line2D], highlight: str) -> 
             line.set_alpha(MUTED_ALPHA)
 
 
-def _highlight_panel(figure: Figure, highlight: str) -> None:
+def highlight_panel(figure: Figure, highlight: str) -> None:
     """If each model has a panel, draw the highlighted model thick and black, and mute the other panels."""
+    from matplotlib.collections import PolyCollection
     from matplotlib.text import Text
 
     chosen = [axes for axes in figure.axes if _is_label_of(axes.get_title("left"), highlight)]
@@ -139,7 +140,7 @@ def _highlight_panel(figure: Figure, highlight: str) -> None:
         if axes in chosen:
             for line in axes.lines:
                 line.set(color=HIGHLIGHT_COLOR, linewidth=HIGHLIGHT_WIDTH)
-            for band in axes.collections:
+            for band in axes.findobj(PolyCollection):
                 band.set_facecolor(HIGHLIGHT_COLOR)
         else:
             for line in axes.lines:

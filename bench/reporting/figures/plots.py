@@ -16,7 +16,8 @@ from bench.analysis.dataframes.costs import timed_records_by_hardware
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.protocols.table_1 import TABLE_1
-from bench.analysis.titles import with_display_title
+from bench.analysis.temporal.windows import PREFIX_LENGTHS
+from bench.analysis.titles import display_unit, with_display_title
 from bench.reporting.figures.curves import (
     ModelCurves,
     cut_long_videos,
@@ -26,33 +27,28 @@ from bench.reporting.figures.curves import (
     select_curves,
     use_log_scale_if_wide,
 )
+from bench.reporting.figures.model_plot import ModelPlot, has_small_multiples
 from bench.reporting.figures.saving import SavedFigure, save_figure
 from bench.reporting.figures.style import (
     COLORS,
     FIGURE_WIDTH,
     create_figure,
-    create_plot,
     escape_label,
     find_row,
     format_legend_label,
     get_highlight_label,
-    get_method_style,
     report_style,
 )
 from bench.reporting.figures.timelines import draw_timelines
 from bench.reporting.folder import ReportFolder
-from bench.reporting.tables.display import has_any_mean
+from bench.reporting.tables.display import has_any_mean, opens_with_table_1
 from bench.reporting.tables.formatting import format_header
 from bench.store.records import Record
 from metrics.api import MetricInfo
 
 if TYPE_CHECKING:
     import pandas as pd
-    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
-
-MAX_CUMULATIVE_BANDS = 8
-"""Maximum number of models for which confidence bands are drawn. More bands would hide each other and the lines."""
 
 
 def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]:
@@ -71,11 +67,12 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
             if name in STABILITY_METRICS or not has_line(curves):
                 continue
             column = with_display_title(report.by_name[name])
-            figure = _draw_cumulative_curves(report, column, curves)
+            plot = _draw_cumulative_curves(report, column, curves)
+            stem = f"curve-{name}"
             text = f"{column.title} on the first n frames, with one line per model"
-            save(figure, f"curve-{name}", text, "curves.csv")
-            with folder.replacing(f"curve-{name}.png") as temporary:
-                figure.savefig(temporary, dpi=300, metadata={"Software": None})
+            figures[stem] = plot.save(stem, text, "curves.csv", folder)
+            with folder.replacing(f"{stem}.png") as temporary:
+                plot.figure.savefig(temporary, dpi=300, metadata={"Software": None})
 
         timelines = _select_timelines(report)
         if timelines:
@@ -84,12 +81,13 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
 
         for profiles in select_curves(report, "seam").values():
             text = "Contrast at each seam, with one line per model"
-            save(_draw_seam_contrast(report, profiles), "seams", text, "seams.csv")
+            figures["seams"] = _draw_seam_contrast(report, profiles).save("seams", text, "seams.csv", folder)
 
         videos_by_hardware = timed_records_by_hardware(report.results.records)
         for number, (hardware, videos) in enumerate(videos_by_hardware.items(), 1):
             text = f"Seconds of video generated over wall-clock time on {hardware}, with one line per model"
-            save(_draw_generation_progress(report, videos), f"live-{number}", text, "chunks.csv")
+            stem = f"live-{number}"
+            figures[stem] = _draw_generation_progress(report, videos).save(stem, text, "chunks.csv", folder)
     return figures
 
 
@@ -100,47 +98,67 @@ def _select_timelines(report: Report) -> dict[str, ModelCurves]:
     return table_1_timelines or timelines
 
 
-def _draw_cumulative_curves(report: Report, column: MetricInfo, curves: ModelCurves) -> Figure:
-    title = f"{escape_label(format_header(column))} on the first n frames"
-    figure, axes = create_plot(title, escape_label(column.unit), "n (frames)")
+def _draw_cumulative_curves(report: Report, column: MetricInfo, curves: ModelCurves) -> ModelPlot:
+    if opens_with_table_1(report):
+        curves = _start_like_the_paper(curves)
+    plot = ModelPlot(report, curves, f"{format_header(column)} on the first n frames", column.unit, "n (frames)")
+    opacity = 0.18 if has_small_multiples(report) else 0.08
     for method, points in curves.items():
-        color = _plot_means(axes, report, method, points["stop"], points)
-        if len(curves) <= MAX_CUMULATIVE_BANDS:
-            axes.fill_between(points["stop"], points["low"], points["high"], color=color, alpha=0.08, linewidth=0)
-    cut_long_videos(axes, list_frame_counts(report))
-    fit_y_axis(axes, curves)
-    return figure
+        color = _plot_means(plot, report, method, points["stop"], points)
+        axes = plot.panels[method]
+        axes.fill_between(points["stop"], points["low"], points["high"], color=color, alpha=opacity, linewidth=0)
+    lengths = {length for points in curves.values() for length in points["stop"]}
+    if lengths == {*PREFIX_LENGTHS}:
+        plot.axes.set_xticks(PREFIX_LENGTHS[::3] if has_small_multiples(report) else PREFIX_LENGTHS)
+        plot.axes.set_xlim(PREFIX_LENGTHS[0] - 10, PREFIX_LENGTHS[-1] + 10)
+    cut_long_videos(plot.axes, list_frame_counts(report))
+    fit_y_axis(plot.axes, curves)
+    return plot
 
 
-def _draw_seam_contrast(report: Report, profiles: ModelCurves) -> Figure:
-    figure, axes = create_plot("Contrast at seams (1 = invisible)", "contrast", "first frame after the seam")
+def _start_like_the_paper(curves: ModelCurves) -> ModelCurves:
+    """Drop the points before the paper's first length, unless a model's videos are too short to keep a line."""
+    shortened = {method: points[points["stop"] >= PREFIX_LENGTHS[0]] for method, points in curves.items()}
+    for method, points in curves.items():
+        if points["mean"].count() and shortened[method]["mean"].count() < 2:
+            return curves
+    return shortened
+
+
+def _draw_seam_contrast(report: Report, profiles: ModelCurves) -> ModelPlot:
+    plot = ModelPlot(report, profiles, "Contrast at seams (1 = invisible)", "contrast", "first frame after the seam")
     for method, profile in profiles.items():
-        _plot_means(axes, report, method, profile["start"], profile)
-    axes.axhline(1.0, color="#64748b", linewidth=0.9, linestyle="--")
-    use_log_scale_if_wide(axes, profiles)
-    return figure
+        _plot_means(plot, report, method, profile["start"], profile)
+    for axes in plot.figure.axes:
+        axes.axhline(1.0, color="#64748b", linewidth=0.9, linestyle="--")
+    use_log_scale_if_wide(plot.axes, profiles)
+    return plot
 
 
-def _draw_generation_progress(report: Report, videos: Sequence[Record]) -> Figure:
+def _draw_generation_progress(report: Report, videos: Sequence[Record]) -> ModelPlot:
     """Plot the seconds of video generated against wall-clock time, with real-time playback as a dashed line."""
-    figure, axes = create_plot("Video generated so far (dashed: real time)", "video (s)", "wall-clock time (s)")
+    methods = [video.method for video in videos]
+    plot = ModelPlot(report, methods, "Video generated so far (dashed: real time)", "video (s)", "wall-clock time (s)")
     for video in videos:
-        color, marker = get_method_style(report, video.method)
+        axes = plot.panels[video.method]
+        color, marker = plot.get_style(video.method)
         label = format_legend_label(find_row(report, video.method))
         clock_seconds, video_seconds = [0.0], [0.0]
         for chunk in video.chunks:
             clock_seconds.append(chunk.seconds)
             video_seconds.append(video_seconds[-1] + chunk.frames / video.fps)
         axes.step(clock_seconds, video_seconds, where="post", marker=marker, markersize=3.5, color=color, label=label)
-    axes.axline((0, 0), slope=1, color="#64748b", linewidth=0.9, linestyle="--")
-    axes.set_xlim(left=0)
-    axes.set_ylim(bottom=0)
-    return figure
+    for axes in plot.figure.axes:
+        axes.axline((0, 0), slope=1, color="#64748b", linewidth=0.9, linestyle="--")
+    plot.axes.set_xlim(left=0)
+    plot.axes.set_ylim(bottom=0)
+    return plot
 
 
-def _plot_means(axes: Axes, report: Report, method: str, frames: pd.Series, points: pd.DataFrame) -> str:
+def _plot_means(plot: ModelPlot, report: Report, method: str, frames: pd.Series, points: pd.DataFrame) -> str:
     """Plot one model's means and return its color. Markers are hollow where some of its videos have no value."""
-    color, marker = get_method_style(report, method)
+    axes = plot.panels[method]
+    color, marker = plot.get_style(method)
     row = find_row(report, method)
     means, counts = points["mean"], points["n"]
     style: dict[str, Any] = {"color": color, "marker": marker, "markersize": 3.5}
@@ -167,6 +185,6 @@ def _draw_training_curves(report: Report) -> Figure:
         if not any(score.mean for score in scores):  # All zero: avoid an axis that is half negative.
             axes.set_ylim(0, 1)
         axes.set_title(escape_label(format_header(column)))
-        axes.set_ylabel(escape_label(column.unit))
+        axes.set_ylabel(escape_label(display_unit(column)))
     figure.supxlabel("training step", fontsize=9)
     return figure

@@ -72,15 +72,21 @@ def save_figure(
         folder: The report's folder.
         highlight: The label of the model to emphasize in the PDF, or empty. See `get_highlight_label`.
     """
-    with folder.replacing(f"{stem}.svg") as temporary:
-        figure.savefig(temporary, metadata=dict.fromkeys(OMITTED_METADATA[".svg"]))
-    width, height = (round(CSS_PIXELS_PER_INCH * inches) for inches in figure.get_size_inches())
+    saved = save_svg(figure, stem, text, data, folder)
     lines = list_labeled_lines(figure.axes[0])
     if len(lines) > MAX_UNMARKED_LINES:
         for line in lines:
             _add_markers(line)
     fit_to_paper(figure, lines, highlight)
-    save_pdf(figure, f"{stem}.pdf", folder)
+    save_pdf(figure, saved.pdf, folder)
+    return saved
+
+
+def save_svg(figure: Figure, stem: str, text: str, data: str, folder: ReportFolder) -> SavedFigure:
+    """Save a figure as SVG at its own size. See `save_figure` for the arguments."""
+    with folder.replacing(f"{stem}.svg") as temporary:
+        figure.savefig(temporary, metadata=dict.fromkeys(OMITTED_METADATA[".svg"]))
+    width, height = (round(CSS_PIXELS_PER_INCH * inches) for inches in figure.get_size_inches())
     return SavedFigure(f"{stem}.svg", width, height, text, data)
 
 

@@ -1,8 +1,9 @@
-"""Plot each metric per time window, as one line per model or, for many models, as a heat map."""
+"""Plot each metric per time window, as one line per model or, for very many models, as a heat map."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import product
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -11,6 +12,7 @@ from numpy.typing import NDArray
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.segments import find_common_switches
 from bench.analysis.leaderboard.timelines import list_durations
+from bench.analysis.titles import display_unit
 from bench.reporting.figures.curves import (
     ModelCurves,
     cut_long_videos,
@@ -18,16 +20,15 @@ from bench.reporting.figures.curves import (
     group_curves,
     has_line,
 )
+from bench.reporting.figures.model_plot import ModelPlot, has_small_multiples
 from bench.reporting.figures.saving import SavedFigure, save_figure
 from bench.reporting.figures.style import (
     FIGURE_WIDTH,
     choose_colormap,
     create_figure,
-    create_plot,
     escape_label,
     format_legend_label,
     get_highlight_label,
-    get_method_style,
     report_style,
 )
 from bench.reporting.figures.survival_chart import MAX_BANDS
@@ -44,7 +45,7 @@ if TYPE_CHECKING:
 DATA_FILE = "windows.csv"
 
 MAX_LINES = 16
-"""Maximum number of models that can be distinguished by color in one plot."""
+"""Maximum number of models that get a line each. For more, a heat map is more compact."""
 
 SEVERITY_LABELS = ("none", "slight", "clear", "collapse")
 """Labels for the values 0 to 3 of `degradation`."""
@@ -60,7 +61,6 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
     """
     curves_by_metric = group_curves(report, windows)
     num_models = sum(row.ok > 0 for row in report.rows)
-    draw = _draw_lines if num_models <= MAX_LINES else _draw_heat_map
     highlight = get_highlight_label(report)
     figures = {}
     with report_style():
@@ -70,46 +70,52 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
                 continue
             stem = f"window-{name}"
             text = f"{metric.title} per time window, by model"
-            figures[stem] = save_figure(draw(report, metric, curves), stem, text, DATA_FILE, folder, highlight)
+            if num_models <= MAX_LINES:
+                figures[stem] = _draw_lines(report, metric, curves).save(stem, text, DATA_FILE, folder)
+            else:
+                heat_map = _draw_heat_map(report, metric, curves)
+                figures[stem] = save_figure(heat_map, stem, text, DATA_FILE, folder, highlight)
     return figures
 
 
-def _draw_lines(report: Report, metric: MetricInfo, curves: ModelCurves) -> Figure:
+def _draw_lines(report: Report, metric: MetricInfo, curves: ModelCurves) -> ModelPlot:
     """Draw a line per model. It is dotted where only some of the model's videos have a value."""
-    figure, axes = create_plot(escape_label(format_header(metric)), escape_label(metric.unit), "time (s)")
+    unit = "" if metric.name == DEGRADATION else display_unit(metric)
+    plot = ModelPlot(report, curves, format_header(metric), unit, "time (s)")
     for row in report.rows:
         if row.method not in curves:
             continue
         windows = curves[row.method]
         seconds = (windows["start_seconds"] + windows["stop_seconds"]) / 2
-        color, _ = get_method_style(report, row.method)
+        axes = plot.panels[row.method]
+        color, _ = plot.get_style(row.method)
         complete_means = windows["mean"].where(windows["n"] == windows["n"].max())
         axes.plot(seconds, complete_means, linewidth=1.6, color=color, label=format_legend_label(row))
         if complete_means.count() < windows["mean"].count():
             axes.plot(seconds, windows["mean"], linewidth=1.2, linestyle=":", color=color)
-        if len(curves) <= MAX_BANDS:
+        if len(curves) <= MAX_BANDS or has_small_multiples(report):
             axes.fill_between(seconds, windows["low"], windows["high"], color=color, alpha=0.1, linewidth=0)
-    _mark_switches(axes, report)
+    _mark_switches(plot.figure.axes, report)
+    axes = plot.axes
     axes.set_xlim(left=0)
     cut_long_videos(axes, list_durations(report.results))
     if metric.name == DEGRADATION:
         axes.set_ylim(-0.1, 3.1)
         axes.set_yticks(range(len(SEVERITY_LABELS)), SEVERITY_LABELS)
-        axes.set_ylabel("")
     elif metric.name == STAGNATION:
         axes.set_ylim(-3, 103)
     else:
         fit_y_axis(axes, curves)
-    return figure
+    return plot
 
 
-def _mark_switches(axes: Axes, report: Report) -> None:
+def _mark_switches(panels: Sequence[Axes], report: Report) -> None:
     """Draw a dashed line at each prompt switch that most videos share."""
     switches = find_common_switches(report.results.records)
-    for seconds in switches:
+    for axes, seconds in product(panels, switches):
         axes.axvline(seconds, color="0.45", linewidth=0.7, linestyle=(0, (4, 3)))
     if switches:
-        axes.set_xlabel("time (s); dashed: prompt switches")
+        panels[0].set_xlabel("time (s); dashed: prompt switches")
 
 
 def _draw_heat_map(report: Report, metric: MetricInfo, curves: ModelCurves) -> Figure:
@@ -126,7 +132,7 @@ def _draw_heat_map(report: Report, metric: MetricInfo, curves: ModelCurves) -> F
     axes.tick_params(axis="y", length=0)
     axes.set_title(escape_label(format_header(metric)))
     axes.set_xlabel("time (s)")
-    _mark_switches(axes, report)
+    _mark_switches([axes], report)
     cut_long_videos(axes, list_durations(report.results))
     colorbar = figure.colorbar(image, ax=axes, pad=0.03, aspect=40)
     colorbar.outline.set_visible(False)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from bench.analysis.dataframes.comparisons import significant_pairs
 from bench.analysis.leaderboard.report import Report
@@ -15,22 +15,23 @@ from bench.analysis.sentences.footnotes import (
     describe_intervals,
 )
 from bench.reporting.tables.formatting import format_all_scores
+from metrics.api import MetricInfo
 from metrics.stability.accuracy import DetectorAccuracy
 
 
-def write_score_caption(report: Report) -> str:
-    """Return the caption of the score table, which explains the signs that occur in the table."""
+def write_score_caption(report: Report, columns: Sequence[MetricInfo]) -> str:
+    """Return the caption of a score table, which explains the signs that occur in the table."""
     intervals = describe_intervals(report.rows, report.results.records)
     sentences = [f"Means over videos [{intervals}]." if intervals else "Means over videos."]
-    if report.has_marked_ties:
+    cells = format_all_scores(report.rows, columns)
+    if any(cell.sign == TIED for cell in cells):
         sentences.append(f"{TIED} marks scores that are not significantly different from the best.")
     elif not report.comparisons.empty and significant_pairs(report.comparisons).empty:
         sentences.append("No difference is significant.")
-    cells = format_all_scores(report.rows, report.columns)
     if any(cell.sign == NOT_COMPARED for cell in cells):
         sentences.append(f"{NOT_COMPARED} marks scores that are not compared with the other models.")
-    if any(row.lower_bounds for row in report.rows):
-        sentences.append(f"{LOWER_BOUND} marks a lower bound: some videos end before they degrade.")
+    if any(cell.bound for cell in cells):
+        sentences.append(f"{LOWER_BOUND} marks a lower bound: some videos end before they fail.")
     if any(cell.median for cell in cells):
         sentences.append(f"{MEDIAN_NOTE.capitalize()}.")
     if any(row.own_start for row in report.rows):

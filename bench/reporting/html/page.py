@@ -10,6 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime
+from functools import partial
 from importlib import resources
 
 import pandas as pd
@@ -23,10 +24,13 @@ from bench.analysis.inline_code import split_code
 from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.segments import build_segment_tables
+from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.sentences.footnotes import NOT_COMPARED
 from bench.analysis.sentences.outcomes import format_length, name_kinds
 from bench.analysis.temporal.breaks import KINDS
 from bench.analysis.temporal.windows import column_metric
+from bench.analysis.titles import display_unit
+from bench.reporting.figures.model_plot import has_small_multiples
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import get_method_style
 from bench.reporting.figures.survival_chart import choose_survival_axis, choose_ticks, trace_survival
@@ -39,8 +43,9 @@ from bench.reporting.tables import formatting, protocol
 from bench.reporting.tables.breaks import describe_evidence
 from bench.reporting.tables.display import (
     find_shared_flags,
+    opens_with_table_1,
     order_survival_curves,
-    select_scored_columns,
+    split_columns,
 )
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
 from bench.reporting.templates import create_environment
@@ -63,7 +68,7 @@ MAX_SHORT_NAME_LENGTH = 20
 VISIBLE_CURVES = 3
 """Number of plots that are visible without a click. They fill one row on a desktop screen."""
 
-FIGURE_SECTIONS = ("over time", "curve", "survival", "breaks", "live", "more")
+FIGURE_SECTIONS = ("table 1", "over time", "curve", "survival", "breaks", "live", "more")
 """The parts of the page that show figures. Most are named after the first word of their figures' file names."""
 
 HIDDEN_SETTINGS = ("table", "published")
@@ -74,6 +79,7 @@ TEMPLATE_HELPERS: dict[str, object] = {
     "count_noun": count_noun,
     "describe_broken": describe_broken,
     "describe_evidence": describe_evidence,
+    "display_unit": display_unit,
     "format_mean": formatting.format_mean,
     "is_missing": pd.isna,
     "name_kinds": name_kinds,
@@ -117,7 +123,8 @@ def render_page(
         "info": report.info,
         "titles": {row.method: formatting.format_model_name(row) for row in report.rows},
         "colors": {row.method: get_method_style(report, row.method)[0] for row in report.rows},
-        "figures": group_figures(figures),
+        "figures": group_figures(figures, with_table_1=opens_with_table_1(report)),
+        "has_small_multiples": has_small_multiples(report),
         "survival": describe_survival_chart(report, filmstrips),
         "paper_files": paper_files or {},
         "css": _read_asset("page.css"),
@@ -162,11 +169,14 @@ def _describe_header(report: Report) -> dict[str, object]:
 def _describe_score_tables(report: Report) -> dict[str, object]:
     """Return the variables of `table.html.j2` and `segments.html.j2`."""
     cells = formatting.format_all_scores(report.rows, report.columns)
+    main_columns, other_columns = split_columns(report)
     return {
-        "scored_columns": select_scored_columns(report),
+        "opens_with_table_1": opens_with_table_1(report),
+        "main_columns": main_columns,
+        "other_columns": other_columns,
         "shared_flags": find_shared_flags(report.rows),
         "has_incomparable_scores": any(cell.sign == NOT_COMPARED for cell in cells),
-        "score_caption": write_score_caption(report),
+        "write_score_caption": partial(write_score_caption, report),
         "first_seconds": build_first_seconds_table(report),
         "segment_tables": build_segment_tables(report.results),
     }
@@ -226,8 +236,10 @@ def _list_strips(groups: Sequence[FilmstripGroup]) -> list[Filmstrip]:
     return [strip for group in groups for strip in group.strips]
 
 
-def group_figures(figures: Mapping[str, SavedFigure]) -> dict[str, list[SavedFigure]]:
-    """Return the figures by the part of the page that shows them. Only "over time" is visible without a click.
+def group_figures(figures: Mapping[str, SavedFigure], *, with_table_1: bool = False) -> dict[str, list[SavedFigure]]:
+    """Return the figures by the part of the page that shows them.
+
+    One part is visible without a click: "table 1", which has the cumulative curves of its metrics, or else "over time".
 
     Example:
         >>> parts = group_figures({name: name for name in ("curve-mawe", "window-mawe", "seams", "live-1")})
@@ -236,10 +248,13 @@ def group_figures(figures: Mapping[str, SavedFigure]) -> dict[str, list[SavedFig
     """
     time_curves = [name for name in figures if name.startswith("window-")]
     visible = ["training", *time_curves[:VISIBLE_CURVES]]
+    table_1_curves = [f"curve-{metric}" for metric in TABLE_1] if with_table_1 else []
     sections: dict[str, list[SavedFigure]] = {name: [] for name in FIGURE_SECTIONS}
     for name, figure in figures.items():
         first_word = name.partition("-")[0]
-        if name in visible:
+        if name in table_1_curves:
+            sections["table 1"].append(figure)
+        elif name in visible:
             sections["over time"].append(figure)
         elif first_word in sections:
             sections[first_word].append(figure)

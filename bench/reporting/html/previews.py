@@ -28,6 +28,7 @@ from bench.analysis.records.sources import Sources, preview_file
 from bench.errors import BenchError, StoreError
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.transcode import decode_plain_video, encode_preview, is_plain_video, wrap_rgb_frames
+from bench.reporting.progress import SILENT, ReportProgress
 from bench.store.ffv1 import pick_frames
 from bench.store.records import Record
 from generators.api import Frames
@@ -75,10 +76,17 @@ class Preview:
 
 @dataclass(frozen=True)
 class Previews:
-    """The previews by record key, with a note for each video that could not be previewed or has changed on disk."""
+    """The previews of a report.
+
+    Attributes:
+        by_key: The previews by record key.
+        notes: A note for each video that could not be previewed or has changed on disk.
+        num_omitted: The number of listed videos that got no preview, to save time.
+    """
 
     by_key: Mapping[str, Preview]
     notes: tuple[str, ...]
+    num_omitted: int = 0
 
 
 def compute_preview_size(height: int, width: int) -> tuple[int, int]:
@@ -101,13 +109,16 @@ def choose_strip_frames(num_frames: int) -> tuple[int, ...]:
     return tuple(int(index) for index in np.round(spaced))
 
 
-def write_previews(sources: Sources, shown: Collection[str], folder: ReportFolder) -> Previews:
+def write_previews(
+    sources: Sources, shown: Collection[str], folder: ReportFolder, progress: ReportProgress = SILENT
+) -> Previews:
     """Write the missing previews of finished videos, and return all previews.
 
     Args:
         sources: The records and the locations of their videos.
         shown: The keys of the videos to preview.
         folder: The report's folder. Previews are written to its `videos/` subfolder.
+        progress: Receives the number of finished previews.
     """
     records = [record for record in sources.records if record.status == "ok" and record.key in shown]
     previews = {record.key: _plan_preview(record) for record in records}
@@ -127,7 +138,8 @@ def write_previews(sources: Sources, shown: Collection[str], folder: ReportFolde
         jobs = {}
         for file, record in missing.items():
             jobs[file] = pool.submit(_write_preview, sources, record, previews[record.key], folder)
-        for file, job in jobs.items():
+        for done, (file, job) in enumerate(jobs.items()):
+            progress.show_step("video previews", done, len(jobs))
             try:
                 job.result()
             except BenchError as error:

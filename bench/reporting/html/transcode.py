@@ -20,12 +20,12 @@ if TYPE_CHECKING:
 MIN_FRAME_RATE = Fraction(1, 1001)
 """Lowest frame rate of a preview, limited by the denominator of its time base."""
 
-KEYFRAME_INTERVAL = 12
+KEYFRAME_INTERVAL = 24
 """Frames between keyframes. A seek decodes at most this many frames."""
 
 X264_OPTIONS = {
-    "preset": "ultrafast",
-    "x264-params": "deblock=0,0",  # The preset disables this cheap filter, which hides block edges.
+    "preset": "superfast",  # Less than half the size of "ultrafast". Decoding the source takes longer than either.
+    "sc_threshold": "0",  # Otherwise, a flickering video would consist of keyframes.
     "crf": "30",  # Compression artifacts stay weaker than the models' own artifacts.
     "bf": "0",  # Without B-frames, stepping one frame forward decodes one frame.
     "flags": "bitexact",

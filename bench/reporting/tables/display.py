@@ -6,29 +6,36 @@ import math
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
+from bench.analysis.leaderboard.main_columns import find_table_1_columns
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.metric_names import STABILITY_METRICS
+from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.flags import Flag
 from bench.analysis.ranking.rows import BLOCKS, TableRow
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.temporal.stability import Outcome
-from bench.analysis.titles import display_title
+from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
-from metrics.stability import STABLE_TIME, SUBJECT_DRIFT
+from metrics.cards import apply_card
+from metrics.stability import STABLE_TIME
 
 
 def arrange_for_display(report: Report) -> Report:
     """Return the report with descriptive titles and, unless an order is given, the longest-lasting models first."""
-    columns = [replace(column, title=display_title(column)) for column in report.columns]
+    columns = [with_display_title(column) for column in report.columns]
     rows = list(keep_decided_marks(report).rows)
     if report.leads_with_stability:
         if not report.has_column_order:
-            columns.sort(key=lambda column: _find_position(column.name, (*STABILITY_METRICS, SUBJECT_DRIFT)))
+            columns.sort(key=_get_column_position)
         has_stable_time = any(column.name == STABLE_TIME for column in columns)
         if has_stable_time and not report.has_row_order:
             by_stability = [model.row.method for model in report.stability]
             rows.sort(key=lambda row: (BLOCKS.index(row.block), _find_position(row.method, by_stability)))
     return replace(report, columns=tuple(columns), rows=tuple(rows))
+
+
+def _get_column_position(column: MetricInfo) -> float:
+    position = apply_card(column).position
+    return math.inf if position is None else position
 
 
 def _find_position(name: str, order: Sequence[str]) -> int:
@@ -57,6 +64,21 @@ def select_scored_columns(report: Report) -> tuple[MetricInfo, ...]:
     """Return the columns in which at least one model has a value, or all columns if there is no such column."""
     scored = tuple(column for column in report.columns if has_any_mean(report.rows, column))
     return scored or report.columns
+
+
+def opens_with_table_1(report: Report) -> bool:
+    """Return whether the page and the terminal open with MAWE, SCuts and CLIP."""
+    columns = find_table_1_columns(report.results, report.columns)
+    return any(has_any_mean(report.rows, column) for column in columns)
+
+
+def split_columns(report: Report) -> tuple[Sequence[MetricInfo], Sequence[MetricInfo]]:
+    """Return the scored columns of the main table, and the others. Columns that the user chose stay together."""
+    scored = select_scored_columns(report)
+    if report.has_column_order or not opens_with_table_1(report):
+        return scored, ()
+    main = [column for column in scored if column.name in TABLE_1]
+    return main, [column for column in scored if column not in main]
 
 
 def has_any_mean(rows: Iterable[TableRow], column: MetricInfo) -> bool:

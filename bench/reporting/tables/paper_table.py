@@ -73,7 +73,7 @@ def _group_rows(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list
 
 def _format_unit(column: MetricInfo) -> str:
     """Return the second line of a header: the unit if it is short, and the arrow."""
-    unit = column.unit.partition(" ")[0]
+    unit = column.unit.partition(" ")[0].removesuffix(";")
     arrow = ARROWS[column.better]
     if unit not in SHORT_UNITS:
         return arrow

@@ -66,6 +66,7 @@ def list_remarks(table: ProtocolTable) -> Iterator[str]:
     for (total, missing), models in models_by_gap.items():
         missing_titles = join_words([titles[name] for name in missing])
         yield f"No {titles.get(total, total)} for {join_words(models)}. Missing scores: {missing_titles}."
+    yield from table.protocol.notes
     if table.protocol.unknown:
         yield f"Not specified by the protocol's sources: {'; '.join(table.protocol.unknown)}."
 

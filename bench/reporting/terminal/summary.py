@@ -13,7 +13,7 @@ from bench.analysis.results import Results
 from bench.analysis.sentences.detector import advise_on_detector
 from bench.analysis.sentences.outcomes import parenthesize
 from bench.analysis.titles import display_title
-from bench.reporting.tables.display import arrange_for_display, select_scored_columns
+from bench.reporting.tables.display import arrange_for_display, split_columns
 from bench.reporting.tables.formatting import REFERENCE_TITLES, format_header, format_score, format_value
 from bench.reporting.terminal.text_table import format_text_table
 from bench.store.store import Store
@@ -32,16 +32,23 @@ def format_run_summary(store: Store) -> str:
     return format_summary(build_short_report(Results(gather([store]))))
 
 
-def format_summary(report: Report) -> str:
-    """Return the caveats, the table with its notes, and the headline, or "" if there is no metric or no video."""
+def format_summary(report: Report, *, all_columns: bool = False) -> str:
+    """Return the caveats, the table with its notes, and the headline, or "" if there is no metric or no video.
+
+    With `all_columns`, a report that opens with Table 1 also shows its other metrics.
+    """
     report = arrange_for_display(report)
-    metrics = _choose_columns(select_scored_columns(report))
+    main_columns, other_columns = split_columns(report)
+    if all_columns:
+        main_columns, other_columns = (*main_columns, *other_columns), ()
+    metrics = _choose_columns(main_columns)
     if not metrics or not any(row.ok for row in report.rows):
         return ""
     lines = [*report.caveats, _format_table(report, metrics[:MAX_TERMINAL_COLUMNS])]
-    num_hidden = len(metrics) - MAX_TERMINAL_COLUMNS
+    num_hidden = len(metrics[MAX_TERMINAL_COLUMNS:]) + len(other_columns)
     if num_hidden > 0:
-        lines.append(f"{count_noun(num_hidden, 'more metric is', 'more metrics are')} in the report.")
+        hidden = count_noun(num_hidden, "more metric is", "more metrics are")
+        lines.append(f"{hidden} in the report. `report --metrics` chooses the columns.")
     lines += report.unscored_notes
     if report.detector:
         lines.append(report.detector)

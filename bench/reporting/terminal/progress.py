@@ -1,0 +1,50 @@
+"""Print the summary of a report at once, and then show the progress of its files on standard error."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from rich.console import Console
+
+from bench._system.console import log_message, print_output, stderr_is_terminal
+from bench.reporting.progress import ReportProgress
+
+LOGGED_EVERY = 10
+"""Without a terminal, a step logs one line per this many files."""
+
+
+class TerminalProgress(ReportProgress):
+    """A spinner with the current step on a terminal, and otherwise a few lines. Call `close` to remove the spinner.
+
+    Args:
+        quiet: Whether to show only the spinner.
+
+    Attributes:
+        has_summary: Whether a summary was printed.
+    """
+
+    def __init__(self, *, quiet: bool) -> None:
+        self.has_summary = False
+        self._quiet = quiet
+        self._spinner = Console(stderr=True).status("comparing the models")
+        self._spinner.start()
+
+    def show_summary(self, text: str) -> None:
+        if self._quiet or not text:
+            return
+        self.has_summary = True
+        self._spinner.stop()  # While it runs, it redirects standard output.
+        with suppress(BrokenPipeError):  # `report | head` must still write the files.
+            print_output(f"{text}\n")
+        self._spinner.start()
+
+    def show_step(self, name: str, done: int = 0, total: int = 0) -> None:
+        line = f"writing {name}: {done} of {total}" if total else f"writing {name}"
+        if stderr_is_terminal():
+            self._spinner.update(line)
+        elif not self._quiet and done % LOGGED_EVERY == 0:
+            log_message(line)
+
+    def close(self) -> None:
+        """Remove the spinner."""
+        self._spinner.stop()

@@ -1,0 +1,49 @@
+"""A report prints its summary before it writes a file, and limits the time that it spends on previews."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from bench.analysis.leaderboard.preview_selection import limit_previews
+from bench.analysis.leaderboard.report import ReportOptions
+from bench.reporting import write_report
+from bench.reporting.progress import ReportProgress
+from tests.report.stable_runs import stability_run, stability_scores
+from tests.support.reports import make_report
+
+
+def test_the_summary_precedes_every_file(store, tmp_path, blank_figures):
+    events = []
+
+    class Recorder(ReportProgress):
+        def show_summary(self, text):
+            events.append((text, list(tmp_path.iterdir())))
+
+        def show_step(self, name, done=0, total=0):
+            events.append((name, done))
+
+    write_report(store, folder=tmp_path, progress=Recorder())
+    assert events[0] == ((tmp_path / "table1.txt").read_text(), [])
+    assert ("video previews", 0) in events
+
+
+def test_large_videos_are_previewed_by_prompt_with_an_example_of_each_failure(monkeypatch):
+    clean = [stability_scores()] * 7
+    info, records = stability_run({"a": [*clean, stability_scores()], "b": [*clean, stability_scores(onset=3.0)]})
+    records = [replace(record, width=10_000, height=200_000 // record.num_frames) for record in records]
+    report = make_report(info, records)
+    keys = frozenset(record.key for record in records)
+    monkeypatch.setattr("bench.analysis.records.sources.Sources.viewable_keys", keys)
+    kept = limit_previews(report, keys, required=[records[4]])
+    names = [f"{record.method}/{record.prompt.id}" for record in records if record.key in kept]
+    assert names == ["a/p0", "a/p1", "a/p4", "b/p0", "b/p1", "b/p7"]
+
+
+def test_the_page_lists_videos_without_a_preview_and_all_videos_adds_them(store, tmp_path, monkeypatch, blank_figures):
+    monkeypatch.setattr("bench.analysis.leaderboard.preview_selection.PREVIEW_PIXELS", 0)
+    page = write_report(store, folder=tmp_path).read_text()
+    assert (page.count(">preview</a>"), page.count(">lossless</a>")) == (3, 9)
+    assert "lists 6 more" in page
+    page = write_report(store, folder=tmp_path, options=ReportOptions(all_videos=True)).read_text()
+    assert page.count(">preview</a>") == 9
+    assert 'id="preview-limit"' not in page
