@@ -102,10 +102,13 @@ def _flatten(settings: Settings) -> Iterator[tuple[str, Any]]:
 
 
 def default_folder(grid: Grid, catalog: Catalog) -> str:
-    """Return the default output directory, or the one that an earlier release chose if only that one exists."""
+    """Return the default output directory, or the one that an earlier release chose if only that one exists.
+
+    A user's methods in `baselines/` join the folder of the other methods, whose videos are therefore reused.
+    """
+    registered = [name for name in grid.methods if not catalog.methods[name].is_discovered]
     methods = {
-        name: drop_added_defaults(catalog.methods[name].cls, method_settings)
-        for name, method_settings in grid.methods.items()
+        name: drop_added_defaults(catalog.methods[name].cls, grid.methods[name]) for name in registered or grid.methods
     }
     start = drop_added_defaults(first_chunk_class(catalog, grid.profile), grid.first_chunk)
     uncorrected = {name: revert_corrections(name, settings) for name, settings in methods.items()}

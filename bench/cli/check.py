@@ -35,7 +35,8 @@ from bench.cli.options import (
 def check(file: Path, profile: str, overrides: tuple[str, ...], frames: int, size: int | None) -> None:
     """Test that the methods and metrics in FILE follow the plugin interface.
 
-    FILE is a Python plugin, or a .toml profile whose sections define methods. Exits with 3 if a check fails.
+    FILE is a Python plugin, a file or package in baselines/, or a .toml profile whose sections define methods.
+    Exits with 3 if a check fails.
     """
     from bench.cli.progress import show_spinner
     from bench.config.profile import load_profile, merge_overrides

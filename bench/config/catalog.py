@@ -1,4 +1,4 @@
-"""Find methods and metrics in installed packages, plugin files and sections of a profile.
+"""Find methods and metrics in installed packages, `baselines/`, plugin files and sections of a profile.
 
 Packages register them in the entry-point groups `bench.methods` and `bench.metrics`. The built-in metrics are listed
 in `metrics.registry`. A plugin that cannot be imported is listed with the reason, and raises an error only if it is
@@ -27,6 +27,8 @@ from types import ModuleType
 from typing import Any, Generic, TypeVar
 
 from bench._system.console import split_commas, to_one_line
+from bench.config.discovery import UserModule, list_user_modules
+from bench.config.environment import PACKAGE_ROOT
 from bench.config.profile import Profile, Settings, convert_setting, load_profile, packaged_profiles, packaged_sections
 from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.api import NAME_PATTERN, MethodInfo
@@ -58,12 +60,14 @@ class Plugin(Generic[Info]):
         origin: The entry point, the file or the section.
         digest: Part of the cache key: the SHA-256 of a plugin file, or the `class` of a section. Empty for installed
             packages.
+        is_discovered: Whether the method is a user's module in `baselines/`. `digest` then covers its Python files.
     """
 
     cls: type[Any]
     info: Info
     origin: str
     digest: str = ""
+    is_discovered: bool = False
 
     @property
     def is_built_in(self) -> bool:
@@ -122,7 +126,7 @@ class Catalog:
     """All methods and metrics that a run can select.
 
     Attributes:
-        broken: The reasons why entry points cannot be imported, by "method NAME" or "metric NAME".
+        broken: The reasons why entry points or modules cannot be used, by "method NAME" or "metric NAME".
         classes: The classes that a section of a profile can name with `class`.
     """
 
@@ -197,6 +201,11 @@ class Catalog:
             raise ConfigError("no method selected. Pass comma-separated names, or all.")
         return self._expand_selection(split_commas(selection), self.methods, "method", groups)
 
+    def note_unusable_methods(self) -> list[str]:
+        """Return a note for each entry point or module whose methods cannot be selected."""
+        reasons = [reason for key, reason in self.broken.items() if key.startswith("method ")]
+        return [f"skipping {reason}" for reason in dict.fromkeys(reasons)]
+
     def choose_metrics(self, names: Iterable[str]) -> list[str]:
         """Expand metric names, groups in `metrics.GROUPS` and "all" into names, in order and without duplicates."""
         return self._expand_selection(names, self.metrics, "metric", {**GROUPS, "all": tuple(self.metrics)})
@@ -227,11 +236,13 @@ class Catalog:
             message += f". Did you mean {similar[0]}?"
         elif kind != "method class":
             message += f". To use your own {kind}, pass --plugin FILE.py"
+            if kind == "method":
+                message += f", or put the file into {PACKAGE_ROOT / 'baselines'}"
         raise ConfigError(message)
 
 
 def find_plugins(files: Sequence[str] = ()) -> Catalog:
-    """Return a catalog of the installed methods and metrics, plus those in the plugin files `files`."""
+    """Return a catalog of the installed methods and metrics, the methods in `baselines/`, and those in `files`."""
     broken: dict[str, str] = {}
     entries: dict[str, EntryPoint] = {}
     for entry in find_entry_points("bench.methods"):
@@ -241,12 +252,53 @@ def find_plugins(files: Sequence[str] = ()) -> Catalog:
     methods = _load_plugins("method", entries, MethodInfo, broken)
     metrics = _load_plugins("metric", metric_entry_points(), MetricInfo, broken)
     classes = _load_entry_points("method class", find_entry_points("bench.method_classes"), broken)
+    _add_user_modules(methods, broken)
     for file in files:
         found_methods, found_metrics = load_plugin_file(file)
         _add_plugins(methods, found_methods, file)
         _add_plugins(metrics, found_metrics, file)
     _check_group_names(methods)
     return Catalog(methods, metrics, broken, classes)
+
+
+def _add_user_modules(methods: dict[str, Plugin[MethodInfo]], broken: dict[str, str]) -> None:
+    """Add the methods that the user put into `baselines/`. Record each unusable module in `broken`."""
+    modules = []
+    for path in list_user_modules():
+        if path.name.startswith("_"):
+            continue
+        try:
+            modules.append(UserModule(path))
+        except PluginError as error:
+            broken[f"method {path.stem}"] = str(error)
+    for module in modules:  # They may import each other, so this precedes all imports.
+        module.forget_outdated_code()
+    for module in modules:
+        try:
+            found = _load_user_module(module, methods)
+        except PluginError as error:
+            free = [name for name in module.declared_names if name not in methods and f"method {name}" not in broken]
+            broken.update({f"method {name}": str(error) for name in free or [module.path.stem]})
+            continue
+        methods.update(found)
+        if module.sources and not found and not any(other.imports(module) for other in modules):
+            broken[f"method {module.path.stem}"] = (
+                f"{module.origin}: has no class with @method; see baselines/README.md. "
+                "If it is not a method, start its name with an underscore"
+            )
+
+
+def _load_user_module(module: UserModule, known: Mapping[str, Plugin[MethodInfo]]) -> dict[str, Plugin[MethodInfo]]:
+    """Return a module's methods by name. Raise PluginError if one is invalid or conflicts with a `known` method."""
+    found: dict[str, Plugin[MethodInfo]] = {}
+    for cls in module.import_methods():
+        info = _validate_info(cls.info, module.origin)
+        _require_functions(cls, ["generate"], module.origin)
+        if other := known.get(info.name) or found.get(info.name):
+            raise PluginError(f"{module.origin}: the name {info.name!r} is taken by {other.origin}; choose another")
+        found[info.name] = Plugin(cls, info, module.origin, module.digest, is_discovered=True)
+    _check_group_names({**known, **found})
+    return found
 
 
 def load_plugin_file(file: str) -> tuple[list[Plugin[MethodInfo]], list[Plugin[MetricInfo]]]:
@@ -291,13 +343,17 @@ def load_plugin_file(file: str) -> tuple[list[Plugin[MethodInfo]], list[Plugin[M
     ]
     if not methods and not metrics:
         raise PluginError(f"plugin {file}: has no class with @method or @metric; see docs/extend/method.md")
-    required = [(plugin.cls, "generate") for plugin in methods] + [
-        (plugin.cls, name) for plugin in metrics for name in ("begin", "window")
-    ]
-    for cls, function in required:
-        if not callable(getattr(cls, function, None)):
-            raise PluginError(f"plugin {file}: class {cls.__name__} has no `{function}` method. Implement it.")
+    for method in methods:
+        _require_functions(method.cls, ["generate"], f"plugin {file}")
+    for metric in metrics:
+        _require_functions(metric.cls, ["begin", "window"], f"plugin {file}")
     return methods, metrics
+
+
+def _require_functions(cls: type[Any], names: Sequence[str], where: str) -> None:
+    for name in names:
+        if not callable(getattr(cls, name, None)):
+            raise PluginError(f"{where}: class {cls.__name__} has no `{name}` method. Implement it.")
 
 
 def is_from_plugin_file(metric: MetricInfo) -> bool:
@@ -383,7 +439,8 @@ def _add_plugins(known: dict[str, Plugin[Info]], plugins: Iterable[Plugin[Info]]
     for plugin in plugins:
         name = plugin.info.name
         same = name in known and (known[name].digest, known[name].cls.__name__) == (plugin.digest, plugin.cls.__name__)
-        if name in known and not same and (name in RESERVED_NAMES or known[name].digest):
+        is_from_other_file = name in known and known[name].digest and not known[name].is_discovered
+        if name in known and not same and (name in RESERVED_NAMES or is_from_other_file):
             raise PluginError(f"plugin {file}: the name {name!r} is taken by {known[name].origin}; choose another")
         known[name] = plugin
 

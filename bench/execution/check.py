@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 
 from bench.config.catalog import Plugin, find_plugins, strip_description
+from bench.config.discovery import find_origin
 from bench.config.profile import Profile, Settings, VideoSettings
 from bench.config.settings import construct, resolve_settings, shared_settings, with_local_weights
 from bench.errors import BenchError, MethodFailure, MetricFailure, PluginError, wrap_errors
@@ -53,6 +54,12 @@ def check_plugins(file: str, profile: Profile, num_frames: int = NUM_FRAMES) -> 
     if file.endswith(".toml"):
         catalog = find_plugins().with_sections(profile.methods)
         origins = {f"[methods.{name}]" for name in profile.methods}
+    elif origin := find_origin(file):
+        catalog = find_plugins()
+        if not any(plugin.origin == origin for plugin in catalog.methods.values()):
+            reasons = [reason for reason in catalog.broken.values() if reason.startswith(f"{origin}:")]
+            raise PluginError(reasons[0] if reasons else f"{origin}: has no class with @method")
+        origins = {origin}
     else:
         catalog = find_plugins([file])
         origins = {file}

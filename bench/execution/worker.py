@@ -152,7 +152,7 @@ class Worker:
 
     def _check_plugins(self) -> None:
         """Raise StoreError if a plugin file has changed since the cache keys were computed from it."""
-        hashes = self._catalog.hashes(self.grid.plugins)
+        hashes = self._catalog.hashes(list(self.grid.plugin_hashes))
         for file, planned in self.grid.plugin_hashes.items():
             if hashes.get(file) != planned:
                 raise StoreError(f"plugin {file} changed while the command ran. Run the command again.")

@@ -231,6 +231,7 @@ def plan(
             key, start_key = video_keys(profile, start_identity, name, generator_settings, prompt, seed)
             start_key = start_key if reads_start else ""
             cells.append(Cell(key, name, prompt, seed, start_key, counts_flops=number == 0))
+    user_modules = [catalog.methods[name].origin for name in names if catalog.methods[name].is_discovered]
     return Grid(
         profile=profile,
         prompt_set=prompt_set.label,
@@ -241,7 +242,7 @@ def plan(
         metrics=metric_settings(catalog, profile),
         first_chunk=start,
         plugins=tuple(plugins),
-        plugin_hashes=catalog.hashes(plugins),
+        plugin_hashes=catalog.hashes([*plugins, *user_modules]),
         cells=tuple(cells),
         together=profile.together and not any(catalog.methods[name].digest for name in names),
     )

@@ -99,6 +99,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
         switch_every=options.switch_every,
         score_prompt=options.score_prompt,
     )
+    notes += catalog.note_unusable_methods()
     catalog = catalog.with_sections(settings.methods)
     reference = find_reference_method(options.reference, grid.titles)
     grid = replace(grid, reference=reference, redo=redo, named_metrics=catalog.named_metrics(metrics))

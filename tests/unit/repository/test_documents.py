@@ -19,6 +19,7 @@ PAGES = [
     REPOSITORY / "README.md",
     REPOSITORY / "CHANGELOG.md",
     REPOSITORY / "CONTRIBUTING.md",
+    REPOSITORY / "baselines/README.md",
     REPOSITORY / "prompts/README.md",
     *sorted(REPOSITORY.glob("docs/**/*.md")),
 ]

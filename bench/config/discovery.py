@@ -1,0 +1,138 @@
+"""Find and import the modules and packages that a user has added to `baselines/`.
+
+Only files that use the `@method` decorator are imported, so a training script in that folder is never run. Names that
+start with an underscore or a dot are ignored.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import importlib
+import re
+import sys
+from collections.abc import Mapping
+from importlib.util import cache_from_source
+from pathlib import Path
+from typing import Any
+
+import baselines
+from bench.errors import PluginError, wrap_errors
+from generators.api import MethodInfo
+from metrics.registry import find_entry_points
+
+SHARED_MODULES = frozenset(
+    {"adapters", "animatediff", "autoregressive", "latent_video", "networks", "padding", "train", "video_transformer"}
+)
+"""The built-in modules of `baselines` that register no method."""
+
+METHOD_DECORATOR = re.compile(rb"^[ \t]*@[\w.]*method\s*\(", re.MULTILINE)
+
+DECLARED_NAME = re.compile(rb"""method\s*\([^@]*?\bname\s*=\s*["'](\w+)["']""")
+
+_imported_digests: dict[Path, str] = {}
+"""The hash that each module had when this process imported it."""
+
+
+def list_user_modules() -> list[Path]:
+    """Return the Python files and the folders in `baselines/` that are neither built in nor have an entry point."""
+    entry_modules = [entry.module for entry in find_entry_points("bench.methods")]
+    registered = {module.split(".")[1] for module in entry_modules if module.startswith("baselines.")}
+    if not registered:  # The benchmark is not installed, so its own methods would look like the user's.
+        return []
+    paths = [path for folder in baselines.__path__ for path in sorted(Path(folder).glob("[!.]*"))]
+    ignored = {*SHARED_MODULES, *registered, "__init__", "__pycache__"}
+    return [path for path in paths if path.stem not in ignored and (path.suffix == ".py" or path.is_dir())]
+
+
+def format_origin(path: Path) -> str:
+    """Return the name of a user's module in messages and plans. It is the same on every machine."""
+    return f"baselines/{path.name}"
+
+
+def find_origin(file: str) -> str:
+    """Return the origin of the user's module that is or contains `file`, or "" if there is none."""
+    for path in list_user_modules():
+        if not path.name.startswith("_") and Path(file).resolve().is_relative_to(path.resolve()):
+            return format_origin(path)
+    return ""
+
+
+class UserModule:
+    """A user's file or package in `baselines/`.
+
+    Attributes:
+        path: The file or folder.
+        origin: Its name in messages.
+        sources: The content of each Python file.
+
+    Raises:
+        PluginError: A file cannot be read.
+    """
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self.origin = format_origin(path)
+        with wrap_errors(PluginError, f"{self.origin}: reading"):
+            self.sources: Mapping[Path, bytes] = {file: file.read_bytes() for file in _list_python_files(path)}
+
+    @property
+    def digest(self) -> str:
+        """The SHA-256 of the code. A single file has the same hash as with `--plugin`, so it keeps its videos."""
+        if self.path in self.sources:
+            return hashlib.sha256(self.sources[self.path]).hexdigest()
+        digest = hashlib.sha256()
+        for file, source in self.sources.items():
+            digest.update(self._name_module(file).encode() + hashlib.sha256(source).digest())
+        return digest.hexdigest()
+
+    @property
+    def declared_names(self) -> list[str]:
+        """The method names that appear in the source. They identify a module that cannot be imported."""
+        return [name.decode() for source in self.sources.values() for name in DECLARED_NAME.findall(source)]
+
+    def imports(self, other: UserModule) -> bool:
+        """Return whether an import statement in this module names another module."""
+        statement = re.compile(rf"^[ \t]*(from|import)\b.*\b{re.escape(other.path.stem)}\b".encode(), re.MULTILINE)
+        return other is not self and any(map(statement.search, self.sources.values()))
+
+    def forget_outdated_code(self) -> None:
+        """Make the next import run the current source, which is what the keys of the videos describe."""
+        if _imported_digests.get(self.path) == self.digest:
+            return
+        if sys.modules.pop(self._name_module(self.path), None):
+            vars(baselines).pop(self.path.stem, None)
+        for file in self.sources:
+            sys.modules.pop(self._name_module(file), None)
+            # Python trusts bytecode after an edit that keeps the file's size and falls within the same second.
+            with contextlib.suppress(OSError):
+                Path(cache_from_source(str(file))).unlink()
+        importlib.invalidate_caches()
+        _imported_digests[self.path] = self.digest
+
+    def import_methods(self) -> list[type[Any]]:
+        """Import the files that use `@method`, and return the decorated classes.
+
+        Raises:
+            PluginError: A file cannot be imported.
+        """
+        classes = []
+        with contextlib.chdir(Path.cwd()), wrap_errors(PluginError, f"{self.origin}: import"):
+            for file, source in self.sources.items():
+                if METHOD_DECORATOR.search(source):
+                    module = importlib.import_module(self._name_module(file))
+                    members = [value for value in vars(module).values() if isinstance(value, type)]
+                    classes += [cls for cls in members if cls.__module__ == module.__name__]
+        return [cls for cls in dict.fromkeys(classes) if isinstance(vars(cls).get("info"), MethodInfo)]
+
+    def _name_module(self, file: Path) -> str:
+        parts = file.relative_to(self.path.parent).with_suffix("").parts
+        return ".".join(["baselines", *parts]).removesuffix(".__init__")
+
+
+def _list_python_files(path: Path) -> list[Path]:
+    """Return the Python files at or below a path, without hidden ones such as those in `.ipynb_checkpoints`."""
+    if not path.is_dir():
+        return [path] if path.suffix == ".py" else []
+    children = [child for child in sorted(path.glob("[!.]*")) if not (child.is_symlink() and child.is_dir())]
+    return [file for child in children for file in _list_python_files(child)]
