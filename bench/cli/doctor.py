@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import shlex
+from collections.abc import Sequence
+
 import click
 from click.core import ParameterSource
 
@@ -56,9 +59,20 @@ def doctor(
     else:
         scoring = scoring_profile(None, None, scoring_changes, device=None)
     print_output("\n".join(machine_report.describe_scoring(catalog, scoring, changes)) + "\n")
+    command = _format_command(profile if has_profile else "", overrides, weights_dir, plugins)
     if show_all:
-        print_output("\n".join(machine_report.describe_machine(catalog, settings)))
+        print_output("\n".join(machine_report.describe_machine(catalog, settings, command)))
     elif has_profile:
-        print_output(machine_report.describe_methods(catalog, settings))
+        print_output(machine_report.describe_methods(catalog, settings, command))
     else:
-        print_output("`doctor --all` also lists the packages, the methods that generate videos, and all weights.")
+        print_output(f"`{command} --all` also lists the packages, the methods that generate videos, and all weights.")
+
+
+def _format_command(profile: str, overrides: Sequence[str], weights_dir: str, plugins: Sequence[str]) -> str:
+    """Return `doctor` with the user's options, so that a suggested command answers for the same settings."""
+    words = ["doctor"]
+    options = {"--profile": [profile], "--set": overrides, "--weights-dir": [weights_dir], "--plugin": plugins}
+    for option, values in options.items():
+        for value in filter(None, values):
+            words += [option, value]
+    return shlex.join(words)

@@ -9,13 +9,14 @@ from pathlib import Path
 from statistics import fmean
 
 from bench._system.console import abbreviate, count_noun, escape_text
+from bench.cli.pretrained_plan import PretrainedPlan, needs_pretrained_plan
 from bench.cli.progress import format_duration
 from bench.execution.executors import describe_workers, note_idle_gpus
 from bench.execution.executors.scaling import announce_estimate, plan_workers, predict_parallelism
 from bench.planning.metric_weights import predict_missing_models
 from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import NO_TORCH, Machine, describe_missing_hardware
-from bench.planning.task import find_pending_work
+from bench.planning.task import PendingWork, find_pending_work
 from bench.planning.time_estimate import TimeEstimate, estimate_time
 from bench.planning.unusable_metrics import find_unusable_metrics
 from bench.reporting.terminal.plan_table import format_path
@@ -45,6 +46,9 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     rescored = Counter(task.cell.method for task in pending.tasks if task.kind == "scores")
     num_tasks = new.total() + rescored.total()
     estimate = estimate_time(grid, work.catalog, store, pending.tasks)
+    if needs_pretrained_plan(grid, pending):
+        yield from _describe_pretrained_run(work, pending, estimate)
+        return
     budget = plan_workers(grid, store, pending.tasks, estimate) if work.scale_workers else None
     _, worker_text = describe_workers(grid.profile.run, num_tasks)
     if budget:
@@ -66,10 +70,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     yield f"{new.total()} videos to {verb}, {rescored.total()} to score again, by {worker_text}"
     if explanation := pending.explain_rescoring():
         yield explanation
-    skipped = pending.skip_counts.copy()
-    without_torch = skipped.pop(NO_TORCH, 0)
-    for reason, count in skipped.items():
-        yield _wrap(f"{count} videos to skip, because weights are missing: {reason}")
+    without_torch = pending.skip_counts[NO_TORCH]
     if not is_external and grid.profile.run.executor != "ray":  # A cluster's hardware is unknown here.
         machine = Machine.detect(grid.profile.run.device, Path(store.location))
         for method in new:
@@ -92,11 +93,34 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
             grid.metrics if num_tasks else {}, grid.profile.run.weights_dir, without_torch
         )
     if num_tasks:
-        for name, reason in find_unusable_metrics(work.catalog, grid.metrics, grid.profile.run.weights_dir).items():
-            yield _wrap(f"skipping {name}: {reason}")
+        yield from _describe_unusable_metrics(work)
     if missing:
         paths = abbreviate([escape_text(format_path(video.path)) for video in missing], MAX_LISTED_VIDEOS)
         yield _wrap(f"{len(missing)} videos are missing or cannot be read: {paths}; check the paths")
+
+
+def _describe_pretrained_run(work: PreparedWork, pending: PendingWork, estimate: TimeEstimate) -> Iterator[str]:
+    run = work.grid.profile.run
+    plan = PretrainedPlan(work, pending, estimate)
+    num_rescored = sum(task.kind == "scores" for task in pending.tasks)
+    num_tasks = plan.new.total() + num_rescored
+    _, worker_text = describe_workers(run, num_tasks)
+    yield plan.format_table()
+    yield f"{plan.new.total()} videos to generate, {num_rescored} to score again, by {worker_text}"
+    if explanation := pending.explain_rescoring():
+        yield explanation
+    yield from map(_wrap, plan.describe())
+    yield from _describe_unusable_metrics(work)
+    if without_torch := pending.skip_counts[NO_TORCH]:
+        yield from predict_missing_models({}, run.weights_dir, without_torch)
+    if idle_note := note_idle_gpus(run, num_tasks):
+        yield f"note: {idle_note}"
+
+
+def _describe_unusable_metrics(work: PreparedWork) -> Iterator[str]:
+    grid = work.grid
+    for name, reason in find_unusable_metrics(work.catalog, grid.metrics, grid.profile.run.weights_dir).items():
+        yield _wrap(f"skipping {name}: {reason}")
 
 
 def _wrap(sentence: str) -> str:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from bench.config.catalog import Catalog
 from bench.config.profile import Overrides, Profile
 from bench.config.provenance import PACKAGES, collect_provenance, installed_version
 from bench.errors import BenchError
+from bench.planning.downloads import find_downloads
 from bench.planning.grid import FIRST_CHUNK, Grid, metric_settings, plan
 from bench.planning.metric_weights import predict_missing_models
 from bench.planning.readiness import (
@@ -63,20 +65,20 @@ def describe_scoring(catalog: Catalog, profile: Profile, overrides: Overrides = 
     yield from (f"broken: {name}: {reason}" for name, reason in catalog.broken.items())
 
 
-def describe_methods(catalog: Catalog, profile: Profile) -> str:
-    """Return a table that says for every method whether it can run on this machine."""
+def describe_methods(catalog: Catalog, profile: Profile, command: str = "doctor") -> str:
+    """Return a table that says for every method whether it can run here. `command` is `doctor` with its options."""
     machine = Machine.detect(profile.run.device)
     names = sorted(catalog.with_sections(profile.methods).methods)
-    rows = [(name, _summarize_obstacles(name, catalog, profile, machine)) for name in names]
+    rows = [(name, _summarize_obstacles(name, catalog, profile, machine, command)) for name in names]
     return format_text_table([("method", f"with profile {profile.name}"), *rows])
 
 
-def describe_machine(catalog: Catalog, profile: Profile) -> Iterator[str]:
+def describe_machine(catalog: Catalog, profile: Profile, command: str = "doctor") -> Iterator[str]:
     """Yield the tables of packages, of pretrained weights and of methods."""
     versions = [(name, installed_version(name) or "MISSING") for name in PACKAGES]
     yield format_text_table([("package", "version"), *versions]) + "\n"
     yield from _describe_weights_table(profile.run.weights_dir)
-    yield describe_methods(catalog, profile)
+    yield describe_methods(catalog, profile, command)
 
 
 def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str]) -> Iterator[str]:
@@ -89,7 +91,10 @@ def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str])
         reasons = _list_obstacles(name, grid, catalog, machine)
         yield f"{name}: " + ("cannot run here" if reasons else "can run here")
         yield from (f"  {reason}" for reason in reasons)
-        if memory := simulated_gpu_memory(name, grid.methods[name]):
+        if str(grid.methods[name].get("weights", "")).startswith("mini:"):
+            yield f"  the profile {profile.name} selects its toy version, not the pretrained model"
+        memory = simulated_gpu_memory(name, grid.methods[name])
+        if memory and not any(f"; it needs {memory.describe()}" in reason for reason in reasons):
             yield f"  it needs {memory.describe()}"
         yield f"  its videos need at most {disk_gb(name, grid):.3g} GB of disk space"
 
@@ -101,12 +106,20 @@ def _list_obstacles(name: str, grid: Grid, catalog: Catalog, machine: Machine) -
     return [*(["needs PyTorch"] if lacks_torch else []), *list_obstacles(name, grid, machine)]
 
 
-def _summarize_obstacles(name: str, catalog: Catalog, profile: Profile, machine: Machine) -> str:
+def _summarize_obstacles(name: str, catalog: Catalog, profile: Profile, machine: Machine, command: str) -> str:
     try:
-        reasons = _list_obstacles(name, plan(catalog, profile, methods=name), catalog, machine) or ["can run"]
+        grid = plan(catalog, profile, methods=name)
+        reasons = _list_obstacles(name, grid, catalog, machine) or ["can run"]
     except BenchError as error:
         return str(error)
-    return reasons[0] + (f" (and {len(reasons) - 1} more: `doctor {name}`)" if len(reasons) > 1 else "")
+    if len(reasons) == 1:
+        return reasons[0]
+    needs_start = {cell.method for cell in grid.cells if cell.start_key}
+    downloads = find_downloads(replace(grid, metrics={}), catalog, [name], needs_start)
+    summary = downloads.unavailable.get(name, reasons[0])
+    if downloads.entries and not downloads.unavailable:
+        summary = f"lacks {downloads.size_gb:.1f} GB of weights"
+    return f"{summary}; `{command} {name}` lists all {len(reasons)} obstacles"
 
 
 def _describe_gpu() -> str:

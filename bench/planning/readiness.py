@@ -169,7 +169,11 @@ def methods_without_torch(grid: Grid, catalog: Catalog) -> set[str]:
     """
     if is_torch_installed():
         return set()
-    sections = {name: (catalog.methods[name].cls, settings) for name, settings in grid.methods.items() if settings}
+    sections = {
+        name: (catalog.methods[name].cls, settings)
+        for name, settings in grid.methods.items()
+        if settings and not catalog.methods[name].is_discovered
+    }
     sections[FIRST_CHUNK] = (first_chunk_class(catalog, grid.profile), grid.first_chunk)
     return {
         name
@@ -307,8 +311,20 @@ def _gpu_memory(name: str, settings: Settings) -> tuple[float, str]:
     return stated, f"it needs about {stated:g} GB of GPU memory" if stated else ""
 
 
-def disk_gb(name: str, grid: Grid) -> float:
-    """Return an upper bound on the disk space in GB for a method's videos: their uncompressed size."""
+def estimate_gpu_gb(name: str, settings: Settings, *, offload: bool) -> float:
+    """Return the GPU memory in GB that a method is known to need, or 0. Only simulated figures depend on `offload`."""
+    if simulated := simulated_gpu_memory(name, settings):
+        return simulated.required_gb(offload=offload)
+    size, _ = _gpu_memory(name, settings)
+    return size
+
+
+def video_gb(grid: Grid) -> float:
+    """Return an upper bound on the disk space in GB for one video: its uncompressed size."""
     video = grid.profile.video
-    count = sum(cell.method == name for cell in grid.cells)
-    return count * video.num_frames * video.height * video.width * 3 / GIGABYTE
+    return video.num_frames * video.height * video.width * 3 / GIGABYTE
+
+
+def disk_gb(name: str, grid: Grid) -> float:
+    """Return an upper bound on the disk space in GB for a method's videos."""
+    return sum(cell.method == name for cell in grid.cells) * video_gb(grid)

@@ -36,6 +36,7 @@ class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
             It reads only the Hub cache.
         known_as: the name that selects these weights in metric settings.
         on_request: True if the weights are an alternative that `fetch` downloads only if `--set` selects it.
+        converted_gb: approximate size of the copy that `generators.weights.conversion` writes; 0 if there is none.
     """
 
     repository: str
@@ -55,6 +56,7 @@ class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     read_by: str = ""
     known_as: str = ""
     on_request: bool = False
+    converted_gb: float = 0
 
     @property
     def names(self) -> tuple[str, ...]:

@@ -1,0 +1,78 @@
+"""Combine the weights that the methods and metrics of a run lack into one download."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass, field
+
+from bench.config.catalog import Catalog
+from bench.planning.grid import FIRST_CHUNK, Grid
+from bench.planning.readiness import missing_weights
+from generators.weights import MissingWeightsError, Weights, find_weights, required_weights
+
+
+@dataclass
+class Downloads:
+    """The missing weights of a run.
+
+    Attributes:
+        weights_dir: The value of `--weights-dir`.
+        names: The arguments of the `fetch` command.
+        entries: The weights that this command downloads. Weights that several models share appear once.
+        unavailable: The reason for each method or metric that this command does not enable.
+    """
+
+    weights_dir: str
+    names: list[str] = field(default_factory=list)
+    entries: list[Weights] = field(default_factory=list)
+    unavailable: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def size_gb(self) -> float:
+        """The size of the download."""
+        return sum(entry.size_gb for entry in self.entries)
+
+    @property
+    def disk_gb(self) -> float:
+        """The disk space of the downloaded files and of their converted copies."""
+        return self.size_gb + sum(entry.converted_gb for entry in self.entries)
+
+    def add(self, name: str, errors: Collection[MissingWeightsError]) -> None:
+        """Add the weights that a method or metric lacks, unless some of them cannot be fetched by name."""
+        needed = []
+        for error in errors:
+            if error.entry is None or error.entry not in required_weights(error.entry.methods[0]):
+                self.unavailable[name] = str(error)
+                return
+            needed.append(error.entry)
+        for entry in needed:
+            if entry not in self.entries:
+                self._add_argument(name if name in entry.methods else entry.methods[0])
+
+    def _add_argument(self, name: str) -> None:
+        if name not in self.names:
+            self.names.append(name)
+        for entry in required_weights(name):
+            if entry not in self.entries and find_weights(entry, self.weights_dir) is None:
+                self.entries.append(entry)
+
+
+def find_downloads(grid: Grid, catalog: Catalog, methods: Collection[str], needs_start: Collection[str]) -> Downloads:
+    """Return the weights that `methods` and the grid's metrics lack.
+
+    `needs_start` lists the methods whose first chunks have yet to be generated.
+    """
+    weights_dir = grid.profile.run.weights_dir
+    downloads = Downloads(weights_dir)
+    if needs_start:
+        downloads.add(FIRST_CHUNK, [error for _, error in missing_weights(FIRST_CHUNK, grid.first_chunk, weights_dir)])
+    first_chunk_problem = downloads.unavailable.pop(FIRST_CHUNK, "")
+    for name in methods:
+        if first_chunk_problem and name in needs_start:
+            downloads.unavailable[name] = f"first chunk: {first_chunk_problem}"
+            continue
+        optional = getattr(catalog.methods[name].cls, "optional_weights", ())
+        downloads.add(name, [error for _, error in missing_weights(name, grid.methods[name], weights_dir, optional)])
+    for name, settings in grid.metrics.items():
+        downloads.add(name, [error for _, error in missing_weights(name, settings, weights_dir)])
+    return downloads

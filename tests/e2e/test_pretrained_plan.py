@@ -1,0 +1,78 @@
+"""`run --dry-run` and `doctor` lead from a pretrained profile to a run, with commands that keep the user's options."""
+
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+
+from bench.cli import main
+from bench.config.prompt import prompts_fingerprint
+from bench.planning.readiness import Machine
+from generators.weights import required_weights
+
+
+@pytest.fixture
+def bench(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(Machine, "detect", lambda *arguments: Machine((24.0,), 100.0))
+    monkeypatch.setattr("huggingface_hub.constants.HF_HUB_CACHE", str(tmp_path / "hub"))
+    monkeypatch.setenv("TORCH_HOME", str(tmp_path / "torch"))
+
+    def call(line):
+        main(shlex.split(line))
+        return capsys.readouterr().out.replace("\n  ", " ")
+
+    return call
+
+
+def list_sizes(names):
+    return {entry.repository: entry.size_gb for name in names for entry in required_weights(name)}
+
+
+def test_one_fetch_command_covers_table_1(bench):
+    plan = bench("run --profile table1 --dry-run --weights-dir 'my weights'")
+    (names,) = re.findall(r"bench fetch (.*) --weights-dir 'my weights'`", plan)
+    methods = re.findall(r"^(\w+) +50 +50 ", plan, re.MULTILINE)
+    sizes = list_sizes([*methods, "first_chunk", "mawe", "clip"])
+    assert list_sizes(names.split()) == sizes
+    assert f"download: {sum(sizes.values()):.1f} GB" in plan
+    assert "These are ours, not those of the paper's appendix A.5" in plan
+    assert "skipping streaming_opensora: nobody has released" in plan
+    assert "(100 GB are free; --out selects another disk)" in plan
+    assert "about 20 GB with automatic offloading" in plan
+    assert "about 135.8 hours" in plan
+    assert not Path("results").exists()
+
+
+def test_the_plan_follows_the_selection(bench):
+    plan = bench("run --profile table1 --dry-run --methods svd --prompts 24 --frames 120 --shard 1/2 --metrics scuts")
+    assert "`python -m bench fetch first_chunk svd`" in plan
+    assert "12 videos to generate" in plan
+    assert "about 1.0 hours" in plan
+
+
+def test_the_plan_remains_after_the_download(bench):
+    for entry in (*required_weights("first_chunk"), *required_weights("svd")):
+        for pattern in entry.files:
+            file = Path("weights", entry.repository, pattern.replace("*", "x"))
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_text("{}")
+    plan = bench("run --profile table1 --dry-run --methods svd --metrics scuts --weights-dir weights")
+    assert "fetch" not in plan
+    assert "about 8.3 hours" in plan
+
+
+def test_the_prompts_of_the_protocol_are_recognized(bench):
+    Path("list.txt").write_text("a fox\na hen\n")
+    fingerprint = prompts_fingerprint(["a fox", "a hen"])
+    Path("own.toml").write_text(f'extends = "table1"\n[table.asked.prompts]\n{fingerprint} = "those of the fable"')
+    assert "which are those of the fable" in bench("run --profile own.toml --dry-run --methods svd --prompts list.txt")
+    assert "These are not those" in bench("run --profile table1 --dry-run --methods svd --prompts list.txt")
+
+
+def test_doctor_suggests_a_command_with_the_same_options(bench):
+    command = "doctor --profile table1 --set video.num_frames=120 --weights-dir 'my weights'"
+    assert f"`{command} svd`" in bench(command)
+    assert bench(f"{command} svd").startswith("svd: cannot run here")
+    assert "toy version" in bench("doctor svd")
