@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 import pandas as pd
 
 from bench._system.console import pluralize
+from bench.analysis.dataframes.comparisons import has_too_few_prompts
 from bench.analysis.ranking.marks import Ranking, rank_models
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.names import format_metric_list, format_model_list
@@ -15,7 +16,6 @@ from bench.analysis.sentences.ranking import (
     describe_baseline_wins,
     describe_ranking,
     describe_tested_prompts,
-    has_too_few_prompts,
 )
 from metrics.api import MetricInfo
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 import pandas as pd
 
 from bench._system.console import count_noun, join_words, pluralize
-from bench.analysis.dataframes.comparisons import holm_family_size, significant_pairs
+from bench.analysis.dataframes.comparisons import has_too_few_prompts, significant_pairs
 from bench.analysis.metric_names import GUARD_METRICS
 from bench.analysis.ranking.flags import (
     FlagKind,
@@ -16,7 +16,7 @@ from bench.analysis.ranking.marks import Ranking, is_same_mean, rank_models
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list, format_model_list
 from bench.analysis.stats.sample_size import describe_prompts_needed
-from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, fewest_prompts
+from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.titles import display_title
 from metrics.api import MetricInfo
 
@@ -86,19 +86,12 @@ def describe_each_metric(
     yield from _describe_guard_failures(rankings, titles)
 
 
-def has_too_few_prompts(comparisons: pd.DataFrame) -> bool:
-    """Return whether no difference can be significant, however large it is."""
-    tests, _ = holm_family_size(comparisons)
-    return int(comparisons["prompts"].max()) < fewest_prompts(tests)
-
-
 def plan_prompts(rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame) -> Iterator[str]:
     """Yield, for each column, how many prompts it takes to tell the best model from the next, if that is still open.
 
     The pair with the smallest p-value would give a number that is too low, because it is the luckiest of many pairs.
     """
     titles = {row.method: row.title for row in rows}
-    num_tests, _ = holm_family_size(comparisons)
     for column in columns:
         if column.name in GUARD_METRICS:
             continue
@@ -111,8 +104,8 @@ def plan_prompts(rows: Sequence[TableRow], columns: Sequence[MetricInfo], compar
             test = tests.get((methods[0], runner_up))
             if test is None or not test.prompts or not test.difference:
                 continue
-            estimate = describe_prompts_needed(test.difference, test.std, test.prompts, num_tests)
-            if estimate and test.p_holm >= SIGNIFICANCE_LEVEL:
+            estimate = describe_prompts_needed(test.difference, test.std, test.prompts, test.equivalent_tests)
+            if estimate and test.p_adjusted >= SIGNIFICANCE_LEVEL:
                 models = f"{titles[methods[0]]} and {titles[runner_up]}"
                 yield f"For {models} on {display_title(column)}, 80% power takes {estimate}."
             break  # Only the first model that differs from the best one counts.

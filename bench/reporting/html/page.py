@@ -184,7 +184,7 @@ def _describe_score_tables(report: Report) -> dict[str, object]:
 
 def _describe_details(report: Report) -> dict[str, object]:
     """Return the variables of `details.html.j2` and of the templates that it includes."""
-    differences = significant_pairs(report.comparisons).sort_values("p_holm", kind="stable")
+    differences = significant_pairs(report.comparisons).sort_values("p_adjusted", kind="stable")
     protocol_variables = None
     if report.protocol is not None:
         protocol_variables = protocol.build_template_context(report.protocol)
