@@ -21,7 +21,7 @@ from bench._system.garbage_collection import gc_disabled
 from bench.config.provenance import current_release
 from bench.errors import CorruptFileError, StoreError
 from bench.store.cell import Cell
-from bench.store.external_videos import HashedFiles, verify_external_video
+from bench.store.external_videos import HashedFiles, size_on_disk, verify_external_video
 from bench.store.ffv1 import VideoWriter, frames_digest, read_verified_video, read_whole_video
 from bench.store.files import (
     CREATE_RUN_HINT,
@@ -301,6 +301,16 @@ class Store:
         if file_digest(path) != record.video_sha256:
             raise CorruptFileError(f"{path}: corrupt (its SHA-256 does not match the record); `run` regenerates it")
         return path
+
+    def is_overwritten(self, record: Record) -> bool:
+        """Return whether the path of an external video now has other content. A missing video is not overwritten."""
+        path = Path(record.source)
+        if not path.is_absolute() or not record.video_sha256:  # A bundle stores only file names.
+            return False
+        try:
+            return size_on_disk(path) != record.video_bytes or self.hash_video(path, None).sha256 != record.video_sha256
+        except (VideoError, OSError):  # `verified_video` reports a missing or unreadable video.
+            return False
 
     def frames(self, record: Record, color_conversion: ColorConversion = "exact") -> Generator[Frames, None, None]:
         """Verify a finished video, and yield its frames [t, H, W, 3] as they were scored."""

@@ -16,7 +16,8 @@ from msgspec.structs import replace
 
 from bench._system.console import count_noun
 from bench.analysis.protocols.deviations import find_deviations, has_dimension_tags
-from bench.analysis.protocols.imports import MAX_RATING, ImportedResults
+from bench.analysis.protocols.imports import ImportedResults, is_measured
+from bench.analysis.protocols.result_files import MAX_RATING
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
@@ -188,7 +189,7 @@ def protocol_row(protocol: Protocol, results: Results, row: TableRow) -> Protoco
         if column.speed:
             columns[name] = _generation_speed(row, column.speed)
         else:
-            videos = _select_videos(results, row.method, name if protocol.own_prompts else "")
+            videos = select_videos(results, row.method, name if protocol.own_prompts else "")
             columns[name] = _column_mean(results, column, videos)
     imported = []
     for name, mean in _scale_imported_means(protocol, results.sources.imported, row.method).items():
@@ -218,14 +219,10 @@ def _scale_imported_means(protocol: Protocol, imported: ImportedResults | None, 
 
 def _is_imported(results: Results, row: TableRow, column: Column) -> bool:
     """Return whether none of a model's scores in a column was measured in this run."""
-    for record in results.finished(row.method):
-        score = record.scores.get(column.metric)
-        if score is not None and score.value is not None and "imported" not in score.settings:
-            return False
-    return True
+    return not any(is_measured(record.scores.get(column.metric)) for record in results.finished(row.method))
 
 
-def _select_videos(results: Results, method: str, dimension: str) -> list[int]:
+def select_videos(results: Results, method: str, dimension: str) -> list[int]:
     """Return the record indices of a model's videos, restricted to one VBench dimension if prompts are tagged."""
     prompts = {index: record.prompt for index, record in enumerate(results.records) if record.method == method}
     if not dimension or not any(map(has_dimension_tags, prompts.values())):
@@ -248,7 +245,7 @@ def _column_mean(results: Results, column: Column, videos: Sequence[int]) -> flo
         for index in videos:
             score = results.records[index].scores.get(column.metric)
             if score is not None and "dynamic" in score.parts:
-                moving.append(bool(score.parts["dynamic"]))
+                moving.append(float(score.parts["dynamic"] or 0))
         return column.times * sum(moving) / len(moving) if moving else None
     table = results.scores[results.scores["reading"] == column.reading]
     table = table[(table["metric"] == column.metric) & table["video"].isin(videos)]

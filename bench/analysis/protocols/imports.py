@@ -1,27 +1,23 @@
-"""Import results of other benchmarks for the same videos: VBench's `*_eval_results.json` and Helios' merged ratings.
+"""Add the results of other benchmarks to a run, and save them in its results folder.
 
 Per-video results are matched by file name and become columns marked "imported". Per-model means complete the totals of
-a published table.
-
-Example:
-    >>> found = read_results({"color": [0.5, [{"video_path": "v/a red fox-0.mp4", "video_results": 0.5}]]}, "x.json")
-    >>> found.means[""], found.videos["color"]
-    ({'color': 0.5}, {'v/a red fox-0.mp4': 0.5})
+a published table. A column reproduces the mean that its file states, or a warning explains the difference.
 """
 
 from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
 from pathlib import Path
 from statistics import fmean
-from typing import Any
 
-from bench._system.console import to_one_line
-from bench.errors import ConfigError, StoreError
-from bench.store.files import read_json, write_json
+from bench._system.console import abbreviate, count_noun, normalize_nfc, to_one_line
+from bench.analysis.protocols.result_files import ResultsFile, check_scale, get_video_scale, load_content, read_results
+from bench.errors import ConfigError
+from bench.store.files import nan_to_none, read_json, write_json
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
 from metrics.api import MetricInfo
@@ -29,34 +25,13 @@ from metrics.api import MetricInfo
 FOLDER = "imports"
 """The subfolder of a run in which imported results are saved."""
 
-MAX_FRACTION = 1.0
-"""The largest possible mean in VBench."""
+MEAN_TOLERANCE = 5e-5
+"""The difference between two means, as fractions, below which tables print the same percentage."""
 
-MAX_RATING = 10.0
-"""The largest possible rating in Helios."""
+DYNAMIC_DEGREE = "dynamic_degree"
 
-MIN_VIDEO_VALUE = -1.0
-"""The smallest possible value of a single video. Some dimensions are cosine similarities."""
-
-MAX_PERCENT = 100.0
-"""The largest possible imaging quality of a single video."""
-
-
-@dataclass(frozen=True)
-class ResultsFile:
-    """The content of one result file.
-
-    Attributes:
-        file: The file name.
-        full: The upper end of its scale, `MAX_FRACTION` or `MAX_RATING`.
-        means: Means by model name and dimension. The name is "" if the file has none.
-        videos: Per-video values by dimension and video path.
-    """
-
-    file: str
-    full: float
-    means: Mapping[str, Mapping[str, float]]
-    videos: Mapping[str, Mapping[str, float]] = field(default_factory=dict)
+RENAMED_DIMENSIONS = {"temporal_flickering": "flickering", "temporal_style": "overall_consistency"}
+"""Our metric for each dimension of VBench that has another name."""
 
 
 @dataclass(frozen=True)
@@ -68,73 +43,41 @@ class ImportedResults:
         records: The records, including the imported scores.
         means: Imported means by method and dimension, as fractions or ratings.
         full: The upper end of the scale of these means, or 0 if there are none.
+        videos: The values behind the means, by method and dimension, and then by record key or unmatched path.
+        warnings: Explanations of imported numbers that the tables do not show as their file states them.
     """
 
     info: RunInfo
     records: tuple[Record, ...]
     means: Mapping[str, Mapping[str, float]]
     full: float = 0.0
+    videos: Mapping[tuple[str, str], Mapping[str, float]] = field(default_factory=dict)
+    warnings: tuple[str, ...] = ()
 
 
-def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
-    """Parse a result file of VBench, VBench-Long or Helios.
+@dataclass(frozen=True)
+class SavedResults:
+    """A result file that is saved in a results folder.
 
-    Raises:
-        ConfigError: The content has none of these formats.
+    Attributes:
+        name: The path of the copy within the folder.
+        model: The model that it was imported for, or "".
+        hashes: The SHA-256 that each matched video had at the time, by path. Earlier releases stored none.
     """
-    if isinstance(content.get("summary"), dict):
-        return ResultsFile(file, MAX_RATING, {"": _read_ratings(content["summary"])})
-    if isinstance(content.get("models"), dict):
-        ratings = {name: _numeric_fields(model) for name, model in content["models"].items()}
-        return ResultsFile(file, MAX_RATING, ratings)
-    means: dict[str, float] = {}
-    videos: dict[str, dict[str, float]] = {}
-    for name, entry in content.items():
-        if not isinstance(entry, list) or not entry or type(entry[0]) not in (int, float):
-            raise ConfigError(
-                f"{file}: no results that can be imported (at {to_one_line(name)!r}). Pass VBench's "
-                "NAME_eval_results.json, or Helios' merged_results.json"
-            )
-        dimension = re.sub(r"[^a-z0-9]+", "_", name.lower())[:64]
-        means[dimension] = float(entry[0])
-        videos[dimension] = _read_video_results(entry[-1])  # VBench-Long lists clips, then videos
-    if not means:
-        raise ConfigError(f"{file}: contains no results")
-    return ResultsFile(file, MAX_FRACTION, {"": means}, videos)
 
+    name: str
+    model: str
+    results: ResultsFile
+    hashes: Mapping[str, str]
 
-def _read_video_results(entries: object) -> dict[str, float]:
-    """Return the mean value of each video path in a list of VBench's per-video results. Other entries are skipped."""
-    if not isinstance(entries, list):
-        return {}
-    values_by_path: dict[str, list[float]] = {}
-    for entry in entries:
-        if not isinstance(entry, dict):
-            continue
-        path = entry.get("video_path")
-        value = entry.get("video_results")
-        if isinstance(path, str) and isinstance(value, bool | int | float):
-            values_by_path.setdefault(path, []).append(float(value))
-    return {path: fmean(values) for path, values in values_by_path.items()}
-
-
-def _read_ratings(summary: Mapping[str, Any]) -> dict[str, float]:
-    """Return the rating of each dimension in the summary of a Helios result file."""
-    ratings = {}
-    for section in (summary.get("non_drifting"), summary.get("drifting")):
-        if not isinstance(section, dict):
-            continue
-        for name, entry in section.items():
-            if isinstance(entry, dict):
-                ratings[name] = entry.get("rating")
-    return _numeric_fields(ratings)
-
-
-def _numeric_fields(model: object) -> dict[str, float]:
-    """Return the numeric fields of a JSON object. Any other JSON value has none."""
-    if not isinstance(model, dict):
-        return {}
-    return {name: float(value) for name, value in model.items() if type(value) in (int, float)}
+    def check_videos(self, records: Sequence[Record]) -> None:
+        """Raise ConfigError if a video was replaced after the import."""
+        for record in records:
+            if record.status == "ok" and self.hashes.get(record.source) not in (None, record.video_sha256):
+                raise ConfigError(
+                    f"{self.results.file} describes an earlier version of {Path(record.source).name}. "
+                    f"Import new results, and delete {self.name} from the results folder"
+                )
 
 
 def parse_import_argument(argument: str) -> tuple[str, Path]:
@@ -145,63 +88,37 @@ def parse_import_argument(argument: str) -> tuple[str, Path]:
     return model, Path(file)
 
 
-def load_results(path: Path) -> ResultsFile:
-    """Load a result file. Raise ConfigError if it is unreadable or contains no results."""
-    try:
-        content = read_json(path)
-    except StoreError as error:
-        raise ConfigError(
-            f"--import {path}: cannot be read ({error.__cause__ or 'it is not a JSON object'})"
-        ) from error
-    return read_results(content, path.name)
-
-
-def save_results(argument: str, run: Path) -> None:
-    """Copy the file of `--import [MODEL=]FILE` into a results folder, so that later reports include it."""
+def save_results(argument: str, run: Path, records: Sequence[Record] = ()) -> None:
+    """Copy the file of `--import [MODEL=]FILE` into the results folder of `records`, for later reports."""
     model, path = parse_import_argument(argument)
-    content = read_json(path)
+    content = load_content(path)
     target = run / FOLDER / f"{hashlib.sha256(model.encode() + path.read_bytes()).hexdigest()[:16]}.json"
+    matched = _match_videos(read_results(content, path.name), _select_finished(records, model))
+    hashes = {record.source: record.video_sha256 for record in matched.values() if record.source}
+    if target.exists():  # Repeating a command must not attach the same results to replaced videos.
+        hashes |= read_json(target).get("hashes", {})
+    saved = {"file": path.name, "row": model, "time": datetime.now(UTC).isoformat(), "hashes": hashes}
     target.parent.mkdir(exist_ok=True)
-    write_json(target, {"file": path.name, "row": model, "results": content})
+    write_json(target, {**saved, "results": nan_to_none(content)})
 
 
-def load_saved_results(run: Path) -> list[tuple[str, ResultsFile]]:
-    """Return the result files saved in a results folder, each with the model that it was imported for."""
+def load_saved_results(run: Path) -> list[SavedResults]:
+    """Return the result files that are saved in a results folder, in the order of their import."""
+    contents = {path.name: read_json(path) for path in sorted((run / FOLDER).glob("*.json"))}
     files = []
-    for path in sorted((run / FOLDER).glob("*.json")):
-        saved = read_json(path)
-        model = str(saved.get("row", ""))
+    for name, saved in sorted(contents.items(), key=lambda item: str(item[1].get("time", ""))):
         results = read_results(saved.get("results", {}), str(saved.get("file", "")))
-        files.append((model, results))
+        files.append(SavedResults(f"{FOLDER}/{name}", str(saved.get("row", "")), results, saved.get("hashes", {})))
     return files
 
 
-def check_scale(results: ResultsFile, model_name: str) -> None:
-    """Raise ConfigError if a value is out of range, because one such value would dominate every total.
-
-    Args:
-        results: The content of a result file.
-        model_name: The model that the file was imported for, or "" if none was given.
-    """
-
-    def check(owner: str, dimension: str, value: float, low: float, high: float) -> None:
-        if not low <= value <= high:
-            raise ConfigError(
-                f"--import {results.file}: {dimension} of {to_one_line(owner) or 'the model'} is {value:g}, "
-                f"but must be between {low:g} and {high:g}. Pass the unmodified file of the other benchmark"
-            )
-
-    for model, means in results.means.items():
-        for dimension, mean in means.items():
-            check(model or model_name, dimension, mean, 0.0, results.full)
-    for dimension, values in results.videos.items():
-        high = MAX_PERCENT if dimension == "imaging_quality" else results.full
-        for path, value in values.items():
-            check(path, dimension, value, MIN_VIDEO_VALUE, high)
+def is_measured(score: StoredScore | None) -> bool:
+    """Return whether a score has a value that was not imported."""
+    return score is not None and score.value is not None and "imported" not in score.settings
 
 
 def merge_results(run: ImportedResults, row: str, results: ResultsFile) -> ImportedResults:
-    """Merge a result file into a run. Scores that the run already has are kept.
+    """Merge a result file into a run. A video keeps its measured scores, and otherwise the latest import counts.
 
     Args:
         run: The run, with any previously imported results.
@@ -212,85 +129,189 @@ def merge_results(run: ImportedResults, row: str, results: ResultsFile) -> Impor
         ConfigError: The results match no model, or several.
     """
     check_scale(results, row)
-    matched = _match_videos(results, _finished_records(run.records, row, results.file))
-    measured: set[str] = set()
-    for record in run.records:
-        measured.update(name for name, score in record.scores.items() if score.value is not None)
-    new_dimensions = {dimension: values for dimension, values in matched.items() if dimension not in measured}
-    records = []
-    for record in run.records:
-        imported = _imported_scores(record.key, new_dimensions, results.file)
-        records.append(replace(record, scores={**record.scores, **imported}))
-
-    means = dict(run.means)
-    known_models = {record.method for record in run.records} | {record.title for record in run.records}
-    for model, numbers in results.means.items():
-        if len(results.means) > 1 and (row or model) not in known_models:
-            continue  # A file with several models may have some that this run lacks.
-        method = _identify_method(run.records, row or model, matched, results)
-        means[method] = {**means.get(method, {}), **numbers}
-
-    columns = {metric.name: metric for metric in run.info.metrics}
-    for dimension in new_dimensions:
-        columns[dimension] = _imported_column(dimension, results)
-    return ImportedResults(replace(run.info, metrics=tuple(columns.values())), tuple(records), means, results.full)
+    finished = _select_finished(run.records, row)
+    if not finished:
+        names = ", ".join(dict.fromkeys(record.method for record in run.records))
+        raise ConfigError(f"--import {row}={results.file}: no finished video of this model. Available: {names}")
+    matched = _match_videos(results, finished)
+    if run.means and run.full != results.full:
+        problem = "the protocol's table omits the earlier imports, because it cannot mix VBench's and Helios' scales"
+        run = _with_warning(replace(run, means={}, videos={}), results, problem)
+    for model in _select_models(results, finished):
+        method = _identify_method(finished, row or model, matched.values(), results)
+        for dimension, mean in results.means[model].items():
+            run = _add_mean(run, results, matched, method, dimension, mean)
+    for dimension in results.videos:
+        run = _add_scores(run, results, matched, dimension)
+    return replace(run, full=results.full)
 
 
-def _imported_scores(key: str, dimensions: Mapping[str, Mapping[str, float]], file: str) -> dict[str, StoredScore]:
-    """Return the imported scores of one video. VBench's dynamic degree is also stored as a binary detail."""
+def _with_warning(run: ImportedResults, results: ResultsFile, problem: str) -> ImportedResults:
+    return replace(run, warnings=(*run.warnings, to_one_line(f"{results.file}: {problem}.")))
+
+
+def _select_models(results: ResultsFile, records: Sequence[Record]) -> list[str]:
+    """Return the only model of a file, or those of its models that have the name or title of a record."""
+    if len(results.means) == 1:
+        return list(results.means)
+    models = [model for model in results.means if _select_finished(records, model)]
+    if not models:
+        raise ConfigError(
+            f"--import {results.file}: the model's name must be one of those in the file: "
+            f"{to_one_line(abbreviate(list(results.means)))}. Name the model with `score --title`"
+        )
+    return models
+
+
+def _add_mean(
+    run: ImportedResults, results: ResultsFile, matched: Mapping[str, Record], method: str, dimension: str, mean: float
+) -> ImportedResults:
+    """Set a model's mean of one dimension. If earlier files have other videos, the mean covers those too."""
+    earlier = run.videos.get((method, dimension), {})
+    added = {}
+    for path, value in results.videos.get(dimension, {}).items():
+        added[matched[path].key if path in matched else path] = value
+    if num_replaced := sum(earlier.get(video, value) != value for video, value in added.items()):
+        problem = f"replaces the {dimension} of {count_noun(num_replaced, 'video')} from an earlier import"
+        run = _with_warning(run, results, problem)
+    videos = {**earlier, **added}
+    if added and len(videos) > len(added):
+        mean = fmean(videos.values()) / get_video_scale(dimension)
+    means = {**run.means, method: {**run.means.get(method, {}), dimension: mean}}
+    return replace(run, means=means, videos={**run.videos, (method, dimension): videos})
+
+
+def _add_scores(
+    run: ImportedResults, results: ResultsFile, matched: Mapping[str, Record], dimension: str
+) -> ImportedResults:
+    """Give the values of one dimension to the videos that have no measured score."""
+    measured = {name for record in run.records for name, score in record.scores.items() if is_measured(score)}
+    metric = _choose_metric(dimension, results.is_long, measured)
+    if problem := _explain_other_mean(results, matched, dimension, metric):
+        run = _with_warning(run, results, problem)
     scores = {}
-    for dimension, values in dimensions.items():
-        if key in values:
-            parts = {"dynamic": bool(values[key])} if dimension == "dynamic_degree" else {}
-            scores[dimension] = StoredScore(values[key], parts, settings={"imported": file})
-    return scores
+    for path, value in results.videos[dimension].items():
+        if path in matched and not is_measured(matched[path].scores.get(metric)):
+            parts = {"dynamic": value} if metric == DYNAMIC_DEGREE else {}
+            settings = {"imported": "VBench-Long" if results.is_long else "VBench"}
+            scores[matched[path].key] = StoredScore(value, parts, settings=settings)
+    if not scores:
+        return run
+
+    columns = {column.name: column for column in run.info.metrics}
+    if metric not in measured:
+        columns[metric] = _imported_column(metric)
+    elif metric == DYNAMIC_DEGREE:
+        problem = f"only the protocol's table shows {dimension}, because the measured column is in pixels of flow"
+        return _with_warning(run, results, problem)
+    else:
+        problem = f"the {metric} of {count_noun(len(scores), 'video')} is imported, and the others were measured here"
+        run = _with_warning(run, results, problem)
+    records = tuple(
+        replace(record, scores={**record.scores, metric: scores[record.key]}) if record.key in scores else record
+        for record in run.records
+    )
+    return replace(run, info=replace(run.info, metrics=tuple(columns.values())), records=records)
 
 
-def _imported_column(dimension: str, results: ResultsFile) -> MetricInfo:
+def _choose_metric(dimension: str, is_long: bool, measured: Collection[str]) -> str:
+    """Return the column for a dimension: the metric that measures it in this run, or else its own name."""
+    metric = RENAMED_DIMENSIONS.get(dimension, f"{dimension}_long" if is_long else dimension)
+    return metric if metric in measured else dimension
+
+
+def _explain_other_mean(results: ResultsFile, matched: Mapping[str, Record], dimension: str, metric: str) -> str:
+    """Return why the videos of a file do not have its mean in the column `metric`, or "" if they do."""
+    values = results.videos[dimension]
+    scale = get_video_scale(dimension)
+    mean = results.means[""][dimension] * scale
+    stated = f"its mean {dimension} is {mean:.5g}"
+    if not values:
+        return f"{stated}, but it has no per-video values, so only the protocol's table shows it"
+    if unmatched := [_reversed_path_parts(path)[0] for path in values if path not in matched]:
+        return (
+            f"{stated}, but only the protocol's table includes the {len(unmatched)} of its {len(values)} videos "
+            f"that match no scored video by name: {abbreviate(unmatched, 2)}"
+        )
+    if any(matched[path].broken for path in values):
+        return f"{stated}, but the main table penalizes broken videos"
+    shown = dict(values)
+    for path in values:
+        score = matched[path].scores.get(metric)
+        if score is not None and is_measured(score):
+            shown[path] = float(score.parts.get("dynamic", score.value) or 0)
+    shown_mean = fmean(shown.values())
+    if abs(shown_mean - mean) < MEAN_TOLERANCE * scale:
+        return ""
+    if shown != values:
+        return f"{stated}, but the scores that were measured here are kept, which gives {shown_mean:.5g}"
+    return (
+        f"{stated}, but its videos average {shown_mean:.5g}. The main table counts every video once, "
+        "whereas VBench gives longer videos more weight"
+    )
+
+
+def _imported_column(dimension: str) -> MetricInfo:
     title = dimension.replace("_", " ").capitalize()
-    description = f"{title}, imported from {to_one_line(results.file)}; not measured here."
+    description = f"{title}, imported from VBench's results; not measured here."
     return MetricInfo(dimension, f"{title} (imported)", "imported", "higher", "1", description)
 
 
-def _finished_records(records: Sequence[Record], model_name: str, file: str) -> list[Record]:
+def _select_finished(records: Sequence[Record], model_name: str) -> list[Record]:
     """Return the finished videos of one model, or of all models if `model_name` is empty."""
-    finished = [
-        record for record in records if record.status == "ok" and model_name in ("", record.method, record.title)
-    ]
-    if not finished:
-        names = ", ".join(dict.fromkeys(record.method for record in records))
-        raise ConfigError(f"--import {model_name}={file}: no finished video of this model. Available: {names}")
-    return finished
+    return [record for record in records if record.status == "ok" and model_name in ("", record.method, record.title)]
 
 
-def _match_videos(results: ResultsFile, records: Sequence[Record]) -> dict[str, dict[str, float]]:
-    """Return the per-video values by dimension and record key.
+def _match_videos(results: ResultsFile, records: Sequence[Record]) -> dict[str, Record]:
+    """Return the record of each path in a file that has one.
 
-    Videos are matched by file name without extension. If several models have that name, the parent folders decide.
+    Videos are matched by file name without extension. If several videos have that name, the parent folders decide.
     """
     by_name: dict[str, list[Record]] = {}
     for record in records:
-        by_name.setdefault(_reversed_path_parts(record.source)[0], []).append(record)
-    matched: dict[str, dict[str, float]] = {}
-    for dimension, values in results.videos.items():
-        for path, value in values.items():
-            parts = _reversed_path_parts(path)
-            candidates = by_name.get(parts[0], [])
-            overlaps = [_common_prefix_length(parts, _reversed_path_parts(record.source)) for record in candidates]
-            best = [record for record, overlap in zip(candidates, overlaps, strict=True) if overlap == max(overlaps)]
-            if len(best) > 1:
-                models = " and ".join(record.method for record in best[:2])
-                raise ConfigError(
-                    f"--import {results.file}: {parts[0]} matches videos of both {models}. Use --import MODEL=FILE"
-                )
-            if best:
-                matched.setdefault(dimension, {})[best[0].key] = value
+        by_name.setdefault(_reversed_path_parts(_get_path(record))[0], []).append(record)
+    matched = {}
+    for values in results.videos.values():
+        paths_by_name: dict[str, list[str]] = {}
+        for path in values:
+            paths_by_name.setdefault(_reversed_path_parts(path)[0], []).append(path)
+        for name, paths in paths_by_name.items():
+            if name in by_name:
+                matched |= _match_namesakes(paths, by_name[name], results.file)
     return matched
+
+
+def _match_namesakes(paths: Sequence[str], records: Sequence[Record], file: str) -> dict[str, Record]:
+    """Match paths and records that all have one file name. Each must be the other's only closest match."""
+    record_paths = list(map(_get_path, records))
+    matched = {}
+    for path in paths:
+        best, *tied = (records[index] for index in _find_closest(path, record_paths))
+        if rivals := [record.method for record in tied if record.method != best.method]:
+            raise ConfigError(
+                f"--import {file}: {_reversed_path_parts(path)[0]} matches videos of both {best.method} and "
+                f"{rivals[0]}. Use --import MODEL=FILE"
+            )
+        if not tied and _find_closest(_get_path(best), paths) == [paths.index(path)]:
+            matched[path] = best
+    return matched
+
+
+def _get_path(record: Record) -> str:
+    return record.source or f"{record.method}/{record.key}.mkv"
+
+
+def _find_closest(path: str, candidates: Sequence[str]) -> list[int]:
+    """Return the indices of the candidates that share the most trailing components with a path."""
+    parts = _reversed_path_parts(path)
+    overlaps = [_common_prefix_length(parts, _reversed_path_parts(candidate)) for candidate in candidates]
+    longest = max(overlaps)
+    return [index for index, overlap in enumerate(overlaps) if overlap == longest]
 
 
 def _reversed_path_parts(path: str) -> list[str]:
     """Return the components of a path from last to first, without the file extension."""
-    steps = re.split(r"[/\\]", path.rstrip("/\\"))[::-1]
+    steps = re.split(r"[/\\]+", normalize_nfc(path).rstrip("/\\"))[::-1]
     return [re.sub(r"\.[A-Za-z0-9]{1,5}$", "", steps[0]), *steps[1:]]
 
 
@@ -304,14 +325,11 @@ def _common_prefix_length(first: Sequence[str], other: Sequence[str]) -> int:
     return length
 
 
-def _identify_method(
-    records: Sequence[Record], name: str, matched: Mapping[str, Mapping[str, float]], results: ResultsFile
-) -> str:
+def _identify_method(records: Sequence[Record], name: str, matched: Collection[Record], results: ResultsFile) -> str:
     """Return the method that imported means describe: the named method, the videos' method, or the only method."""
     candidates = {record.method for record in records if name and name in (record.method, record.title)}
     if not candidates:
-        matched_keys = {key for values in matched.values() for key in values}
-        candidates = {record.method for record in records if record.key in matched_keys}
+        candidates = {record.method for record in matched}
     if not candidates and not results.videos:
         candidates = {record.method for record in records}
     if len(candidates) != 1:

@@ -18,17 +18,16 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeVar
 
-from bench._system.console import pluralize, to_one_line
+from bench._system.console import abbreviate, count_noun, escape_text, log_message, pluralize, to_one_line
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.protocols.imports import (
     ImportedResults,
-    check_scale,
-    load_results,
     load_saved_results,
     merge_results,
     parse_import_argument,
     save_results,
 )
+from bench.analysis.protocols.result_files import check_scale, load_results
 from bench.analysis.records.selection import select_models
 from bench.analysis.records.variants import with_common_variant
 from bench.analysis.temporal.derived_scores import with_long_dynamics
@@ -82,6 +81,7 @@ class Sources:
         places: For each record key, its store and the record as stored there, where the model may have another name.
         notes: Notes on omitted or corrupt records.
         imported: Results imported from other benchmarks, or None. Their scores are also in `info` and `records`.
+        import_warnings: The notes on imported numbers that are not shown as their file states them.
     """
 
     info: RunInfo
@@ -89,6 +89,7 @@ class Sources:
     places: Mapping[str, tuple[Store, Record]]
     notes: tuple[str, ...] = ()
     imported: ImportedResults | None = None
+    import_warnings: tuple[str, ...] = ()
 
     @property
     def videos(self) -> dict[str, Path]:
@@ -121,6 +122,17 @@ class Sources:
         info, records = with_long_dynamics(self.info, self.records)
         info, records = with_switch_scores(info, records)
         return replace(self, info=info, records=records)
+
+    def log_warnings(self) -> None:
+        """Warn about imported results, and about external videos that were overwritten after they were scored."""
+        for warning in self.import_warnings:
+            log_message(f"warning: {warning}")
+        places = [self.places[record.key] for record in self.records]
+        if paths := [escape_text(stored.source) for store, stored in places if store.is_overwritten(stored)]:
+            log_message(
+                f"warning: {count_noun(len(paths), 'video has', 'videos have')} changed since scoring: "
+                f"{abbreviate(paths, 3)}. The report shows the old scores. Run `score` again to update them."
+            )
 
     def changed(self, records: Iterable[Record]) -> Iterator[str]:
         """Yield a message for each external video that has moved or changed since it was scored."""
@@ -183,19 +195,25 @@ def gather(
 
 def _with_imports(sources: Sources, stores: Sequence[Store], files: Sequence[str]) -> Sources:
     """Add the imported results saved in the folders, if they still match, and the results in `files`."""
-    merged = ImportedResults(sources.info, sources.records, {})
-    notes = []
-    for store in stores:
-        for model, results in load_saved_results(store.path):
-            try:
-                merged = merge_results(merged, model, results)
-            except ConfigError as error:
-                notes.append(f"Imported results are not shown: {error}.")
+    saved_files = [saved for store in stores for saved in load_saved_results(store.path)]
+    if not saved_files and not files:
+        return sources
+    info, records = with_long_dynamics(sources.info, sources.records)  # An import must not replace these scores.
+    merged = ImportedResults(info, records, {})
+    omitted = []
+    for saved in saved_files:
+        try:
+            saved.check_videos(records)
+            merged = merge_results(merged, saved.model, saved.results)
+        except ConfigError as error:
+            omitted.append(f"Imported results are not shown: {error}.")
     for model, path in map(parse_import_argument, files):
         merged = merge_results(merged, model, load_results(path))
+    warnings = tuple(dict.fromkeys(map(without_backticks, (*omitted, *merged.warnings))))
+    sources = replace(sources, notes=(*sources.notes, *warnings), import_warnings=warnings)
     if not merged.means:
-        return replace(sources, notes=(*sources.notes, *notes))
-    return replace(sources, info=merged.info, records=merged.records, notes=(*sources.notes, *notes), imported=merged)
+        return sources
+    return replace(sources, info=merged.info, records=merged.records, imported=merged)
 
 
 def check_imports(files: Sequence[str], store: Store) -> None:
@@ -212,10 +230,13 @@ def save_imports(files: Sequence[str], store: Store) -> None:
     Raises:
         ConfigError: A file does not match the videos of the run.
     """
-    if files:
-        gather([store], imports=files)
+    if not files:
+        return
+    sources = gather([store], imports=files)
+    for warning in sources.import_warnings:
+        log_message(f"warning: {warning}")
     for file in files:
-        save_results(file, store.path)
+        save_results(file, store.path, sources.records)
 
 
 # -- one folder --------------------------------------------------------------------------------------------------------

@@ -1,26 +1,25 @@
 """Export scores in the format of VBench's leaderboard script, as one `MODEL_eval_results.json` per model.
 
-Example:
-    >>> from bench.store.records import StoredScore
-    >>> to_vbench_value("dynamic_degree", StoredScore(2.5, {"dynamic": True}))
-    True
-    >>> to_vbench_value("color", StoredScore(0.5))
-    0.5
+A run that follows a protocol with VBench-Long's metrics is exported with those metrics, in VBench-Long's format.
 """
 
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
+from dataclasses import replace
 
 from bench._system.console import log_message
-from bench.analysis.leaderboard.protocol_table import protocol_row
+from bench.analysis.leaderboard.protocol_table import MOVING, find_protocol, protocol_row, select_videos
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.results import Results
+from bench.analysis.temporal.windows import VIDEO
 from bench.config.profile import load_profile
-from bench.config.protocol import get_protocol
+from bench.config.protocol import Column, Protocol, get_protocol
 from bench.errors import ConfigError
-from bench.store.records import StoredScore
 from metrics.vbench.totals import DIMENSIONS
+
+LONG_CONSISTENCIES = frozenset({"subject_consistency_long", "background_consistency_long"})
 
 
 def build_vbench_files(report: Report) -> dict[str, str]:
@@ -31,13 +30,14 @@ def build_vbench_files(report: Report) -> dict[str, str]:
     Raises:
         ConfigError: No model has a score for any VBench dimension.
     """
-    protocol = get_protocol(load_profile("vbench"))
-    assert protocol is not None
+    results = report.results
+    is_long = _follows_vbench_long(results)
+    protocol = _build_protocol(results, is_long)
     texts = {}
     for model in report.rows:
         if not model.ok:
             continue
-        row = protocol_row(protocol, report.results, model)
+        row = protocol_row(protocol, results, model)
         content = {}
         missing = []
         for dimension in DIMENSIONS:
@@ -45,8 +45,13 @@ def build_vbench_files(report: Report) -> dict[str, str]:
                 missing.append(dimension)
                 continue
             mean = row.values[dimension] / protocol.full
-            metric = protocol.columns[dimension].metric or dimension
-            content[dimension] = [mean, _list_video_results(report.results, model.method, metric)]
+            videos = select_videos(results, model.method, dimension if protocol.own_prompts else "")
+            entries = _list_video_results(results, videos, protocol.columns[dimension])
+            if dimension in row.imported and not entries:
+                all_videos = select_videos(results, model.method, "")
+                entries = _list_video_results(results, all_videos, Column(title=dimension, metric=dimension))
+            # VBench-Long has a list of clips before its list of videos. Scripts read either one.
+            content[dimension] = [mean, entries, entries] if is_long else [mean, entries]
         if not content:
             continue
         file_name = f"vbench/{model.method}_eval_results.json"
@@ -58,20 +63,32 @@ def build_vbench_files(report: Report) -> dict[str, str]:
     return texts
 
 
-def _list_video_results(results: Results, method: str, metric: str) -> list[dict[str, object]]:
-    """Return a model's per-video scores in VBench's format."""
+def _follows_vbench_long(results: Results) -> bool:
+    """Return whether the run's protocol uses VBench-Long's consistencies or, without one, the run has only those."""
+    protocol = find_protocol(replace(results.sources, imported=None))
+    if protocol is not None and "subject_consistency" in protocol.columns:
+        return protocol.columns["subject_consistency"].metric in LONG_CONSISTENCIES
+    scored = {name for record in results.records for name, score in record.scores.items() if score.value is not None}
+    return bool(scored & LONG_CONSISTENCIES) and not scored & {"subject_consistency", "background_consistency"}
+
+
+def _build_protocol(results: Results, is_long: bool) -> Protocol:
+    """Return a protocol with all of VBench's dimensions that selects metrics and videos as the run's table does."""
+    short = get_protocol(load_profile("vbench"))
+    selected = get_protocol(load_profile("vbench-long" if is_long else "vbench"))
+    assert short is not None
+    assert selected is not None
+    own_prompts = (find_protocol(results.sources) or selected).own_prompts
+    return replace(short, columns={**short.columns, **selected.columns}, own_prompts=own_prompts)
+
+
+def _list_video_results(results: Results, videos: Sequence[int], column: Column) -> list[dict[str, object]]:
+    """Return the values behind the mean of a column, in VBench's format. `videos` are indices of records."""
+    scores = results.scores
+    scores = scores[(scores["reading"] == VIDEO) & (scores["metric"] == column.metric) & scores["video"].isin(videos)]
     entries = []
-    for record, file in zip(results.records, results.videos["file"], strict=True):
-        if record.method != method or metric not in record.scores:
-            continue
-        value = to_vbench_value(metric, record.scores[metric])
-        if value is not None:
-            entries.append({"video_path": file, "video_results": value})
+    for index, value in scores[["video", "value"]].dropna().itertuples(index=False):
+        score = results.records[index].scores.get(column.metric)
+        result = score.parts.get("dynamic") if score is not None and column.reading == MOVING else value
+        entries.append({"video_path": results.videos["file"].iloc[index], "video_results": result})
     return entries
-
-
-def to_vbench_value(metric: str, score: StoredScore) -> float | bool | None:
-    """Convert a score to VBench's format, in which the dynamic degree is a boolean."""
-    if metric == "dynamic_degree" and "dynamic" in score.parts:
-        return bool(score.parts["dynamic"])
-    return score.value

@@ -13,7 +13,8 @@ import pytest
 from bench.analysis.leaderboard.protocol_table import ProtocolTable
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
 from bench.analysis.protocols.deviations import _all_video_deviations, _setting_deviations, _video_deviations
-from bench.analysis.protocols.imports import load_results, save_results
+from bench.analysis.protocols.imports import save_results
+from bench.analysis.protocols.result_files import load_results
 from bench.analysis.records.sources import gather
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile

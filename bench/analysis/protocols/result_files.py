@@ -1,0 +1,191 @@
+"""Read the result files of other benchmarks: VBench's `*_eval_results.json` and Helios' merged ratings.
+
+Example:
+    >>> found = read_results({"color": [0.5, [{"video_path": "v/a red fox-0.mp4", "video_results": 0.5}]]}, "x.json")
+    >>> found.means[""], found.videos["color"]
+    ({'color': 0.5}, {'v/a red fox-0.mp4': 0.5})
+
+Source: VBench 45e79ec, `vbench2_beta_long/utils.py`, for the paths of clips.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from bench._system.console import to_one_line
+from bench.errors import ConfigError, StoreError
+from bench.store.files import read_bytes
+
+CLIP_PATHS = (
+    re.compile(r"(?P<folder>.*/|)filtered_clips/(?:[^/]+/)*?(?P<name>[^/]+?)(?:-Scene-\d+)?_(?:\d+|full)\.mp4"),
+    re.compile(r"(?P<folder>.*/|)split_clip/(?P<name>[^/]+?)(?:-Scene-\d+)?/"),
+)
+"""The start of the path of a clip of VBench-Long, with and without its filter for static videos."""
+
+MAX_FRACTION = 1.0
+"""The largest possible mean in VBench."""
+
+MAX_RATING = 10.0
+"""The largest possible rating in Helios."""
+
+MIN_VIDEO_VALUE = -1.0
+"""The smallest possible value of a single video. Some dimensions are cosine similarities."""
+
+MAX_PERCENT = 100.0
+"""The largest possible imaging quality of a single video."""
+
+
+@dataclass(frozen=True)
+class ResultsFile:
+    """The content of one result file.
+
+    Attributes:
+        file: The file name.
+        full: The upper end of its scale, `MAX_FRACTION` or `MAX_RATING`.
+        means: Means by model name and dimension. The name is "" if the file has none.
+        videos: Per-video values by dimension and video path. The clips of a video are averaged.
+        is_long: Whether the file has the format of VBench-Long.
+    """
+
+    file: str
+    full: float
+    means: Mapping[str, Mapping[str, float]]
+    videos: Mapping[str, Mapping[str, float]] = field(default_factory=dict)
+    is_long: bool = False
+
+
+def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
+    """Parse a result file of VBench, VBench-Long or Helios.
+
+    Raises:
+        ConfigError: The content has none of these formats.
+    """
+    if isinstance(content.get("summary"), dict):
+        return ResultsFile(file, MAX_RATING, {"": _read_ratings(content["summary"])})
+    if isinstance(content.get("models"), dict):
+        ratings = {name: _numeric_fields(model) for name, model in content["models"].items()}
+        return ResultsFile(file, MAX_RATING, ratings)
+    means: dict[str, float] = {}
+    videos: dict[str, dict[str, float]] = {}
+    for name, entry in content.items():
+        if not isinstance(entry, list) or not entry or type(entry[0]) not in (int, float):
+            raise ConfigError(
+                f"{file}: no results that can be imported (at {to_one_line(name)!r}). Pass VBench's "
+                "NAME_eval_results.json, or Helios' merged_results.json"
+            )
+        dimension = re.sub(r"[^a-z0-9]+", "_", name.lower())[:64]
+        means[dimension] = float(entry[0])
+        videos[dimension] = _average_by_video(entry)
+    if not means:
+        raise ConfigError(f"{file}: contains no results")
+    return ResultsFile(file, MAX_FRACTION, {"": means}, videos, any(map(_has_long_format, content.values())))
+
+
+def _has_long_format(entry: Sequence[object]) -> bool:
+    """Return whether a dimension has two lists after its mean, or a consistency within clips, or paths of clips."""
+    items = _list_items(entry[-1])
+    return len(entry) > 2 or any("inclip_score" in item or _find_source_video(item["video_path"]) for item in items)
+
+
+def _average_by_video(entry: Sequence[object]) -> dict[str, float]:
+    """Return the value of each video in a dimension, which is [mean, videos] or [mean, clips, videos].
+
+    The clips are preferred, because VBench-Long's last list cuts the name of a video at its first underscore.
+    """
+    items = _list_items(entry[1]) if len(entry) > 1 else []
+    if not any(_find_source_video(item["video_path"]) for item in items):
+        items = _list_items(entry[-1])
+    values_by_video: dict[str, list[float]] = {}
+    for item in items:
+        video = _find_source_video(item["video_path"]) or item["video_path"]
+        values_by_video.setdefault(video, []).append(float(item["video_results"]))
+    return {video: sum(values) / len(values) for video, values in values_by_video.items()}
+
+
+def _list_items(results: object) -> list[dict[str, Any]]:
+    """Return the items of a list of results that have a path and a number."""
+    if not isinstance(results, list):
+        return []
+    with_path = [item for item in results if isinstance(item, dict) and isinstance(item.get("video_path"), str)]
+    return [item for item in with_path if isinstance(item.get("video_results"), int | float)]
+
+
+def _find_source_video(path: str) -> str:
+    """Return the video from which VBench-Long cut a clip, or "" if the path is not that of a clip.
+
+    Example:
+        >>> _find_source_video("ours/split_clip/0-0_ema/0-0_ema_006.mp4/0-0.mp4")
+        'ours/0-0_ema.mp4'
+    """
+    for pattern in CLIP_PATHS:
+        if match := pattern.match(path.replace("\\", "/")):
+            return f"{match['folder']}{match['name']}.mp4"
+    return ""
+
+
+def _read_ratings(summary: Mapping[str, Any]) -> dict[str, float]:
+    """Return the rating of each dimension in the summary of a Helios result file."""
+    ratings = {}
+    for section in (summary.get("non_drifting"), summary.get("drifting")):
+        if not isinstance(section, dict):
+            continue
+        for name, entry in section.items():
+            if isinstance(entry, dict):
+                ratings[name] = entry.get("rating")
+    return _numeric_fields(ratings)
+
+
+def _numeric_fields(model: object) -> dict[str, float]:
+    """Return the numeric fields of a JSON object. Any other JSON value has none."""
+    if not isinstance(model, dict):
+        return {}
+    return {name: float(value) for name, value in model.items() if type(value) in (int, float)}
+
+
+def load_content(path: Path) -> dict[str, Any]:
+    """Return the JSON object in a file, which may be UTF-8, UTF-16 or UTF-32. Raise ConfigError if there is none."""
+    try:
+        content = json.loads(read_bytes(path))
+    except (StoreError, ValueError, RecursionError) as error:
+        raise ConfigError(f"--import {path}: cannot be read ({error.__cause__ or error})") from error
+    if not isinstance(content, dict):
+        raise ConfigError(f"--import {path}: cannot be read (it is not a JSON object)")
+    return content
+
+
+def load_results(path: Path) -> ResultsFile:
+    """Load a result file. Raise ConfigError if it is unreadable or contains no results."""
+    return read_results(load_content(path), path.name)
+
+
+def get_video_scale(dimension: str) -> float:
+    """Return the factor from VBench's mean to its per-video values. Only the imaging quality has two scales."""
+    return MAX_PERCENT if dimension == "imaging_quality" else MAX_FRACTION
+
+
+def check_scale(results: ResultsFile, model_name: str) -> None:
+    """Raise ConfigError if a value is out of range, because one such value would dominate every total.
+
+    Args:
+        results: The content of a result file.
+        model_name: The model that the file was imported for, or "" if none was given.
+    """
+
+    def check(owner: str, dimension: str, value: float, low: float, high: float) -> None:
+        if not low <= value <= high:
+            raise ConfigError(
+                f"--import {results.file}: {dimension} of {to_one_line(owner) or 'the model'} is {value:g}, "
+                f"but must be between {low:g} and {high:g}. Pass the unmodified file of the other benchmark"
+            )
+
+    for model, means in results.means.items():
+        for dimension, mean in means.items():
+            check(model or model_name, dimension, mean, 0.0, results.full)
+    for dimension, values in results.videos.items():
+        for path, value in values.items():
+            check(path, dimension, value, MIN_VIDEO_VALUE, get_video_scale(dimension))

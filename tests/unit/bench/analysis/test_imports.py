@@ -1,0 +1,190 @@
+"""An import reproduces its file's mean or says why not, and an export that is imported again gives the same table."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.analysis.records.sources import gather, save_imports
+from bench.config.profile import load_profile
+from bench.config.prompt import Prompt
+from bench.errors import ConfigError
+from bench.reporting.export.vbench_files import build_vbench_files
+from bench.store.records import StoredScore
+from bench.store.store import Store
+from metrics.api import MetricInfo
+from tests.support.stores import info, record
+
+NAMES = ("0-0_ema", "0-0_raw", "A fox. It runs-0")
+
+MOVING_CLIPS = {
+    "sgf": "98 119 3 6 63 10 3 119 2 32 120 55 120 118 9 13 103 62 113 1 8 116 77 100 114 85 69 16 1 90 3 38",
+    "rule": "120 117 8 31 76 78 8 119 0 81 120 6 119 120 62 1 120 120 120 0 0 119 106 60 120 46 120 16 17 109 33 120",
+}
+"""Of 120 clips per video. Source: Dwell-Jing/commit-forcing 5ed6592, vbench_long_240s_moviegen32.csv."""
+
+FIRST_CLIP_MOVES = {"top5": [9.0] * 16 + [1.0] * 15, "frame": list(range(31)), "step": [1.0], "threshold": [6.0]}
+MEASURED = {
+    "dynamic_degree": StoredScore(5.0, {"dynamic": True}, FIRST_CLIP_MOVES, "3"),
+    "background_consistency_long": StoredScore(0.985),
+    "flickering": StoredScore(0.97),
+    "imaging_quality": StoredScore(62.0),
+}
+
+
+def write_run(folder, scores_by_model, names=NAMES, profile="vbench-long", generated=False):
+    prompts = [Prompt(f"p{number}", name) for number, name in enumerate(names)]
+    run = info("run", list(scores_by_model), prompts=prompts, frames=32)
+    measured = dict.fromkeys(name for scores in scores_by_model.values() for name in scores)
+    metrics = tuple(MetricInfo(name, name, "", "higher", "1") for name in measured)
+    store = Store(folder)
+    store.open(replace(run, metrics=metrics, settings={**run.settings, "table": load_profile(profile).table}))
+    for model, scores in scores_by_model.items():
+        for prompt in prompts:
+            source = "" if generated else f"/data/{model}/{prompt.text}.mp4"
+            store.save(record(model, prompt, 0.0, 32, scores=scores, source=source))
+    return store
+
+
+def write_long(path, clips_by_video, dimension="dynamic_degree", layout="/x/split_clip/{0}/{0}_{1:03}.mp4"):
+    """Write results as VBench-Long does. Its last list also has one entry per clip, with a shortened name."""
+    clips = []
+    last = []
+    for name, values in clips_by_video.items():
+        for number, value in enumerate(values):
+            clip = layout.format(name, number)
+            clips.append({"video_path": clip, "video_results": value})
+            last.append({"video_path": f"{clip}/{name.split('_')[0]}.mp4", "video_results": value})
+    mean = sum(clip["video_results"] for clip in clips) / len(clips)
+    path.write_text(json.dumps({dimension: [mean, last] if "consistency" in dimension else [mean, clips, last]}))
+    return str(path)
+
+
+def report(store, *imports, **options):
+    return build_full_report(gather([store], imports=imports), ReportOptions(**options))
+
+
+def means(result, metric="dynamic_degree"):
+    return {row.method: row.scores[metric].mean for row in result.rows}
+
+
+def warnings(result):
+    return " ".join(result.results.sources.import_warnings)
+
+
+@pytest.fixture
+def store(tmp_path):
+    return write_run(tmp_path / "run", {"ours": {}})
+
+
+@pytest.mark.parametrize("dimension", ["dynamic_degree", "subject_consistency"])
+@pytest.mark.parametrize(
+    "layout",
+    [
+        "/x/split_clip/{0}/{0}_{1:03}.mp4",
+        "C:\\x\\split_clip\\{0}\\{0}_{1:03}.mp4",
+        "split_clip/{0}-Scene-{1}/{0}-Scene-{1}_full.mp4",
+        "/x/filtered_clips/filtered_videos/{0}_{1:03}.mp4",
+    ],
+)
+def test_a_video_gets_the_mean_of_its_clips(store, tmp_path, layout, dimension):
+    clips = dict(zip(NAMES, ([1, 0], [0, 0], [1, 1]), strict=True))
+    sources = gather([store], imports=[write_long(tmp_path / "a.json", clips, dimension, layout)])
+    assert [video.scores[dimension].value for video in sources.records] == [0.5, 0, 1]
+    assert not sources.import_warnings
+
+
+def test_vbenchs_scale_keeps_fractions(store, tmp_path):
+    result = report(store, write_long(tmp_path / "a.json", dict.fromkeys(NAMES, (1, 0))), scale="vbench")
+    assert means(result, "dynamic_degree@vbench") == {"ours": 0.5}
+
+
+def test_two_imported_models_are_compared(tmp_path):
+    store = write_run(tmp_path / "run", {"sgf": {}, "rule": {}}, [str(number) for number in range(32)])
+    files = []
+    for model, counts in MOVING_CLIPS.items():
+        clips = {str(number): [int(count) / 120] for number, count in enumerate(counts.split())}
+        files.append(f"{model}={write_long(tmp_path / f'{model}.json', clips)}")
+    result = report(store, *files)
+    assert means(result)["rule"] - means(result)["sgf"] == pytest.approx(0.1057, abs=5e-5)
+    assert result.comparisons["p"].iloc[0] == pytest.approx(0.021, abs=0.002)
+
+
+def test_shards_are_combined_and_a_repeated_file_counts_once(store, tmp_path):
+    first = write_long(tmp_path / "a.json", dict.fromkeys(NAMES[:2], (0.3,)))
+    result = report(store, first, write_long(tmp_path / "b.json", {NAMES[2]: [0.9]}), first)
+    assert means(result)["ours"] == pytest.approx(0.5)
+    assert result.protocol.rows[0].values["dynamic_degree"] == pytest.approx(50)
+    assert not warnings(result)
+
+
+@pytest.mark.parametrize("values", [(0.25, 0.75), (0.75, 0.25)])
+def test_the_latest_saved_import_counts(store, tmp_path, values):
+    for value in values:
+        save_imports([write_long(tmp_path / "a.json", dict.fromkeys(NAMES, (value,)))], store)
+    result = report(store)
+    assert means(result) == {"ours": values[-1]}
+    assert "replaces the dynamic_degree of 3 videos" in warnings(result)
+
+
+def test_a_saved_import_does_not_describe_a_replaced_video(store, tmp_path):
+    save_imports([write_long(tmp_path / "a.json", dict.fromkeys(NAMES, (1,)))], store)
+    store.save(replace(store.records()[0], video_sha256="1" * 64))
+    sources = gather([store])
+    assert sources.imported is None
+    assert "an earlier version of 0-0_ema.mp4" in sources.import_warnings[0]
+
+
+@pytest.mark.parametrize(
+    ("clips", "reason"),
+    [
+        ({NAMES[0]: [1, 1, 1], NAMES[1]: [0]}, "is 0.75, but its videos average 0.5"),
+        ({NAMES[0]: [1], "other": [0]}, "1 of its 2 videos that match no scored video by name: other"),
+        ({"other": [0]}, "1 of its 1 videos"),
+    ],
+)
+def test_another_mean_is_explained(store, tmp_path, clips, reason):
+    assert reason in warnings(report(store, f"ours={write_long(tmp_path / 'a.json', clips)}"))
+
+
+def test_a_namesake_in_another_folder_does_not_overwrite_a_score(store, tmp_path):
+    items = [{"video_path": f"{model}/{NAMES[0]}.mp4", "video_results": model == "ours"} for model in ("ours", "b")]
+    (tmp_path / "a.json").write_text(json.dumps({"color": [0.5, items]}), encoding="utf-16")
+    assert means(report(store, str(tmp_path / "a.json")), "color") == {"ours": 1}
+
+
+def test_measured_scores_are_kept_and_fractions_stay_out_of_the_flow_column(tmp_path):
+    store = write_run(tmp_path / "run", {"ours": MEASURED, "theirs": {}})
+    file = write_long(tmp_path / "a.json", dict.fromkeys(NAMES, (0.25,)))
+    result = report(store, f"ours={file}", f"theirs={file}")
+    assert means(result, "dynamic_degree_long") == {"ours": 0.5, "theirs": 0.25}
+    assert means(result) == {"ours": 5.0, "theirs": None}
+    assert "measured here are kept" in warnings(result)
+
+
+def test_a_named_model_gets_its_own_ratings(store, tmp_path):
+    file = tmp_path / "all.json"
+    file.write_text(json.dumps({"models": {"ours": {"semantic": 8}, "b": {"semantic": 2}}}))
+    assert gather([store], imports=[f"ours={file}"]).imported.means == {"ours": {"semantic": 8}}
+    file.write_text(file.read_text().replace("ours", "a"))
+    with pytest.raises(ConfigError, match="those in the file: a, b"):
+        gather([store], imports=[f"ours={file}"])
+
+
+@pytest.mark.parametrize("generated", [False, True])
+@pytest.mark.parametrize(("profile", "dynamic"), [("vbench-long", 0.5), ("longlive-30s", 0.5), ("vbench", 1.0)])
+def test_an_export_that_is_imported_gives_the_same_table(tmp_path, profile, dynamic, generated):
+    store = write_run(tmp_path / "run", {"ours": MEASURED}, profile=profile, generated=generated)
+    original = report(store)
+    (text,) = build_vbench_files(original).values()
+    assert json.loads(text)["dynamic_degree"][0] == dynamic
+    file = tmp_path / "a.json"
+    file.write_text(text)
+    assert report(store, str(file)).columns == original.columns
+
+    imported = report(write_run(tmp_path / "bare", {"ours": {}}, profile=profile, generated=generated), str(file))
+    assert imported.protocol.rows[0].values == pytest.approx(original.protocol.rows[0].values)
+    assert not warnings(imported)
+    (again,) = build_vbench_files(imported).values()
+    assert json.loads(again.replace("/bare/", "/run/")) == json.loads(text)
