@@ -135,6 +135,7 @@ class Refiner:
         guidance_rescale: strength of guidance rescaling, 0..1 (see `sdedit.guided_prediction`).
         prompt_suffix: text appended to every prompt.
         slot: if enabled, the U-Net takes this place on the GPU, and the guidance branches run in turn.
+        text_fill: the token that pads prompts (see `generators.pipelines.clip_token_ids`).
 
     Source: Picsart-AI-Research/StreamingT2V, model_func.py (video2video_randomized) and video_to_video_model.py.
     """
@@ -154,6 +155,7 @@ class Refiner:
     prompt_suffix: str = ", "
     negative_prompt: str = ""
     slot: GpuSlot = field(default_factory=GpuSlot, kw_only=True)
+    text_fill: str = field(default="tokenizer", kw_only=True)
 
     def __post_init__(self) -> None:
         share_text_between_frames(self.unet)
@@ -243,7 +245,7 @@ class Refiner:
         prompts = [text + self.prompt_suffix]
         if self.guidance_scale > 1:
             prompts.insert(0, self.negative_prompt)
-        return self.encode_text(prompts).to(self.unet.dtype)
+        return self.encode_text(prompts, self.text_fill).to(self.unet.dtype)
 
     def _encode(self, frames: Tensor, placement: Placement, posterior: torch.Generator | None = None) -> Tensor:
         """Upscale and encode frames to latents [N, C, h, w]. If a generator is given, sample from the posterior."""

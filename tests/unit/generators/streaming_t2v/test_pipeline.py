@@ -432,3 +432,13 @@ def test_importing_the_method_does_not_import_torch() -> None:
 def test_frames_round_trip_through_tensors() -> None:
     frames = start().base
     assert np.array_equal(to_frames((to_tensor(frames) + 1) / 2), frames)
+
+
+def test_the_pretrained_refiner_pads_prompts_with_zero(weights: Path) -> None:
+    refiner = build(weights)._refiner
+    encoder = refiner.encode_text
+    assert encoder.tokenizer.pad_token_id != 0
+    last_tokens = []
+    with encoder.model.register_forward_pre_hook(lambda _, inputs: last_tokens.extend(inputs[0][:, -1].tolist())):
+        refiner._context("")
+    assert set(last_tokens) == {0}
