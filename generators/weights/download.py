@@ -28,6 +28,7 @@ from generators.weights.locations import (
     check_repository_name,
     describe_checksum_mismatch,
     download_instructions,
+    find_in_weights_dir,
     find_weights,
     hub_snapshot,
     incomplete_marker,
@@ -96,8 +97,15 @@ def _download_folder(entry: Weights, weights_dir: str) -> Path:
 
 def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     """Download the entry's files from the Hub and return the repository's local folder."""
-    from huggingface_hub import HfApi, snapshot_download
+    from huggingface_hub import HfApi, constants, snapshot_download
 
+    local = find_in_weights_dir(entry, weights_dir) if weights_dir else find_weights(entry)
+    if local is not None and not incomplete_marker(local).exists():
+        if constants.HF_HUB_OFFLINE:  # Only the pinned hashes can be checked, and nothing can be repaired.
+            verify_checksums(local, entry)
+            return local
+        if _is_fully_verified(local, entry):
+            return local
     info = repository_info(entry, weights_dir)
     destination = _download_folder(entry, weights_dir)
     sizes = {file.rfilename: file.size for file in info.siblings or ()}
@@ -141,6 +149,13 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     _verify_download(folder, entry, to_download)
     marker.unlink(missing_ok=True)
     return folder
+
+
+def _is_fully_verified(folder: Path, entry: Weights) -> bool:
+    """Return whether every file of an entry has a pinned hash and matches it."""
+    if not entry.sha256.keys() >= set(entry.files):
+        return False
+    return not any(describe_checksum_mismatch(folder / name, entry.sha256[name]) for name in entry.files)
 
 
 def _verify_download(folder: Path, entry: Weights, downloaded: Collection[str]) -> None:

@@ -87,9 +87,14 @@ def _list_snapshots(entry: Weights) -> list[Path]:
     snapshots = [hub_snapshot(name, entry.revision) for name in entry.names]
     main = hub_snapshot(entry.repository, "main")
     hashes = {name: digest for name, digest in entry.sha256.items() if name.endswith(".safetensors")}
-    if hashes and all((main / name).resolve().name == digest for name, digest in hashes.items()):
+    if hashes and all(_read_blob_name(main / name) == digest for name, digest in hashes.items()):
         snapshots.append(main)
     return snapshots
+
+
+def _read_blob_name(file: Path) -> str:
+    """Return the name of a cached file's blob. With Xet, the blob is itself a link, to a file with another name."""
+    return file.readlink().name if file.is_symlink() else ""
 
 
 def find_in_weights_dir(entry: Weights, weights_dir: str) -> Path | None:

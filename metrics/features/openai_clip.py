@@ -24,8 +24,9 @@ class ClipCheckpoint:
         from huggingface_hub import constants
 
         snapshots = Path(constants.HF_HUB_CACHE) / f"models--{self.repository.replace('/', '--')}" / "snapshots"
-        # Files in the cache are symbolic links to blobs that are named by their SHA-256.
-        copies = [file for file in snapshots.glob(f"*/{CHECKPOINT_FILE}") if file.resolve().name == self.sha256]
+        # Files in the cache link to blobs that are named by their SHA-256. A blob may itself link to shared storage.
+        links = filter(Path.is_symlink, snapshots.glob(f"*/{CHECKPOINT_FILE}"))
+        copies = [link for link in links if link.readlink().name == self.sha256]
         return next((file for file in (snapshots / self.revision / CHECKPOINT_FILE, *copies) if file.is_file()), None)
 
     def is_missing(self) -> bool:

@@ -57,8 +57,9 @@ def test_clip_is_pinned_to_the_checkpoint_of_open_clip(model, checkpoint):
     assert open_clip.get_pretrained_cfg(model, "openai")["hf_hub"] == f"{checkpoint.repository}/"
 
 
+@pytest.mark.parametrize("is_shared", [True, False])
 @pytest.mark.parametrize("is_same_file", [True, False])
-def test_a_download_of_the_main_branch_counts_only_with_the_pinned_file(tmp_path, monkeypatch, is_same_file):
+def test_a_download_of_the_main_branch_counts_only_with_the_pinned_file(tmp_path, monkeypatch, is_same_file, is_shared):
     monkeypatch.setattr(constants, "HF_HUB_CACHE", str(tmp_path))
     checkpoint = OPENAI_CLIP_CHECKPOINTS["ViT-L-14-quickgelu"]
     cache = tmp_path / f"models--{checkpoint.repository.replace('/', '--')}"
@@ -67,6 +68,8 @@ def test_a_download_of_the_main_branch_counts_only_with_the_pinned_file(tmp_path
     for folder in (snapshot, blob.parent, cache / "refs"):
         folder.mkdir(parents=True)
     blob.touch()
+    if is_shared:
+        blob.symlink_to(blob.rename(tmp_path / "xet-hash"))
     (cache / "refs" / "main").write_text("0a")
     (snapshot / CHECKPOINT_FILE).symlink_to(blob)
     assert find_weights(find_entry(checkpoint.repository)) == (snapshot if is_same_file else None)
@@ -92,3 +95,20 @@ def test_the_aesthetic_head_is_downloaded_once_and_found(tmp_path):
         file = fetch_weights(entry, weights_dir)
     assert list(file.parent.iterdir()) == [file]
     assert find_weight_files("aesthetic_quality", {"head": ""}, weights_dir) == {"head": str(file)}
+
+
+@pytest.mark.parametrize("folder", ["", "weights"])
+def test_files_with_their_pinned_hashes_need_no_request(tmp_path, monkeypatch, folder):
+    entry = find_entry("facebook/dinov2-small")
+    entry = replace(entry, sha256=dict.fromkeys(entry.files, hashlib.sha256(b"{}").hexdigest()))
+    weights_dir = folder and str(tmp_path / folder)
+    with use_hub(Hub({entry.repository: dict.fromkeys(entry.files, b"{}")}), tmp_path):
+        path = fetch_weights(entry, weights_dir)
+        monkeypatch.setattr("generators.weights.download.repository_info", lambda *_: pytest.fail("asked the Hub"))
+        assert fetch_weights(entry, weights_dir) == path
+        monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
+        assert fetch_weights(replace(entry, sha256={}), weights_dir) == path
+        (path / entry.files[0]).write_bytes(b"[]")
+        with pytest.raises(MissingWeightsError, match="corrupt"):
+            fetch_weights(entry, weights_dir)
+        monkeypatch.undo()
