@@ -18,11 +18,13 @@ MEMORY_FILES = {
 }
 """For cgroup v2 and v1: the files with the limit and the usage, and the key of the page cache in `memory.stat`."""
 
+SLURM_CORES = ("SLURM_CPUS_PER_TASK", "SLURM_CPUS_ON_NODE")
+
 
 def count_usable_cores(root: Path = Path("/")) -> int:
     """Return how many cores this process may keep busy.
 
-    Schedulers such as Slurm bind a job to some cores. Containers get a quota of CPU time instead.
+    Slurm binds a job to some cores, or only states their number. Containers get a quota of CPU time instead.
 
     Args:
         root: The directory that contains `proc` and `sys`.
@@ -37,7 +39,7 @@ def count_usable_cores(root: Path = Path("/")) -> int:
             quota, period = (int((folder / f"cpu.cfs_{name}_us").read_text()) for name in ("quota", "period"))
             if quota > 0:
                 cores = min(cores, quota / period)
-    return max(1, int(cores))
+    return max(1, min([int(cores), *_read_limits(*SLURM_CORES)]))
 
 
 def available_memory(root: Path = Path("/")) -> int:
@@ -54,7 +56,19 @@ def available_memory(root: Path = Path("/")) -> int:
             with suppress(OSError, ValueError):  # There is no limit if the file is missing or contains "max".
                 free = int((folder / limit_file).read_text()) - int((folder / usage_file).read_text())
                 available = min(available, free + _read_reclaimable_bytes(folder, cache_key))
+    slurm_megabytes = _read_limits("SLURM_MEM_PER_NODE")
+    slurm_megabytes += [
+        size * cores for size in _read_limits("SLURM_MEM_PER_CPU") for cores in _read_limits(*SLURM_CORES)
+    ]
+    for megabytes in slurm_megabytes:
+        available = min(available, megabytes * 2**20)
     return max(0, available)
+
+
+def _read_limits(*variables: str) -> list[int]:
+    """Return the values of those environment variables that are positive integers. To Slurm, 0 means no limit."""
+    values = [os.environ.get(name, "") for name in variables]
+    return [int(value) for value in values if value.isdecimal() and int(value) > 0]
 
 
 def _read_reclaimable_bytes(folder: Path, key: str) -> int:

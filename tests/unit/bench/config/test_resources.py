@@ -81,3 +81,19 @@ def test_without_affinity_proc_and_control_groups_the_whole_machine_counts(tmp_p
     monkeypatch.setattr(os, "cpu_count", lambda: 10)
     monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=9000))
     assert (count_usable_cores(tmp_path), available_memory(tmp_path)) == (10, 9000)
+
+
+@pytest.mark.parametrize("variable", ["SLURM_CPUS_PER_TASK", "SLURM_CPUS_ON_NODE"])
+@pytest.mark.parametrize(("value", "expected"), [("4", 4), ("64", 8), ("0", 8), ("4(x2)", 8)])
+def test_slurm_limits_a_job_that_is_not_bound(variable, value, expected, tmp_path, monkeypatch):
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _: range(8), raising=False)
+    monkeypatch.setenv(variable, value)
+    assert count_usable_cores(tmp_path) == expected
+
+
+def test_slurm_limits_the_memory(tmp_path, monkeypatch):
+    monkeypatch.setenv("SLURM_MEM_PER_NODE", "10")
+    assert available_memory(tmp_path) == 10 * 2**20
+    monkeypatch.setenv("SLURM_MEM_PER_CPU", "2")
+    monkeypatch.setenv("SLURM_CPUS_PER_TASK", "3")
+    assert available_memory(tmp_path) == 6 * 2**20
