@@ -2,6 +2,7 @@
 
 The "fast" conversion is FFmpeg's default, which PyAV, decord and OpenCV use, and with them most published evaluation
 scripts. It repeats chroma samples and truncates, so frames are about one gray level darker than they should be.
+PyAV 13.1 and OpenCV 4.10 ignore a BT.709 tag, and so give other frames. For 10-bit video, all of these libraries do.
 
 The "exact" conversion interpolates chroma samples and rounds accurately, with identical results across machines and
 FFmpeg versions. It sets the chroma location of 4:2:0 video to "unspecified", because only some versions use it. It

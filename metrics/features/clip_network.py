@@ -22,6 +22,7 @@ from metrics.features.base import Arrays, FramePass
 from metrics.features.hub_models import explain_unsupported, find_model_folder, get_display_name, needs_lowercase
 from metrics.features.preprocessing import frames_to_tensor, normalize_pixels, to_device
 from metrics.runtime.library_logging import mute_logging, quiet_transformers
+from metrics.runtime.precision import full_float32
 from metrics.runtime.weights import load_pretrained
 
 FRAMES_PER_BATCH = 16
@@ -130,13 +131,13 @@ class OpenClip(ClipNetwork):
         )
 
     def encode(self, prepared: Frames | Tensor) -> Tensor:
-        with torch.inference_mode():
+        with torch.inference_mode(), full_float32():
             features: Tensor = self._model.encode_image(self.pixels(prepared).to(getattr(torch, self._dtype)))
         return features.float()
 
     def _encode_text(self, prompt: str) -> tuple[Tensor, bool]:
         tokens = self._tokenizer([prompt])
-        with torch.inference_mode():
+        with torch.inference_mode(), full_float32():
             features = self._model.encode_text(tokens.to(self._device))[0].float()
         # Detect truncation by allowing one more token. Counting fails if padding has the id of the end token.
         longer, empty = self._tokenizer([prompt, ""], context_length=tokens.shape[1] + 1)
@@ -181,7 +182,7 @@ class PretrainedClip(ClipNetwork):
     def encode(self, prepared: dict[str, Tensor]) -> Tensor:
         inputs = {name: to_device(values, self._device) for name, values in prepared.items()}
         inputs["pixel_values"] = inputs["pixel_values"].to(self._dtype)
-        with torch.inference_mode():
+        with torch.inference_mode(), full_float32():
             features: Tensor = self._network.get_image_features(**inputs).pooler_output.float()
         return features
 
@@ -190,7 +191,7 @@ class PretrainedClip(ClipNetwork):
             prompt = prompt.lower()
         settings: dict[str, Any] = {"padding": "max_length", "max_length": self.max_tokens, "return_tensors": "pt"}
         tokens = self._processor(text=[prompt], truncation=True, **settings).to(self._device)
-        with torch.inference_mode():
+        with torch.inference_mode(), full_float32():
             features = self._network.get_text_features(**tokens).pooler_output[0].float()
         # These tokens are only counted. Without `verbose=False`, transformers warns that they would overflow the model.
         all_tokens = self._processor.tokenizer(prompt, verbose=False)["input_ids"]

@@ -18,6 +18,7 @@ from metrics.api import Frames
 from metrics.errors import WeightsError
 from metrics.features.base import FramePass, Loaded
 from metrics.features.preprocessing import frames_to_tensor, normalize_pixels
+from metrics.runtime.precision import full_float32
 from metrics.runtime.weights import load_pretrained, read_model_config, read_tensors, resolve_weights_file
 
 MEAN, STD = (0.485, 0.456, 0.406), (0.229, 0.224, 0.225)
@@ -45,7 +46,7 @@ def load(weights: str, device: str, preprocess: str) -> Loaded:
     network = load_dino(weights, device)
 
     def features(frames: Frames) -> Tensor:
-        with torch.inference_mode():
+        with torch.inference_mode(), full_float32():
             return network(preprocess_frames(frames, preprocess, device)).float()
 
     return Loaded(lambda prompt: FramePass("image", features, FRAMES_PER_BATCH, (0, 1)))

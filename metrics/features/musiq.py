@@ -16,6 +16,7 @@ from torch.nn import functional
 from metrics.api import Frames
 from metrics.features.base import FramePass, Loaded
 from metrics.features.preprocessing import frames_to_tensor
+from metrics.runtime.precision import full_float32
 from metrics.runtime.weights import load_weights, read_model_config, require_weights_file
 
 PATCH_SIDE = 32
@@ -45,7 +46,12 @@ def load(weights: str, device: str) -> Loaded:
     network = Musiq(**read_model_config(file))
     load_weights(network, file, "MUSIQ")
     network.eval().to(device)
-    scores = torch.inference_mode()(lambda frames: network(preprocess_frames(frames, device)))
+
+    def scores(frames: Frames) -> Tensor:
+        with torch.inference_mode(), full_float32():
+            values: Tensor = network(preprocess_frames(frames, device))
+        return values
+
     return Loaded(lambda prompt: FramePass("score", scores, FRAMES_PER_BATCH))
 
 

@@ -17,6 +17,7 @@ from metrics.api import Frames
 from metrics.errors import WeightsError
 from metrics.features.base import Arrays, Loaded
 from metrics.features.buffers import DeviceRows
+from metrics.runtime.precision import full_float32
 
 HEIGHT, WIDTH = 27, 48
 """Input resolution of the network. The aspect ratio is not preserved.
@@ -79,7 +80,7 @@ class ShotBoundariesPass:
         """Run the network on every complete window, and keep the predictions for its central frames."""
         while len(self._held) >= WINDOW:
             window = torch.from_numpy(np.stack(self._held[:WINDOW]))[None].to(self._device, non_blocking=True)
-            with torch.inference_mode():
+            with torch.inference_mode(), full_float32():
                 single, many = self._network(window)
                 probabilities = torch.sigmoid(torch.cat([single, many["many_hot"]], dim=2))
             self._rows.append(probabilities[0, MARGIN : MARGIN + STEP])

@@ -16,6 +16,7 @@ from metrics.flow.api import FlowEstimator, FlowPairs, FlowStream
 from metrics.flow.dis import DenseInverseSearch
 from metrics.flow.raft import MODEL_FILES, RELEASES, load_pretrained_raft, load_raft
 from metrics.runtime.library_logging import mute_logging
+from metrics.runtime.precision import full_float32
 from metrics.runtime.weights import fingerprint_files
 
 if TYPE_CHECKING:
@@ -193,7 +194,7 @@ def _load_ptlflow(name: str, checkpoint: str, device: str) -> PairFlow:
     def flow(left: Tensor, right: Tensor) -> Tensor:
         # ptlflow expects BGR images in 0..1, with both frames stacked into one sample.
         images = torch.stack([left, right]).flip(1).float().div(255)[None].to(device)
-        with torch.inference_mode():
+        with torch.inference_mode(), full_float32():
             prediction: Tensor = model({"images": images})["flows"][0, 0]
         return prediction.float()
 

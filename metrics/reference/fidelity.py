@@ -27,6 +27,7 @@ from metrics.errors import WeightsError
 from metrics.features.base import FrameBuffer, iter_batches
 from metrics.features.buffers import FrameRows
 from metrics.per_frame import FRAMES_PER_BATCH, SeriesMean
+from metrics.runtime.precision import full_float32
 from metrics.runtime.weights import read_tensors, require_torchvision_file
 
 if TYPE_CHECKING:
@@ -306,7 +307,7 @@ class Lpips(Fidelity):
         def to_tensor(batch: Frames) -> torch.Tensor:
             return torch.from_numpy(batch).to(self.device).permute(0, 3, 1, 2) / 127.5 - 1
 
-        with torch.inference_mode():
+        with torch.inference_mode(), full_float32():
             distances = self._network(to_tensor(frames), to_tensor(reference))
         return np.asarray(distances.flatten().cpu(), dtype=np.float64)
 

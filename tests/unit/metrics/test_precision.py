@@ -82,5 +82,13 @@ def test_flow_does_not_depend_on_precision_settings():
 def test_scoring_works_with_any_precision_setting(program):
     frames = np.random.default_rng(0).integers(0, 256, (6, 64, 64, 3), dtype=np.uint8)
     program()
-    scores = score_frames(frames, 8.0, "a red circle", ["mawe", "clip"], profile="mini")
+    precisions = set()
+
+    def record_precision(module, inputs):
+        if isinstance(module, torch.nn.Conv2d):
+            precisions.add(BACKENDS.cudnn.conv.fp32_precision)
+
+    with torch.nn.modules.module.register_module_forward_pre_hook(record_precision):
+        scores = score_frames(frames, 8.0, "a red circle", ["mawe", "clip"], profile="mini")
+    assert precisions == {"ieee"}
     assert all(score.value is not None for score in scores.values())
