@@ -38,6 +38,7 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
     from bench.config.degradation_default import record_fetch
     from bench.config.pretrained_weights import SEE_MODEL_CARD, fetch_model, list_hub_models
     from bench.config.profile import load_profile
+    from bench.planning.exact_flow import is_exact_flow_enabled, record_flow_fetch
     from bench.planning.variants import VARIANT_METRICS
     from generators.weights import MissingWeightsError, find_entry, required_weights, weights_table
     from generators.weights.download import fetch_weights
@@ -64,6 +65,7 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
     tasks |= {entry.repository: partial(fetch_weights, entry, weights_dir) for entry in entries}
     licenses = {entry.repository: entry.licence for entry in entries}
     failed = {}
+    had_exact_flow = is_exact_flow_enabled(weights_dir)
     for repository, task in tasks.items():
         log_message(f"fetching {repository}")
         try:
@@ -71,6 +73,7 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
         except MissingWeightsError as missing:
             failed[repository] = str(missing)
             continue
+        record_flow_fetch(names, weights_dir, was_enabled=had_exact_flow)  # A later download may be interrupted.
         print_output(f"{repository}: {path} ({licenses.get(repository, SEE_MODEL_CARD)})")
     default = variants[0] if variants else DINOV2
     if "degradation" in names and default.removeprefix("hub:") not in failed:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -62,12 +63,16 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
     from bench.cli.dry_run import describe_dry_run
     from bench.cli.progress import ProgressDisplay, format_last_line
     from bench.execution.run import execute
+    from bench.planning.changed_files import describe_changed_files
     from bench.planning.options import RunOptions
     from bench.planning.prepare import prepare_run
 
     run_options = RunOptions(seeds=parse_seeds(seeds), metrics=split_commas(metrics), **fold_run_settings(options))
     work = prepare_run(run_options)
     if dry_run:
+        if run_options.redo != "all":
+            for warning in describe_changed_files(work.part, work.catalog, work.store).values():
+                log_message(f"warning: {warning}")
         for line in describe_dry_run(work):
             print_output(line)
         return
@@ -83,7 +88,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
         if not quiet and work.store.info_or_none() is not None:
             print_output(f"\n{format_table()}")
         raise
-    for line in summary.remarks():
+    for line in summary.remarks(_format_redo_command(summary.outdated_methods, work.grid.reference, str(work.store))):
         log_message(line)
     if not quiet and (table := format_table()):
         print_output(f"{table}\n")
@@ -92,3 +97,21 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
     if bundle and not run_options.prompts and Path(bundle).is_file():
         print_output(f"For precomputed results on all prompts: python -m bench report {shlex.quote(bundle)} --out page")
     sys.exit(summary.exit_code)
+
+
+def _format_redo_command(methods: Sequence[str], reference: str, out: str) -> str:
+    """Return the current command, changed to regenerate only these methods. `--reference` must be among them."""
+    context = click.get_current_context()
+    values = {
+        name: value
+        for name, value in context.params.items()
+        if context.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE
+    }
+    selected = dict.fromkeys(filter(None, (*methods, reference)))
+    values |= {"methods": ",".join(selected), "out": out, "redo": "all"}
+    words = ["python", "-m", "bench", "run"]
+    for option in context.command.params:
+        given = values.get(str(option.name), ())
+        for value in given if isinstance(given, tuple | list) else [given]:
+            words += [option.opts[0]] if value is True else [option.opts[0], str(value)]
+    return shlex.join(words)

@@ -23,6 +23,7 @@ from bench.execution.executors.pool import Pool
 from bench.execution.executors.scaling import announce_estimate, open_scaled_pool, plan_workers
 from bench.execution.reference_phase import compare_with_reference
 from bench.execution.summary import RunSummary, summarize_run
+from bench.planning.changed_files import describe_changed_files
 from bench.planning.grid import Grid, empty_record, run_info
 from bench.planning.prepare import PreparedWork
 from bench.planning.references import needs_reference
@@ -30,6 +31,7 @@ from bench.planning.task import Outcome, Task, find_pending_work, save_skipped, 
 from bench.planning.time_estimate import estimate_time
 from bench.store.cell import Cell
 from bench.store.records import Record, Status
+from bench.store.renaming import rename_models
 from bench.store.run_info import merge_run_info
 from bench.store.store import Store
 
@@ -76,6 +78,7 @@ def execute(work: PreparedWork, progress: Progress | None = None) -> RunSummary:
         executor = open_executor(grid, store, len(tasks))
     # Open the executor first: if it rejects a setting, that setting must not be stored in run.json.
     with executor as pool:
+        rename_models(store, grid.renames)
         corruption_notes = store.open(merge_run_info(store.info_or_none(), info))
         update_records(grid, catalog, pending.renamed, store)
         warnings = save_skipped(grid, pending.skipped, store)
@@ -95,6 +98,8 @@ def execute(work: PreparedWork, progress: Progress | None = None) -> RunSummary:
 
     records = filter(None, map(store.find_without_series, shard.cells))
     summary = summarize_run(shard, records, outcomes, [*corruption_notes, *pending.damage], warnings)
+    if any(cell.external is None for cell in shard.cells):
+        summary = replace(summary, reused=pending.reused, changed_files=describe_changed_files(shard, catalog, store))
     store.save_index()
     return summary
 

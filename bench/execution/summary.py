@@ -8,13 +8,13 @@ Example:
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from itertools import chain
 
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, pluralize
 from bench._system.garbage_collection import gc_disabled
-from bench.planning.grid import Grid
+from bench.planning.grid import FIRST_CHUNK, Grid
 from bench.planning.metric_weights import explain_missing_models
 from bench.planning.readiness import NO_TORCH
 from bench.planning.task import Outcome
@@ -40,6 +40,8 @@ class RunSummary:
         models_note: A note on the scores that need missing pretrained models, with the command to download them.
         explained: The metrics in `not_computed` that `models_note` covers. `remarks` does not repeat them.
         without_torch: The number of skipped videos whose method needs torch. `models_note` covers them.
+        reused: The number of finished videos that the command did not generate again. None for external videos.
+        changed_files: A warning for each method whose local files have changed since it generated its videos.
     """
 
     planned: int
@@ -56,6 +58,8 @@ class RunSummary:
     models_note: str = ""
     explained: tuple[str, ...] = ()
     without_torch: int = 0
+    reused: int | None = None
+    changed_files: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def exit_code(self) -> int:
@@ -87,8 +91,16 @@ class RunSummary:
             parts.append(f"{join_words(list(self.not_computed))} not computed")
         return ", ".join(parts)
 
-    def remarks(self) -> list[str]:
-        """Return one line per corrupt file, warning and reason, followed by advice on how to retry."""
+    @property
+    def outdated_methods(self) -> list[str]:
+        """The methods in `changed_files`. Generating their videos again brings them up to date."""
+        return [name for name in self.changed_files if name != FIRST_CHUNK]
+
+    def remarks(self, redo_command: str = "") -> list[str]:
+        """Return one line per corrupt file, warning and reason, followed by advice on how to retry.
+
+        `redo_command` regenerates the videos of `outdated_methods`. The default describes the Python call.
+        """
         lines = [f"note: {note}" for note in self.damage] + [f"warning: {warning}" for warning in self.warnings]
         lines += [f"{count} x {reason}" for reason, count in self.reasons]
         if self.models_note:
@@ -102,6 +114,12 @@ class RunSummary:
             lines.append("Once the missing weights or packages are installed, run the same command again.")
         if self.failed or self.failed_scores:
             lines.append("To retry the failures, pass --redo failed.")
+        if self.reused is not None:
+            lines.append(f"Reused {self.reused} of {count_noun(self.planned, 'video')}.")
+        lines += [f"warning: {warning}" for warning in self.changed_files.values()]
+        if self.outdated_methods:
+            call = f'call run with methods="{",".join(self.outdated_methods)}", redo="all" and this folder as out'
+            lines.append(f"To generate these videos again: {redo_command or call}")
         return lines
 
 

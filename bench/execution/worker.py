@@ -6,6 +6,7 @@ released, so memory does not grow with the length of the video. A method's error
 
 from __future__ import annotations
 
+import sys
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -213,6 +214,7 @@ class Worker:
             chunks=meter.chunks,
             lossy=meter.lossy,
             follows_prompts=info.follows_prompts,
+            fingerprints=dict(self._methods[cell.method].fingerprints),
         )
 
     def _chunks(self, cell: Cell, start: InitialChunk, shared: Frames, meter: CostMeter) -> Iterator[Frames]:
@@ -223,6 +225,7 @@ class Worker:
             yield shared
         if len(shared) == request.num_frames:
             return
+        known_modules = set(sys.modules)
         settings: dict[str, Any] = {}  # The torch and NumPy settings that the method's last step left.
         with plugin_step(settings), wrap_errors(MethodFailure, name, passing=SKIP_ERRORS):
             chunks = generate_checked_chunks(self._methods[name].instance(), name, request, start, len(shared))
@@ -233,6 +236,7 @@ class Worker:
                 break
             meter.add(chunk)
             yield np.asarray(chunk)  # An ndarray subclass could override arithmetic.
+        self._methods[name].add_late_imports(known_modules)
         self._warnings += changed_state_warnings(name, settings)
 
     def _request(self, cell: Cell) -> Request:
@@ -290,7 +294,7 @@ class Worker:
             except MethodFailure as error:
                 model.prepare_retry(error)
         meter.add(start.frames)
-        self.store.save_start(cell.start_key, start, request.fps, meter.finish(0.0), model.memory)
+        self.store.save_start(cell.start_key, start, request.fps, meter.finish(0.0), model.memory, model.fingerprints)
 
     def _load_first_chunk(self, cell: Cell) -> tuple[InitialChunk, str]:
         """Return the first chunk and its hash, or an empty chunk if the method needs none. Regenerate it if corrupt."""

@@ -7,12 +7,12 @@ files next to the videos, from the videos' metadata, or from a prompt list that 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from bench._system.console import abbreviate, escape_text, join_words, log_message
+from bench._system.console import abbreviate, count_noun, escape_text, join_words, log_message
 from bench.config.protocol import VideoRequirements
 from bench.errors import ConfigError
 from bench.inputs.embedded import (
@@ -29,6 +29,7 @@ from bench.inputs.folders import (
     discover_videos,
     find_model_folders,
     list_visible_entries,
+    skip_empty_folders,
 )
 from bench.inputs.generator_files import SVI_FILE, SVI_VIDEO_NAME, read_generator_file
 from bench.inputs.manifest import VideoEntry, read_manifest
@@ -125,7 +126,8 @@ def _collect_videos(
     if manifest:
         return _check_manifest(_collect_manifest(manifest, prompts, options), manifest)
 
-    sources = [discover_videos(path) for path in paths if path not in tables]  # A shell glob may also match tables.
+    arguments = [path for path in paths if path not in tables]  # A shell glob may also match tables.
+    sources = [discover_videos(path) for path in skip_empty_folders(arguments)]
     if not sources:
         raise ConfigError("no videos to score: give video files, folders, globs, or --manifest FILE")
     if tables:
@@ -404,14 +406,13 @@ def _pair_with_list(
     first_line_by_text = {text: line for line, text in reversed(list(enumerate(texts)))}
     listing = PromptList(label, texts, [prompt.cells for prompt in prompts])
     paired = []
-    pairings = []
-    for model, indices in _merge_consecutive_folders(group_by_model(videos, texts), listing):
-        if name_pattern:
-            pairing = pair_videos(model, listing, name_pattern)
-        else:
-            embedded = [videos[index].embedded_prompt for index in indices]
-            pairing = pair_by_embedded_prompts(embedded, model, listing) or _infer_pairing(model, listing, prompts)
-        pairings.append((model, pairing))
+    models = _merge_consecutive_folders(group_by_model(videos, texts), listing)
+    if name_pattern:
+        pairings = [(model, pair_videos(model, listing, name_pattern)) for model, _ in models]
+    else:
+        embedded = {model: [videos[index].embedded_prompt for index in indices] for model, indices in models}
+        pairings = _infer_pairings(embedded, listing, prompts)
+    for (_, indices), (_, pairing) in zip(models, pairings, strict=True):
         lines = [first_line_by_text[text] for text in pairing.texts]
         for line, index, seed in sorted(zip(lines, indices, pairing.seeds or [""] * len(lines), strict=True)):
             video = _apply_listed_prompt(videos[index], prompts[line], pairing.rule, len(first_line_by_text), seed)
@@ -424,6 +425,38 @@ def _pair_with_list(
             used = {text for _, pairing in pairings for text in pairing.texts}
             check_wrapped_prompts(prompts, [line for line, text in enumerate(texts) if text in used])
     return paired
+
+
+def _infer_pairings(
+    models: Mapping[VideoNames, Sequence[str]], listing: PromptList, prompts: Sequence[ListedPrompt]
+) -> list[tuple[VideoNames, Pairing]]:
+    """Pair each folder, given the prompts in its videos' metadata.
+
+    If videos are missing, a folder's numbers may count from 0 or from 1. The other folders decide if they all agree.
+    """
+    pairings = {}
+    errors = {}
+    for model, embedded in models.items():
+        try:
+            pairings[model] = pair_by_embedded_prompts(embedded, model, listing) or _infer_pairing(
+                model, listing, prompts
+            )
+        except ConfigError as error:
+            errors[model] = error
+    starts = {pairing.first_number for pairing in pairings.values()} - {None}
+    for model, ambiguity in errors.items():
+        if starts not in ({0}, {1}):
+            raise ambiguity
+        (first,) = starts
+        pairings[model] = _infer_pairing(model, replace(listing, first_number=first), prompts)
+        if pairings[model].first_number != first:
+            raise ambiguity
+        num_missing = len(set(listing.texts) - set(pairings[model].texts))
+        log_message(
+            f"note: {escape_text(model.folder)} is taken to count from {first}, like the other models, so the videos "
+            f"of {count_noun(num_missing, 'prompt')} are missing. If it counts differently, use a --manifest"
+        )
+    return [(model, pairings[model]) for model in models]
 
 
 def _infer_pairing(videos: VideoNames, listing: PromptList, prompts: Sequence[ListedPrompt]) -> Pairing:

@@ -97,6 +97,26 @@ def discover_videos(argument: str) -> DiscoveredVideos:
     return DiscoveredVideos(argument, _unpack_arrays([argument]))
 
 
+def skip_empty_folders(arguments: Sequence[str]) -> Sequence[str]:
+    """Return the arguments without the folders that have no videos yet, unless no argument would remain."""
+    empty = [argument for argument in arguments if _is_empty_folder(Path(argument))]
+    if len(empty) == len(arguments):
+        return arguments
+    for folder in empty:
+        log_message(f"note: {escape_text(folder)} contains no videos yet and is skipped")
+    return [argument for argument in arguments if argument not in empty]
+
+
+def _is_empty_folder(path: Path) -> bool:
+    """Return whether a path is a folder with nothing but tables, logs and other such folders."""
+    if not os.path.isdir(path):  # noqa: PTH112 - Path.is_dir raises if the name is too long.
+        return False
+    return all(
+        _is_empty_folder(entry) if entry.is_dir() else entry.suffix.lower() in (*TABLE_EXTENSIONS, ".log")
+        for entry in list_visible_entries(path)
+    )
+
+
 def _unpack_arrays(videos: Iterable[str]) -> list[str]:
     """Return the paths, with each NumPy file replaced by the videos in it."""
     unpacked = []

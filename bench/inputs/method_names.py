@@ -36,7 +36,10 @@ _JOB_ID = re.compile(r"(?=.*\d)[0-9a-f]{8}[0-9a-f-]{3,}")
 
 
 def choose_model_titles(
-    videos: Sequence[VideoEntry], method: str = "", taken: Mapping[str, Collection[Path]] = MappingProxyType({})
+    videos: Sequence[VideoEntry],
+    method: str = "",
+    taken: Mapping[str, Collection[Path]] = MappingProxyType({}),
+    stored_folders: Collection[Path] = (),
 ) -> list[str]:
     """Return the title of each video's model.
 
@@ -44,6 +47,7 @@ def choose_model_titles(
         videos: the videos. Their `method`, or else their folder, names the model.
         method: the value of `--method`, which names all videos.
         taken: the video paths of the models that are already in the results folder, by method name and by title.
+        stored_folders: the folders of those models, which the titles must tell apart from the videos' folders.
 
     Raises:
         ConfigError: both the manifest and `--method` name models.
@@ -53,16 +57,20 @@ def choose_model_titles(
     titles = [to_one_line(method or video.method) for video in videos]
     if all(titles):
         return titles
-    return [title or default for title, default in zip(titles, _choose_folder_titles(videos, taken), strict=True)]
+    defaults = _choose_folder_titles(videos, taken, stored_folders)
+    return [title or default for title, default in zip(titles, defaults, strict=True)]
 
 
-def _choose_folder_titles(videos: Sequence[VideoEntry], taken: Mapping[str, Collection[Path]]) -> list[str]:
+def _choose_folder_titles(
+    videos: Sequence[VideoEntry], taken: Mapping[str, Collection[Path]], stored_folders: Collection[Path]
+) -> list[str]:
     """Return a title for each video's folder. A title that a different folder already uses gets more of the path."""
-    folders = _skip_prompt_folders([video.model_folder for video in videos], videos)
+    folders = list_model_folders(videos)
     files: dict[Path, set[Path]] = defaultdict(set)
     for video, folder in zip(videos, folders, strict=True):
         files[folder].add(absolute_path(video.path))
-    titles = _disambiguate_folders(sorted(set(folders)))
+    all_titles = disambiguate_folders(sorted({*folders, *stored_folders}))
+    titles = {folder: title for folder, title in all_titles.items() if folder in files}
     for folder, title in titles.items():
         other_titles = {titles[other] for other in titles if other != folder}
         parts = _split_folder(folder)
@@ -79,8 +87,9 @@ def _choose_folder_titles(videos: Sequence[VideoEntry], taken: Mapping[str, Coll
     return [titles[folder] for folder in folders]
 
 
-def _skip_prompt_folders(folders: list[Path], videos: Sequence[VideoEntry]) -> list[Path]:
-    """Replace per-prompt folders with the model's folder above them. A shell glob such as `ours/*/*` produces them."""
+def list_model_folders(videos: Sequence[VideoEntry]) -> list[Path]:
+    """Return the folder of each video's model, above the per-prompt folders of a shell glob such as `ours/*/*`."""
+    folders = [video.model_folder for video in videos]
     prompts_by_folder: dict[Path, set[str]] = defaultdict(set)
     for folder, video in zip(folders, videos, strict=True):
         prompts_by_folder[folder].add(video.prompt)
@@ -97,7 +106,7 @@ def _split_folder(folder: Path) -> list[str]:
     return [to_one_line(part) for part in folder.resolve().parts[1:]] or [ROOT_FOLDER_TITLE]
 
 
-def _disambiguate_folders(folders: Sequence[Path]) -> dict[Path, str]:
+def disambiguate_folders(folders: Sequence[Path]) -> dict[Path, str]:
     """Return a unique title for each folder: its name or, if several share that name, the path parts that differ."""
     parts_by_folder = {folder: _split_folder(folder) for folder in folders}
     titles = {folder: parts[-1] for folder, parts in parts_by_folder.items()}

@@ -8,25 +8,25 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from bench._system.console import WARNING_PREFIX, abbreviate, count_noun, escape_text, log_message, to_one_line
+from bench._system.console import WARNING_PREFIX, abbreviate, count_noun, escape_text, log_message
 from bench.config.catalog import Catalog
 from bench.config.profile import Profile
 from bench.errors import ConfigError, CorruptFileError, raise_if_transient
 from bench.inputs.assignment import Assignment, assign_standalone, assign_to_run, reject_duplicates
 from bench.inputs.known_lists import identify_known_list
 from bench.inputs.manifest import VideoEntry
-from bench.inputs.method_names import assign_method_names, choose_model_titles
 from bench.inputs.prompt_schedules import Generator
 from bench.inputs.switch_frames import SourceVideo, resolve_switches
 from bench.planning.common_format import VideoSpec, describe_differences, nearly_equal, suggest_format_options
+from bench.planning.exact_flow import without_unrequested_flow
 from bench.planning.grid import Grid, external_key, metric_settings
+from bench.planning.model_names import find_moved_models, name_models
 from bench.planning.options import ScoreOptions
 from bench.planning.scoring_settings import cache_folder
 from bench.store.cell import Cell, ExternalVideo
-from bench.store.external_videos import HashedFiles, size_on_disk, video_digest
-from bench.store.files import find_file, path_exists, retry_transient
-from bench.store.records import Record
-from bench.store.run_info import RunInfo, generated_methods
+from bench.store.external_videos import HashedFiles
+from bench.store.files import find_file, retry_transient
+from bench.store.run_info import generated_methods
 from bench.store.store import Store
 from metrics.decoding import FrameFormat
 from metrics.decoding.headers import count_frames, read_header
@@ -40,37 +40,15 @@ MAX_SWITCH_MESSAGES = 6
 """Number of distinct notes and warnings on prompt switches that are shown. Each video may have its own schedule."""
 
 
-def video_paths_by_method(store: Store, videos: Sequence[VideoEntry]) -> dict[str, set[Path]]:
-    """Return the paths of each model's external videos in a results folder, by the model's name and by its title.
-
-    If a stored video has moved and is among `videos`, its new path is included.
-    """
-    paths: dict[str, set[Path]] = defaultdict(set)
-    missing_by_size: dict[int, list[Record]] = defaultdict(list)
-    for record in store.records_without_series():
-        if record.source:
-            path = Path(record.source)
-            for name in (record.method, record.title):
-                paths[name].add(path)
-            if record.status == "ok" and not path_exists(stored_file(path)):
-                missing_by_size[record.video_bytes].append(record)
-    new_paths = [absolute_path(video.path) for video in videos] if missing_by_size else []
-    for path in filter(Path.is_file, new_paths):
-        for record in missing_by_size.get(size_on_disk(path), []):
-            if video_digest(path) == record.video_sha256:
-                for name in (record.method, record.title):
-                    paths[name].add(path)
-    return paths
-
-
 def note_replaced_videos(store: Store, grid: Grid) -> list[str]:
     """Return notes on stored videos that this command scores again or drops from the report.
 
-    A video is scored again if an earlier release scored it without recording its settings.
+    A video is scored again if its file changed, or if an earlier release scored it without recording its settings.
     """
-    keys, paths = {cell.key for cell in grid.cells}, {cell.external.path for cell in grid.cells if cell.external}
+    keys = {cell.key for cell in grid.cells}
+    hashes = {cell.external.path: cell.external.sha256 for cell in grid.cells if cell.external}
     superseded = [
-        record for record in store.records_without_series() if record.source in paths and record.key not in keys
+        record for record in store.records_without_series() if record.source in hashes and record.key not in keys
     ]
     replaced = Counter(record.method for record in superseded)  # The content, prompt or a setting changed.
     without_hash = Counter(record.release for record in superseded if record.status == "ok" and not record.video_sha256)
@@ -78,6 +56,16 @@ def note_replaced_videos(store: Store, grid: Grid) -> list[str]:
         f"{count} videos were scored by release {release}, which did not record its settings; scoring them again"
         for release, count in without_hash.items()
     ]
+    changed = [
+        escape_text(record.source)
+        for record in superseded
+        if record.method in grid.methods
+        and record.video_sha256
+        and hashes[record.source] not in ("", record.video_sha256)
+    ]
+    if changed:
+        videos = count_noun(len(changed), "video has changed and is", "videos have changed and are")
+        notes.append(f"{videos} scored again: {abbreviate(changed, 3)}")
     # Two models whose folders have the same name get the same method name, so the later one replaces the earlier.
     run, kept = store.info_or_none(), {f"{cell.method}/{cell.key}" for cell in grid.cells}
     dropped = Counter(cell.partition("/")[0] for cell in (run.cells if run is not None else ()) if cell not in kept)
@@ -103,18 +91,10 @@ def plan_external(
     """
     if options.rate and options.seams:
         raise ConfigError("--seams and --chunk cannot be combined with --rate, which drops frames. Remove one of them.")
-    run, stored_paths = store.info_or_none(), video_paths_by_method(store, videos)
+    run = store.info_or_none()
     videos = _resolve_prompt_times(videos, options)
-    model_titles = choose_model_titles(videos, options.method, stored_paths)
-    names = assign_method_names(model_titles, _stored_titles(run))
-    titles = {names[title]: title for title in model_titles}
-    if options.title and len(titles) > 1:
-        raise ConfigError(
-            f"--title applies to one model, but the videos belong to {len(titles)}: {', '.join(titles.values())}"
-        )
-    if title := to_one_line(options.title):
-        titles = dict.fromkeys(titles, title)
-    named_videos = [(video, names[model_title]) for video, model_title in zip(videos, model_titles, strict=True)]
+    names = name_models(videos, options, store)
+    named_videos = list(zip(videos, names.methods, strict=True))
     has_generated_videos = run is not None and bool(generated_methods(run))
     assignments, notes = (
         assign_to_run(named_videos, run)
@@ -124,30 +104,32 @@ def plan_external(
     reject_duplicates(assignments)
     cells, duplicate_notes = _build_cells(assignments, options, store)
     prompts = {assignment.prompt.text_hash: assignment.prompt for assignment in assignments if assignment.prompt.text}
+    moved, copy_notes = find_moved_models(store, cells, names)
+    metrics, flow_note = without_unrequested_flow(metric_settings(catalog, profile), profile, options, store)
     grid = Grid(
         profile=profile,
         prompt_set=identify_known_list(prompt.texts for prompt in prompts.values()) or "of the videos",
         prompts=tuple(prompts.values()),
         seeds=tuple(sorted({assignment.seed for assignment in assignments})),
-        methods={name: {} for name in titles},
-        titles=titles,
-        metrics=metric_settings(catalog, profile),
+        methods={name: {} for name in names.titles},
+        titles=names.titles,
+        metrics=metrics,
         first_chunk={},
         plugins=tuple(options.plugins),
         plugin_hashes=catalog.hashes(options.plugins),
         cells=cells,
         feature_cache=cache_folder() if options.cache else "",
         profile_named=options.profile is not None,
+        folders=names.folders,
+        renames=(*names.renames, *moved),
     )
-    format_note = _note_format_differences(cells, store)
-    return grid, [note for note in (*notes, *duplicate_notes, _note_pairing_by_name(cells), format_note) if note]
-
-
-def _stored_titles(run: RunInfo | None) -> dict[str, str]:
-    """Return the title of each model in the results folder. It is "" if an earlier release did not store it."""
-    if run is None:
-        return {}
-    return {name: to_one_line(run.method_infos[name].title) if name in run.method_infos else "" for name in run.methods}
+    all_notes = [*notes, *duplicate_notes, *copy_notes, flow_note]
+    for renames, reason in ((names.renames, "to tell the folders apart"), (moved, "because its videos have moved")):
+        all_notes += [
+            f"the model {rename.old} is renamed to {escape_text(rename.title)}, {reason}" for rename in renames
+        ]
+    all_notes += [_note_pairing_by_name(cells), _note_format_differences(cells, store)]
+    return grid, [note for note in all_notes if note]
 
 
 def _resolve_prompt_times(videos: Sequence[VideoEntry], options: ScoreOptions) -> list[VideoEntry]:

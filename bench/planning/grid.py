@@ -35,6 +35,7 @@ from bench.errors import ConfigError
 from bench.inputs.prompt_lists import load_prompts
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.records import Record, Status
+from bench.store.renaming import Rename
 from bench.store.run_info import SCHEMA, RunInfo, column_order, external_method_info
 from generators.first_chunk import FirstChunk
 from generators.seeds import LARGEST_SEED
@@ -64,6 +65,8 @@ class Grid:
         together: Whether workers keep all methods loaded and proceed prompt by prompt. The profile must allow it, and
             no method may come from a plugin file, program or custom section, whose memory use is unknown.
         profile_named: Whether a `score` command names its profile.
+        folders: The folder of each model that is named after it.
+        renames: The stored models that get another name before the command starts.
     """
 
     profile: Profile
@@ -83,6 +86,8 @@ class Grid:
     redo: str = ""
     together: bool = False
     profile_named: bool = False
+    folders: Mapping[str, str] = field(default_factory=dict)
+    renames: tuple[Rename, ...] = ()
 
 
 def content_key(parts: Settings) -> str:
@@ -321,6 +326,7 @@ def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
         reference=grid.reference,
         profile_named=grid.profile_named,
         named_metrics=grid.named_metrics,
+        folders=grid.folders,
     )
 
 

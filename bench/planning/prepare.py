@@ -11,17 +11,15 @@ Example:
 
 from __future__ import annotations
 
-import os
 import shlex
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
-from baselines.adapters.program.command import Command
 from bench._compat.earlier_videos import default_folder, with_earlier_videos
-from bench._system.console import escape_text, join_words, log_message
+from bench._system.console import log_message
 from bench._system.garbage_collection import gc_disabled
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.profile import Profile, is_set_by_user, load_profile, merge_overrides
@@ -41,6 +39,7 @@ from bench.planning.scoring_settings import (
 )
 from bench.planning.variants import select_variant, with_dinov2_metrics
 from bench.store.records import Record
+from bench.store.renaming import rename_in_run_info
 from bench.store.run_info import RunInfo
 from bench.store.store import Store, open_store
 from metrics.registry import GROUPS
@@ -110,9 +109,8 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     settings, _ = keep_color_conversion(settings, store.info_or_none(), options.profile, options.overrides)
     grid = replace(grid, profile=settings, metrics=metric_settings(catalog, settings))
     grid, release_notes = with_earlier_videos(grid, catalog, store)
-    program_notes = note_changed_programs(grid, catalog, store) if redo != "all" else ()
     reuse_notes = note_reusable_run(grid, store) if not out and redo != "all" else ()
-    for note in (*notes, *note_if_too_short(grid, catalog), *release_notes, *program_notes, *reuse_notes):
+    for note in (*notes, *note_if_too_short(grid, catalog), *release_notes, *reuse_notes):
         log_message(f"note: {note}")
     return PreparedWork(grid, catalog, store, shard)
 
@@ -195,41 +193,6 @@ def note_reusable_run(grid: Grid, store: Store) -> tuple[str, ...]:
     )
 
 
-def note_changed_programs(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
-    """Yield a note for each external program whose files changed after some of its stored videos were generated."""
-    plugins = catalog.methods
-    keys = {cell.key for cell in grid.cells}
-    commands = [method for method in grid.methods if issubclass(plugins[method].cls, Command)]
-    records = [record for record in store.records_without_series() if record.key in keys] if commands else []
-    for method in commands:
-        settings = grid.methods[method]
-        paths = [store.video_path(record) for record in records if record.method == method]
-        video_times = [time for time in map(_modification_time, paths) if time]
-        files = program_files(settings["argv"], settings["cwd"])
-        newer = [file for file in files if video_times and _modification_time(file) > min(video_times)]
-        if newer:
-            older = sum(time < max(map(_modification_time, newer)) for time in video_times)
-            yield (
-                f"{join_words([escape_text(file.name) for file in newer])} changed after {older} of the videos of "
-                f"{grid.titles[method]} were generated. They are kept; pass --redo all to regenerate them"
-            )
-
-
-def program_files(argv: Sequence[str], cwd: str) -> list[Path]:
-    """Return the files that a command line names, relative to `cwd`. An absolute interpreter path is ignored."""
-    folder = Path(os.path.expanduser(cwd))  # noqa: PTH111 - Path.expanduser raises for a user without a home
-    arguments = argv[1:] if Path(argv[0]).is_absolute() else argv
-    return [path for argument in arguments if (path := folder / argument).is_file()]
-
-
-def _modification_time(path: Path) -> float:
-    """Return the modification time of a file, or 0 if it is not on this machine (for example, in object storage)."""
-    try:
-        return path.stat().st_mtime
-    except OSError:
-        return 0.0
-
-
 def with_fidelity(profile: Profile, catalog: Catalog, reference: str) -> Profile:
     """Add the fidelity metrics to the profile if there is a reference and the profile has none of them."""
     chosen = catalog.choose_metrics(profile.run.metrics)
@@ -252,6 +215,8 @@ def find_external_reference(grid: Grid, run: RunInfo | None, reference: str) -> 
     `reference` is a folder of videos, a glob that matches them, or a model's name. If it is empty, the reference stored
     in the results folder is used.
     """
+    if run is not None:
+        run = rename_in_run_info(run, grid.renames)
     if not reference:
         return "" if run is None else run.reference
     method_by_path = {cell.external.path: cell.method for cell in grid.cells if cell.external}

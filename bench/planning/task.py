@@ -12,6 +12,7 @@ from itertools import chain
 from pathlib import Path
 from typing import Any, Literal
 
+from bench._system.console import count_noun
 from bench._system.garbage_collection import gc_disabled
 from bench.config.catalog import Catalog
 from bench.config.profile import Settings
@@ -24,6 +25,7 @@ from bench.planning.readiness import skip_reasons
 from bench.store.cell import Cell
 from bench.store.external_videos import outdated_reason
 from bench.store.records import Record, Status, StoredScore
+from bench.store.renaming import rename_in_run_info
 from bench.store.store import Store
 from metrics.runtime.availability import OMITTED
 
@@ -190,6 +192,8 @@ class PendingWork:
         skip_counts: The number of skipped cells per reason, including those whose record already has the reason.
         renamed: The cells whose records need updated metadata, such as a new path.
         damage: Messages about corrupt files, which the tasks regenerate.
+        reused: The number of finished videos that are not generated again.
+        rescoring: For each finished video that is scored again, the reasons.
     """
 
     tasks: list[Task] = field(default_factory=list)
@@ -197,13 +201,15 @@ class PendingWork:
     skip_counts: Counter[str] = field(default_factory=Counter)
     renamed: list[Cell] = field(default_factory=list)
     damage: list[str] = field(default_factory=list)
+    reused: int = 0
+    rescoring: list[list[str]] = field(default_factory=list)
 
     def explain_rescoring(self) -> str:
         """Return a note on why videos are scored again, or "" if none is."""
-        scored: list[Iterable[str]] = [task.stale.values() for task in self.tasks if task.kind == "scores"]
-        scored += [[task.reread] for task in self.tasks if task.reread]
-        clauses = "; ".join(f"{reason} ({count})" for reason, count in Counter(chain(*scored)).items())
-        return f"{len(scored)} videos are scored again, because {clauses}" if scored else ""
+        if not self.rescoring:
+            return ""
+        clauses = "; ".join(f"{reason} ({count})" for reason, count in Counter(chain(*self.rescoring)).items())
+        return f"{count_noun(len(self.rescoring), 'video is', 'videos are')} scored again, because {clauses}"
 
 
 @gc_disabled()
@@ -212,14 +218,14 @@ def find_pending_work(grid: Grid, catalog: Catalog, store: Store) -> PendingWork
     planner = TaskPlanner.for_grid(grid, catalog)
     reasons = skip_reasons(grid, catalog)
     pending = PendingWork()
-    reworded = _RewordedPromptLookup(store)
+    earlier = _EarlierRecords(store, grid)
     for cell in grid.cells:
         try:
             stored = store.find_without_series(cell)
         except CorruptFileError as error:
             stored = None
             pending.damage.append(str(error))
-        record = stored or reworded.find(cell)
+        record = stored or earlier.find(cell)
         task = planner.task(cell, record)
         if task is not None and task.kind == "video":
             needs_start = cell.start_key and FIRST_CHUNK in reasons and not store.has_start(cell.start_key)
@@ -232,7 +238,19 @@ def find_pending_work(grid: Grid, catalog: Catalog, store: Store) -> PendingWork
             pending.renamed.append(cell)
         if task is not None:
             pending.tasks.append(task)
+        if record is not None and record.status == "ok":
+            pending.reused += task is None or task.kind == "scores"
+            if task is not None and (rescoring := _list_rescoring_reasons(task, record)):
+                pending.rescoring.append(rescoring)
     return pending
+
+
+def _list_rescoring_reasons(task: Task, record: Record) -> list[str]:
+    """Return why a finished video is scored again. Retrying a skipped metric is no reason: it may be skipped again."""
+    if task.reread:
+        return [task.reread]
+    skipped = {name for name, score in record.scores.items() if score.status == "skipped"}
+    return [reason for name, reason in task.stale.items() if name not in skipped]
 
 
 def save_skipped(grid: Grid, skipped: Iterable[tuple[Cell, str]], store: Store) -> list[str]:
@@ -253,10 +271,10 @@ def update_records(grid: Grid, catalog: Catalog, cells: Iterable[Cell], store: S
     Each record is read again under its lock, because another command may have written it in the meantime.
     """
     planner = TaskPlanner.for_grid(grid, catalog)
-    reworded = _RewordedPromptLookup(store)
+    earlier = _EarlierRecords(store, grid)
     for cell in cells:
         with store.lock(cell) as acquired:
-            if acquired and (record := store.find_valid(cell) or reworded.find(cell)) is not None:
+            if acquired and (record := store.find_valid(cell) or earlier.find(cell)) is not None:
                 store.save(_with_current_metadata(record, cell, grid, planner))
 
 
@@ -291,15 +309,17 @@ def _with_current_metadata(record: Record, cell: Cell, grid: Grid, planner: Task
     return record if unchanged else replace(record, **updates)
 
 
-class _RewordedPromptLookup:
-    """Finds the record of an external video that was scored before with a different prompt.
+class _EarlierRecords:
+    """Finds the record of an external video that was scored before with a different prompt or model name.
 
-    The prompt is part of a cell's key. After a prompt list is corrected, this lookup preserves the scores that do not
-    depend on the prompt.
+    Both are part of a cell's key. After a prompt list is corrected or a folder is renamed, this lookup preserves the
+    scores that do not depend on the change.
     """
 
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: Store, grid: Grid) -> None:
         self._store = store
+        info = store.info_or_none()
+        self._former_names = {} if info is None else rename_in_run_info(info, grid.renames).former_names
         self._records_by_method: dict[str, list[Record]] = {}
 
     def find(self, cell: Cell) -> Record | None:
@@ -307,13 +327,14 @@ class _RewordedPromptLookup:
         video = cell.external
         if video is None or not video.content:
             return None
+        names = {cell.method, *self._former_names.get(cell.method, ())}
         if cell.method not in self._records_by_method:
-            self._records_by_method[cell.method] = self._store.records_of_methods([cell.method])
+            self._records_by_method[cell.method] = self._store.records_of_methods(names)
         for old in reversed(self._records_by_method[cell.method]):
             if (old.status, old.content, old.seed) != ("ok", video.content, cell.seed):
                 continue
-            if old.key == external_key(video, cell.method, old.prompt.identity, old.seed):
+            if any(old.key == external_key(video, name, old.prompt.identity, old.seed) for name in names):
                 text = serialize_prompt(old.prompt.scored_text)  # Earlier releases used this prompt without storing it.
                 scores = {name: replace(score, text=score.text or text) for name, score in old.scores.items()}
-                return replace(old, key=cell.key, prompt=cell.prompt, scores=scores)
+                return replace(old, key=cell.key, method=cell.method, prompt=cell.prompt, scores=scores)
         return None

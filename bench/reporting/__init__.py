@@ -59,6 +59,7 @@ def write_report(
         check_output(options.bundle, "--bundle", ".zip", made=folder)
     try:
         sources = sources or gather(stores, options.methods, options.imports)
+        sources.log_warnings()
         return write_report_files(sources, folder, options, progress)
     except OSError as cause:
         raise StoreError(

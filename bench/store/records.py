@@ -171,6 +171,7 @@ class Record:
         broken: How the video is broken from its start (see `metrics.content`), "" if it is not, or None if unchecked.
         suspect, blank_spans: The findings of that check that change no score. See `metrics.content.ContentFindings`.
         check_version: The version of that check.
+        fingerprints: The method's local files (see `bench.planning.fingerprints`), or None if they were not recorded.
     """
 
     key: Key
@@ -213,6 +214,7 @@ class Record:
     suspect: SuspectKind = ""
     blank_spans: tuple[tuple[Count, Count], ...] = ()
     check_version: Count = 1
+    fingerprints: Mapping[str, str] | None = None
 
     def with_findings(self, findings: ContentFindings) -> Self:
         """Return a copy with the result of the check for broken videos."""

@@ -54,6 +54,8 @@ class RunInfo:
         reference: The name of the model that the others are compared with, or "".
         profile_named: Whether a `score` command named its profile. It is false in runs of earlier releases.
         named_metrics: The metrics that any command requested by name. It is empty in runs of earlier releases.
+        folders: The folder of each model that is named after it, and may be renamed if another folder has that name.
+        former_names: The earlier method names of each renamed model. Their records are kept but not shown.
     """
 
     schema: int
@@ -76,6 +78,8 @@ class RunInfo:
     reference: str = ""
     profile_named: bool = False
     named_metrics: tuple[str, ...] = ()
+    folders: Mapping[str, str] = field(default_factory=dict)
+    former_names: Mapping[str, tuple[Name, ...]] = field(default_factory=dict)
 
 
 def external_method_info(name: str, title: str) -> MethodInfo:
@@ -138,6 +142,8 @@ def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
         reference=new.reference or old.reference,
         profile_named=new.profile_named or old.profile_named,
         named_metrics=tuple(metric.name for metric in base.metrics if metric.name in named_metrics),
+        folders={name: folder for name, folder in old.folders.items() if name in kept} | dict(new.folders),
+        former_names={**old.former_names, **new.former_names},
     )
 
 

@@ -177,7 +177,8 @@ class Store:
 
         Such models exist if an earlier release wrote run.json, or if it was replaced after corruption.
         """
-        listed = set(self.info().methods)
+        info = self.info()
+        listed = set(info.methods).union(*info.former_names.values())
         methods = [folder.name for folder in list_visible(self.path / "cells") if folder.name not in listed]
         latest = {
             (record.method, record.prompt_key, record.seed): record for record in self.records_of_methods(methods)
@@ -339,6 +340,7 @@ class Store:
         fps: float,
         cost: Mapping[str, float | None] | None = None,
         memory: str = "",
+        fingerprints: Mapping[str, str] | None = None,
     ) -> None:
         """Store a first chunk: its frames, its base frames if they differ, and finally a JSON file with the hashes."""
         make_folders(self.path, "starts")
@@ -352,8 +354,16 @@ class Store:
             self._files.upload(name)
         metadata = {"format": START_FORMAT, "release": current_release(), "cost": cost or {}, "memory": memory}
         hashes = {"sha256": digest, "base_sha256": base_digest, "base_differs": base_digest != digest}
-        write_json(self.path / f"starts/{key}.json", {**metadata, **hashes})
+        write_json(self.path / f"starts/{key}.json", {**metadata, **hashes, "fingerprints": fingerprints or {}})
         self._files.upload(f"starts/{key}.json")
+
+    def load_start_fingerprints(self, key: str) -> dict[str, str]:
+        """Return the fingerprints of the local files that a first chunk was generated with, if they were stored."""
+        self._fetch_latest(f"starts/{key}.json")
+        try:
+            return dict(read_json(self.path / f"starts/{key}.json").get("fingerprints", {}))
+        except CorruptFileError:  # A missing or corrupt first chunk is generated when it is needed.
+            return {}
 
     def load_start(self, key: str) -> tuple[InitialChunk, str]:
         """Return a stored first chunk and the SHA-256 of its frames. Raise CorruptFileError on a hash mismatch."""

@@ -74,10 +74,13 @@ def verify(store: Store) -> Verification:
         raise StoreError(f"{store.path}: no run found; specify a results folder")
     result = Verification()
     unfinished: set[str] = set()
+    methods: set[str] = set()
     with result.collect_errors():
-        unfinished = set(store.info().cells)
+        info = store.info()
+        unfinished = set(info.cells)
+        methods.update(*info.former_names.values())
     listed = frozenset(unfinished)
-    methods = {cell.partition("/")[0] for cell in unfinished}
+    methods |= {cell.partition("/")[0] for cell in unfinished}
     folders = _list_entries(store.path / "cells", "*", result)
     record_paths = (path for folder in folders for path in _list_entries(folder, "*.json", result))
     for path in record_paths:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, fields
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -27,6 +28,9 @@ if TYPE_CHECKING:
 
 FRAMES_PER_BATCH = 8
 """Number of frames resized at once. It keeps a device busy while limiting the memory that 720p frames need."""
+
+FAST_ONLY_SUFFIX = ".fast-only"
+"""A file with the name of RAFT's weights and this suffix records that they were fetched only for `mawe_fast`."""
 
 
 @dataclass(kw_only=True)
@@ -63,14 +67,19 @@ class FlowStatistics(FlowSettings):
     def is_unavailable(self) -> bool:
         """Return whether the estimator needs torch or default weights that this machine does not have.
 
-        A wrong path in `flow_weights` does not count: it is a mistake, which `load` reports.
+        A wrong path in `flow_weights` does not count: it is a mistake, which `load` reports. Weights that were fetched
+        only for `mawe_fast` count as missing, so that they turn on no optional pass over all frames.
         """
         if self.flow == "dis":
             return False
         if not is_torch_installed():
             return True
-        release = None if self.flow_weights else RELEASES.get(self.flow)
-        return release is not None and not (find_torch_checkpoints() / release.file_name).is_file()
+        if self.flow_weights:
+            return Path(self.flow_weights + FAST_ONLY_SUFFIX).exists()
+        if self.flow not in RELEASES:
+            return False
+        file = find_torch_checkpoints() / RELEASES[self.flow].file_name
+        return not file.is_file() or Path(f"{file}{FAST_ONLY_SUFFIX}").exists()
 
     def identity(self, prompt: str) -> str:
         from metrics.flow.estimators import precision_identity, weights_identity

@@ -36,6 +36,7 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
 from bench.execution.reference_scoring import drop_outdated_scores
 from bench.inputs.known_lists import identify_known_list
+from bench.inputs.method_names import make_method_name
 from bench.store.external_videos import truncation_flag
 from bench.store.files import path_exists
 from bench.store.records import Record
@@ -204,7 +205,7 @@ def _with_imports(sources: Sources, stores: Sequence[Store], files: Sequence[str
     for saved in saved_files:
         try:
             saved.check_videos(records)
-            merged = merge_results(merged, saved.model, saved.results)
+            merged = merge_results(merged, _find_current_name(saved.model, info), saved.results)
         except ConfigError as error:
             omitted.append(f"Imported results are not shown: {error}.")
     for model, path in map(parse_import_argument, files):
@@ -214,6 +215,14 @@ def _with_imports(sources: Sources, stores: Sequence[Store], files: Sequence[str
     if not merged.means:
         return sources
     return replace(sources, info=merged.info, records=merged.records, imported=merged)
+
+
+def _find_current_name(model: str, info: RunInfo) -> str:
+    """Return the new name of a model that was renamed, and otherwise the given name or title."""
+    name = make_method_name(model)
+    if name in info.methods:
+        return model
+    return next((method for method, former in info.former_names.items() if name in former), model)
 
 
 def check_imports(files: Sequence[str], store: Store) -> None:
@@ -243,10 +252,11 @@ def save_imports(files: Sequence[str], store: Store) -> None:
 
 
 def _read_folder(store: Store) -> Sources:
-    info = _upgrade_run_info(store.info())
+    # Only planning needs the folders and fingerprints. Their local paths must not reach a report or a bundle.
+    info = replace(_upgrade_run_info(store.info()), folders={})
     listed, corruption_notes = store.load_records()
     unlisted = store.unlisted_records()
-    records = [_upgrade_record(record, info.profile) for record in (*listed, *unlisted)]
+    records = [replace(_upgrade_record(record, info.profile), fingerprints=None) for record in (*listed, *unlisted)]
     records, outdated_notes = drop_outdated_scores(records, info.reference)
     foreign = _find_foreign_records(info, records) if generated_methods(info) else {}
     shown = tuple(record for record in records if record.key not in foreign)

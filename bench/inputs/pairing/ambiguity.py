@@ -28,11 +28,16 @@ def make_ambiguity_error(videos: VideoNames, listing: PromptList, problem: str) 
     remedies = []
     if pattern := _suggest_pattern(videos.names):
         legend = "{n} counts the prompts from 1, {n0} counts from 0, and {_} matches anything"
-        remedies.append(f"describe the file names with --names {escape_text(pattern)!r}, where {legend}")
+        options = f"--names {escape_text(pattern)!r}"
+        if "{n}" in pattern and len(videos.names) % len(listing.texts):
+            from_zero = escape_text(pattern.replace("{n}", "{n0}"))
+            options = f"--names {from_zero!r} if video 0 is missing and {options} otherwise"
+        remedies.append(f"describe the file names with {options}, where {legend}")
     if len(videos.names) == len(listing.texts):
         remedies.append("pair them in list order with --names '*'")
     example = f"{name}{extension}|{_shorten_prompt(likeliest)}"
     remedies.append(f"add the file names to the list, as in {escape_text(example)}")
+    remedies.append("list the videos with their prompts in a --manifest")
     return ConfigError(f"{escape_text(videos.folder)}: {problem}. To fix this, {'; or '.join(remedies)}")
 
 

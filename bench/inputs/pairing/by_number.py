@@ -124,7 +124,11 @@ def _pair_by_field(field: NumberField, fields: Sequence[NumberField], listing: P
         if all(texts):
             is_balanced = len(samples) == len(prompt_by_number) and len(set(samples.values())) == 1
             yield Pairing(
-                texts, read_seeds(fields, trailing, texts), f"the number in their names, {description}", is_balanced
+                texts,
+                read_seeds(fields, trailing, texts),
+                f"the number in their names, {description}",
+                is_balanced,
+                first_number=min(prompt_by_number),
             )
 
 
@@ -143,7 +147,8 @@ def _list_numberings(listing: PromptList, field: NumberField) -> Iterator[tuple[
 
     values = set(field.values)
     lengths = {len(texts) for texts in sequences}
-    if min(values) > 1 and (_may_be_model_version(field) or max(values) not in lengths):
+    has_known_end = listing.first_number is not None or max(values) in lengths
+    if min(values) > 1 and (_may_be_model_version(field) or not has_known_end):
         return  # If the numbers do not include the first prompt of the list, they must include the last one.
     certain_ids = [column.prompts.keys() for column in custom if column.certain]
     if certain_ids and (len(values) not in lengths or any(values <= ids for ids in certain_ids)):
@@ -154,6 +159,8 @@ def _list_numberings(listing: PromptList, field: NumberField) -> Iterator[tuple[
         sequences = sequences[:1]
     stated_starts = {min(column.prompts) for column in columns if column not in custom}
     starts = [min(values)] if min(values) in stated_starts else [0, 1]
+    if listing.first_number is not None:
+        starts = [listing.first_number]
     for first in starts:
         for texts in sequences:
             yield f"from {first}", dict(enumerate(texts, start=first))

@@ -33,11 +33,13 @@ class PromptList:
         label: the name of the list in messages.
         texts: the prompt of each line. Prompts may repeat.
         cells: the other values of each line, by column.
+        first_number: the number of the first prompt in the other models' file names, or None if it is unknown.
     """
 
     label: str
     texts: Sequence[str]
     cells: Sequence[Mapping[str, str]] = ()
+    first_number: int | None = None
 
     def deduplicate(self) -> Sequence[str]:
         """Return the distinct prompts if all repeat equally often, as with one line per seed; otherwise all lines."""
@@ -62,6 +64,7 @@ class Pairing:
         by_position: whether a lost video could shift the prompts of the others.
         batched: whether the names were read as a batch and an index in it.
         by_line: whether the names contain line numbers, so that an extra line in the list would shift the prompts.
+        first_number: the number that the names give the first prompt, or None if they do not number the prompts.
     """
 
     texts: tuple[str, ...]
@@ -71,3 +74,4 @@ class Pairing:
     by_position: bool = field(default=False, compare=False)
     batched: bool = field(default=False, compare=False)
     by_line: bool = field(default=False, compare=False)
+    first_number: int | None = field(default=None, compare=False)

@@ -1,0 +1,76 @@
+"""Keep `fetch mawe_fast` from turning on the metrics that run the same RAFT weights on every frame at full size.
+
+A marker beside the weights records that they were downloaded only for the estimate. It moves with `--weights-dir`.
+`stillness` reads the marker itself, and omits its motion floor.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from pathlib import Path
+
+from bench._system.console import join_words
+from bench.config.pretrained_weights import list_named_weights
+from bench.config.profile import Profile, Settings, is_set_by_user
+from bench.errors import ConfigError
+from bench.planning.options import ScoreOptions
+from bench.store.run_info import generated_methods
+from bench.store.store import Store
+from generators.weights import fetch_command, find_weights, required_weights
+from metrics.features.flow_statistics import FAST_ONLY_SUFFIX
+
+ESTIMATE = "mawe_fast"
+EXACT_METRICS = ("mawe", "seams")
+
+
+def find_marker(weights_dir: str) -> Path | None:
+    """Return the path of the marker, whether or not it exists, or None if the weights are missing."""
+    (entry,) = required_weights(ESTIMATE)
+    weights = find_weights(entry, weights_dir)
+    return None if weights is None else Path(f"{weights}{FAST_ONLY_SUFFIX}")
+
+
+def is_exact_flow_enabled(weights_dir: str) -> bool:
+    """Return whether the weights are on this machine, and not only for the estimate."""
+    marker = find_marker(weights_dir)
+    return marker is not None and not marker.exists()
+
+
+def record_flow_fetch(names: Collection[str], weights_dir: str, *, was_enabled: bool) -> None:
+    """Update the marker after `fetch NAMES`. `was_enabled` is the result of `is_exact_flow_enabled` before it."""
+    marker = find_marker(weights_dir)
+    if marker is None or was_enabled:
+        return
+    try:
+        if set(names) & {*EXACT_METRICS, "stillness"}:
+            marker.unlink(missing_ok=True)
+        elif ESTIMATE in names and not marker.exists():
+            marker.touch()
+    except OSError as error:
+        raise ConfigError(f"cannot update {marker} ({error.strerror}). Choose the metrics with --metrics.") from error
+
+
+def without_unrequested_flow(
+    metrics: Mapping[str, Settings], profile: Profile, options: ScoreOptions, store: Store
+) -> tuple[Mapping[str, Settings], str]:
+    """Return the metrics of a `score` command without those that only `fetch mawe_fast` made possible, and a note."""
+    candidates = [name for name in EXACT_METRICS if list_named_weights(name, metrics.get(name, {}))]
+    marker = find_marker(profile.run.weights_dir) if candidates else None
+    if marker is None or not marker.exists():
+        return metrics, ""
+    if options.metrics or options.profile or options.flow or is_set_by_user("run.metrics", None, options.overrides):
+        return metrics, ""
+    run = store.info_or_none()
+    if run is not None and (run.profile_named or generated_methods(run)):
+        return metrics, ""
+    in_use = set(() if run is None else run.named_metrics)
+    for record in store.records_without_series():
+        in_use.update(name for name, score in record.scores.items() if score.status == "ok")
+    omitted = [name for name in candidates if name not in in_use]
+    if not omitted:
+        return metrics, ""
+    note = (
+        f"left out {join_words(omitted)}, because RAFT was fetched only for {ESTIMATE}. Choose with --metrics, or run "
+        f"`{fetch_command(['mawe'], profile.run.weights_dir)}` for the exact metrics, which are slow without a GPU"
+    )
+    return {name: settings for name, settings in metrics.items() if name not in omitted}, note

@@ -1,0 +1,176 @@
+"""Name the models of a `score` command, and keep the stored models consistent with them.
+
+Folders are named as if all had been passed to one command, so the order of the commands does not matter. A stored model
+whose videos have moved to a model with another name is replaced by that model.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from bench._system.console import escape_text, to_one_line
+from bench.errors import ConfigError
+from bench.inputs.manifest import VideoEntry
+from bench.inputs.method_names import (
+    assign_method_names,
+    choose_model_titles,
+    disambiguate_folders,
+    list_model_folders,
+    make_method_name,
+)
+from bench.planning.options import ScoreOptions
+from bench.store.cell import Cell
+from bench.store.external_videos import size_on_disk, video_digest
+from bench.store.files import path_exists
+from bench.store.records import Record
+from bench.store.renaming import Rename, rename_in_run_info
+from bench.store.run_info import RunInfo
+from bench.store.store import Store
+from metrics.decoding.sources import absolute_path, stored_file
+
+
+@dataclass(frozen=True)
+class ModelNames:
+    """The models of a command.
+
+    Attributes:
+        methods: The method name of each video.
+        titles: The titles by method name.
+        folders: The folders of the models that are named after them, by method name.
+        renames: The stored models that need another name to be told apart from the command's models.
+    """
+
+    methods: Sequence[str]
+    titles: Mapping[str, str]
+    folders: Mapping[str, str]
+    renames: Sequence[Rename]
+
+
+def name_models(videos: Sequence[VideoEntry], options: ScoreOptions, store: Store) -> ModelNames:
+    """Name the model of each video. Raise ConfigError if `--method` or `--title` does not suit the videos."""
+    run = store.info_or_none()
+    paths = _list_video_paths(store, videos)
+    folders = list_model_folders(videos)
+    unnamed = [index for index, video in enumerate(videos) if not (options.method or video.method)]
+    stored_folders: dict[str, Path] = {}
+    renames: list[Rename] = []
+    if run is not None and unnamed:
+        folder_by_video = {absolute_path(videos[index].path): folders[index] for index in unnamed}
+        stored_folders = _locate_stored_models(run, paths, folder_by_video)
+        renames = _rename_namesakes(run, stored_folders, folders, options.reference)
+        run = rename_in_run_info(run, renames)
+        for rename in renames:
+            paths[rename.new] = paths.pop(rename.old, set())
+
+    stored_titles = _stored_titles(run)
+    taken = {title: paths[method] for method, title in stored_titles.items() if method in paths} | paths
+    video_titles = choose_model_titles(videos, options.method, taken, stored_folders.values())
+    names = assign_method_names(video_titles, stored_titles)
+    methods = [names[title] for title in video_titles]
+    titles = dict(zip(methods, video_titles, strict=True))
+    if options.title and len(titles) > 1:
+        raise ConfigError(
+            f"--title applies to one model, but the videos belong to {len(titles)}: {', '.join(titles.values())}"
+        )
+    if title := to_one_line(options.title):
+        return ModelNames(methods, dict.fromkeys(titles, title), {}, renames)
+    # A name that the user or an earlier release chose stays fixed.
+    fixed = set() if run is None else set(run.methods) - run.folders.keys()
+    named_after = {methods[index]: str(folders[index].resolve()) for index in unnamed if methods[index] not in fixed}
+    return ModelNames(methods, titles, named_after, renames)
+
+
+def _locate_stored_models(
+    run: RunInfo, paths: Mapping[str, set[Path]], folder_by_video: Mapping[Path, Path]
+) -> dict[str, Path]:
+    """Return the current folder of each stored model that is named after a part of its path."""
+    spellings = {folder.resolve(): folder for folder in set(folder_by_video.values())}
+    folders = {}
+    for method, title in _stored_titles(run).items():
+        videos = sorted(paths.get(method, ()))
+        if method in run.folders:
+            folder = Path(run.folders[method])
+        elif videos and title in videos[0].parts[:-2]:  # Earlier releases did not store the folder.
+            folder = videos[0].parent
+        else:
+            continue
+        folder = spellings.get(folder.resolve(), folder)
+        folders[method] = next((folder_by_video[video] for video in videos if video in folder_by_video), folder)
+    return folders
+
+
+def _rename_namesakes(
+    run: RunInfo, stored: Mapping[str, Path], folders: Sequence[Path], reference: str
+) -> list[Rename]:
+    """Rename the stored models whose folder has the name of another folder. The reference model keeps its name."""
+    titles = disambiguate_folders(sorted({*stored.values(), *folders}))
+    stored_titles = _stored_titles(run)
+    used = set(run.methods)
+    renames = []
+    for method, folder in stored.items():
+        title = titles[folder]
+        name = make_method_name(title)
+        is_reference = method == run.reference or reference in (method, stored_titles[method])
+        needs_other_title = title not in (to_one_line(folder.resolve().name), stored_titles[method])
+        if method in run.folders and needs_other_title and not is_reference and name not in used:
+            used.add(name)
+            renames.append(Rename(method, name, title))
+    return renames
+
+
+def find_moved_models(store: Store, cells: Sequence[Cell], names: ModelNames) -> tuple[list[Rename], list[str]]:
+    """Return the stored models that the command's models replace, and notes on those that they only duplicate."""
+    hashes: dict[str, set[str]] = defaultdict(set)
+    for cell in cells:
+        if cell.external is not None:
+            hashes[cell.method].add(cell.external.sha256)
+    handled = {*hashes, *(rename.old for rename in names.renames)}
+    others: dict[str, list[Record]] = defaultdict(list)
+    for record in store.records_without_series():
+        if record.source and record.video_sha256 and record.method not in handled:
+            others[record.method].append(record)
+
+    renames = []
+    notes = []
+    for old, records in others.items():
+        counts = {method: sum(record.video_sha256 in hashes[method] for record in records) for method in hashes}
+        new = max(counts, key=counts.__getitem__)
+        if not counts[new]:
+            continue
+        is_gone = not any(path_exists(stored_file(Path(record.source))) for record in records)
+        if is_gone and counts[new] > len(records) / 2:
+            renames.append(Rename(old, new, names.titles[new]))
+        else:
+            note = (
+                f"{counts[new]} of the {len(records)} stored videos of {records[0].title} are identical to videos of "
+                f"{names.titles[new]}. The report shows both models, unless you choose with `report --methods`"
+            )
+            notes.append(escape_text(note))
+    return renames, notes
+
+
+def _list_video_paths(store: Store, videos: Sequence[VideoEntry]) -> dict[str, set[Path]]:
+    """Return the paths of each stored model's external videos, with the new paths of those that moved to `videos`."""
+    paths: dict[str, set[Path]] = {}
+    missing_by_size: dict[int, list[Record]] = defaultdict(list)
+    for record in store.records_without_series():
+        if record.source:
+            paths.setdefault(record.method, set()).add(Path(record.source))
+            if record.status == "ok" and not path_exists(stored_file(Path(record.source))):
+                missing_by_size[record.video_bytes].append(record)
+    new_paths = [absolute_path(video.path) for video in videos] if missing_by_size else []
+    for path in filter(Path.is_file, new_paths):
+        for record in missing_by_size.get(size_on_disk(path), []):
+            if video_digest(path) == record.video_sha256:
+                paths[record.method].add(path)
+    return paths
+
+
+def _stored_titles(run: RunInfo | None) -> dict[str, str]:
+    """Return the title of each model in the results folder. It is "" if an earlier release did not store it."""
+    if run is None:
+        return {}
+    return {name: to_one_line(run.method_infos[name].title) if name in run.method_infos else "" for name in run.methods}

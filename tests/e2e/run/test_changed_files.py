@@ -1,0 +1,126 @@
+"""`run` keeps finished videos if their checkpoint or code has changed, and says so."""
+
+import os
+import shlex
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from baselines.adapters.program.command import Command
+from bench.analysis.records.sources import gather
+from bench.cli import cli
+from bench.planning import fingerprints
+from bench.store.store import Store
+
+PLUGIN = """
+import importlib
+from dataclasses import dataclass
+import numpy as np
+from generators.api import method
+
+@method(name="mine", title="Mine", paper="", licence="none", continues_start=False)
+@dataclass
+class Mine:
+    checkpoint: str = "last.ckpt"
+    folder: str = "latest"
+    needs_start = False
+
+    def generate(self, request, start):
+        from my_model import sampler
+        importlib.import_module("my_backbone")
+        yield np.zeros((request.num_frames, request.height, request.width, 3), np.uint8)
+"""
+
+FILES = {
+    "my_method.py": PLUGIN,
+    "my_model/__init__.py": "",
+    "my_model/sampler.py": "from . import noise",
+    "my_model/noise.py": "",
+    "my_backbone.py": "",
+    "unused.py": "",
+    "last.ckpt": "0",
+    "step-1/unet/model.bin": "1",
+    "step-1/train.log": "",
+    "step-2/other.bin": "2",
+}
+COMMAND = (
+    "run --plugin my_method.py --methods mine --prompts 1 --frames 4 --metrics stillness --executor serial --quiet"
+)
+
+
+@pytest.fixture(autouse=True)
+def _project(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", [*sys.path])
+    for name, text in FILES.items():
+        Path(name).parent.mkdir(parents=True, exist_ok=True)
+        Path(name).write_text(text)
+    Path("latest").symlink_to("step-1")
+    yield
+    for name in [name for name in sys.modules if name.startswith("my_")]:
+        del sys.modules[name]
+
+
+def run(command=f"{COMMAND} --out 'my run'"):
+    result = CliRunner().invoke(cli, shlex.split(command), catch_exceptions=False)
+    assert result.exit_code == 0, result.output
+    return result.output
+
+
+@pytest.mark.parametrize("file", ["my_model/noise.py", "my_backbone.py", "last.ckpt", "latest/unet/model.bin"])
+def test_a_changed_file_is_named_until_the_printed_command_is_run(file):
+    assert "Reused 0 of 1 video." in run()
+    Path(file).write_text("3")
+    for _ in range(2):
+        output = run()
+        assert "Reused 1 of 1 video." in output
+        assert f"{file} changed after Mine generated 1 video." in output
+    command = output.partition("again: python -m bench ")[2].splitlines()[0]
+    assert "Reused 0 of 1 video." in run(command)
+    assert "changed after" not in run()
+
+
+def test_a_moved_link_is_a_change():
+    run()
+    Path("latest").unlink()
+    Path("latest").symlink_to("step-2")
+    assert "latest changed after" in run()
+
+
+def test_touched_and_unrelated_files_are_no_change():
+    run()
+    os.utime("last.ckpt", (2**32, 2**32))
+    for name in ("unused.py", "latest/train.log", "latest/notes.txt"):
+        Path(name).write_text("3")
+    assert "changed after" not in run()
+    assert gather([Store("my run")]).records[0].fingerprints is None, "local paths must not reach a bundle"
+
+
+def test_a_large_file_is_compared_by_samples_and_time(monkeypatch):
+    monkeypatch.setattr(fingerprints, "BLOCK_BYTES", 1)
+    Path("last.ckpt").write_bytes(bytes(10_000))
+    run()
+    Path("last.ckpt").write_bytes(b"\0\1" + bytes(9_998))
+    assert "the modification time of last.ckpt changed" in run()
+    Path("last.ckpt").write_bytes(bytes(9_999) + b"\1")
+    assert "warning: last.ckpt changed" in run()
+
+
+def test_videos_of_earlier_releases_are_compared_by_time():
+    run()
+    store = Store("my run")
+    store.save(replace(store.records()[0], fingerprints=None))
+    assert "changed after" not in run()
+    os.utime("last.ckpt", (2**32, 2**32))
+    assert "last.ckpt changed after" in run()
+
+
+@pytest.mark.parametrize("script", [["my_model/sampler.py"], ["-m", "my_model.sampler"]])
+def test_the_files_of_an_external_program(script):
+    argv = [sys.executable, *script, "--checkpoint=last.ckpt", "a long prompt " * 100, "."]
+    files = fingerprints.find_method_files(Command, {"argv": argv, "cwd": "", "env": {"VAE": "step-2/other.bin"}})
+    assert {path.name for path in files.values()} == {"sampler.py", "noise.py", "last.ckpt", "other.bin"}
+    assert "$VAE" in files
