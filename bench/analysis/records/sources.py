@@ -147,8 +147,12 @@ class Sources:
 
     def preview(self, record: Record) -> Path | None:
         """Return the preview that an earlier report created in the record's folder, or None."""
-        path = self.places[record.key][0].path / "report" / preview_file(record)
-        return path if path.is_file() and not path.is_symlink() else None
+        store, stored = self.places[record.key]
+        candidates = [record]
+        if not path_exists(stored_file(store.video_path(stored))):
+            candidates.append(stored)  # A bundle may have only the preview of the whole video.
+        paths = (store.path / "report" / preview_file(candidate) for candidate in candidates)
+        return next((path for path in paths if path.is_file() and not path.is_symlink()), None)
 
     def frames(self, record: Record) -> Generator[Frames, None, None]:
         """Verify a video's hash and yield the frames that were scored, in batches of shape [T, H, W, 3].
