@@ -19,9 +19,8 @@ from pathlib import Path
 from typing import Any
 
 from baselines.adapters.program.command import Command
-from bench.config.catalog import BUILT_IN_PREFIXES
 from bench.config.profile import Settings
-from bench.planning.local_imports import find_local_imports
+from bench.planning.local_imports import find_local_imports, is_local
 from bench.store.files import is_visible
 from bench.store.run_info import ENVIRONMENT
 
@@ -44,7 +43,7 @@ def find_method_files(cls: type[Any], settings: Settings) -> dict[str, Path]:
         return _find_program_files(settings)
     files = _find_named_files([value for name, value in settings.items() if name not in IGNORED_SETTINGS], Path())
     source = getattr(sys.modules.get(cls.__module__), "__file__", None)
-    if source and not cls.__module__.startswith(BUILT_IN_PREFIXES):
+    if source and is_local(Path(source).absolute()):
         files |= {Path(source).name: Path(source), **find_local_imports(Path(source), Path())}
     return files
 

@@ -10,13 +10,17 @@ from collections.abc import Collection, Iterator, Sequence
 from importlib.util import find_spec
 from pathlib import Path
 
-INSTALLATION = Path(__file__).resolve().parents[2]
+from bench.config.discovery import list_user_modules
+from bench.config.environment import PACKAGE_ROOT
+
 OWN_PACKAGES = ("bench", "baselines", "generators", "metrics", "prompts")
 
 
 def is_local(path: Path) -> bool:
     """Return whether an absolute path belongs neither to Python, nor to an installed package, nor to the benchmark."""
-    folders = [Path(sysconfig.get_path("stdlib")), *(INSTALLATION / package for package in OWN_PACKAGES)]
+    if path.is_relative_to(PACKAGE_ROOT / "baselines"):
+        return any(map(path.is_relative_to, list_user_modules()))
+    folders = [Path(sysconfig.get_path("stdlib")), *(PACKAGE_ROOT / package for package in OWN_PACKAGES)]
     return {"site-packages", "dist-packages"}.isdisjoint(path.parts) and not any(map(path.is_relative_to, folders))
 
 
@@ -28,7 +32,6 @@ def find_local_imports(script: Path, working_directory: Path) -> dict[str, Path]
     script = script.resolve()
     search_path = [script.parent, working_directory.absolute(), *(Path(entry).absolute() for entry in sys.path)]
     roots = [root for root in dict.fromkeys(search_path) if root == script.parent or is_local(root)]
-    baselines = INSTALLATION / "baselines"
     found: dict[str, Path] = {}
     visited = {script}
     queue = [script]
@@ -36,8 +39,7 @@ def find_local_imports(script: Path, working_directory: Path) -> dict[str, Path]
         file = queue.pop()
         for module, level in _list_imports(file):
             for name, path in _locate_module(module, level, file, roots):
-                is_neighbor = script.is_relative_to(baselines) and path.is_relative_to(baselines)
-                if path not in visited and (is_neighbor or is_local(path)):
+                if path not in visited and is_local(path):
                     visited.add(path)
                     queue.append(path)
                     found[name] = path

@@ -12,7 +12,7 @@ from click.testing import CliRunner
 from baselines.adapters.program.command import Command
 from bench.analysis.records.sources import gather
 from bench.cli import cli
-from bench.planning import fingerprints
+from bench.planning import fingerprints, local_imports
 from bench.store.store import Store
 
 PLUGIN = """
@@ -124,3 +124,14 @@ def test_the_files_of_an_external_program(script):
     files = fingerprints.find_method_files(Command, {"argv": argv, "cwd": "", "env": {"VAE": "step-2/other.bin"}})
     assert {path.name for path in files.values()} == {"sampler.py", "noise.py", "last.ckpt", "other.bin"}
     assert "$VAE" in files
+
+
+def test_a_users_helper_in_baselines_is_local_but_built_in_code_is_not(tmp_path, monkeypatch):
+    folder = tmp_path / "baselines"
+    folder.mkdir()
+    (folder / "mine.py").write_text("from baselines import _util, autoregressive")
+    for name in ("_util.py", "autoregressive.py"):
+        (folder / name).touch()
+    monkeypatch.setattr("baselines.__path__", [str(folder)])
+    monkeypatch.setattr(local_imports, "PACKAGE_ROOT", tmp_path)
+    assert list(local_imports.find_local_imports(folder / "mine.py", tmp_path)) == ["baselines/_util.py"]

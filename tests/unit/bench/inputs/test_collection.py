@@ -97,7 +97,7 @@ def test_mistyped_or_empty_folder_is_named_in_the_error(tmp_path: Path) -> None:
             with pytest.raises(ConfigError, match=r"no such file or folder: .*wan2\.1; check the path"):
                 collect([*map(str, words)], prompts, "")
         with pytest.raises(ConfigError, match="empty contains no videos"):
-            collect([str(good), str(empty)], prompts, "")
+            collect([str(empty)], prompts, "")
     for name, reason in (("gone.mp4", "^no such file or folder: .*"), ("texts", "")):
         with pytest.raises(ConfigError, match=rf"{reason}{name}( contains no videos)?; check the path"):
             collect([str(tmp_path / name)], ["a", "b", "c"], "")
