@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from bench.config.catalog import is_from_plugin_file
 from metrics.api import MetricInfo
 from metrics.cards import metrics_with_trait
-from metrics.stability import STABLE_TIME
+from metrics.stability import ONSET_METRICS, STABLE_TIME
 
 STILLNESS = "stillness"
 """The metric whose detail `flag` is "frozen", "loop" or empty."""
@@ -16,8 +15,22 @@ EXPOSURE = "exposure"
 PROMPT_TRUNCATED_KEY = "prompt_truncated"
 """The score detail that is true if the prompt exceeded the token limit of the metric's model."""
 
-STABILITY_METRICS = metrics_with_trait("stability")
+TIME_TO_FAILURE = MetricInfo(
+    "time_to_failure",
+    "Time to failure",
+    "s",
+    "higher",
+    "1",
+    "Seconds until a video first fails in any way, such as degradation, a reset or a loop, or its duration.",
+    position=50,
+)
+"""The headline column. It is derived from other scores; see `bench.analysis.records.time_to_failure`."""
+
+STABILITY_METRICS = (TIME_TO_FAILURE.name, *metrics_with_trait("stability"))
 """The metrics that measure how long a model's videos stay stable, in the order in which tables show them."""
+
+HEADLINE_METRICS = (TIME_TO_FAILURE.name, *ONSET_METRICS)
+"""The columns that the summary of stability is about, in the order in which it looks for a significant difference."""
 
 GUARD_METRICS = frozenset(metrics_with_trait("guard"))
 """Metrics that only expose a failure. A video that dissolves into noise scores perfectly, so no winner is named."""
@@ -26,13 +39,18 @@ GUARD_METRICS = frozenset(metrics_with_trait("guard"))
 DURATION_METRICS = frozenset(
     {*STABILITY_METRICS, *metrics_with_trait("compares_with_start"), "collapse", "repetition"}
     | {"scuts", "tcuts", "unrequested_scuts", "unrequested_tcuts", "breaks"}
-) - {STABLE_TIME}
+) - {STABLE_TIME, TIME_TO_FAILURE.name}
 """Metrics that measure a change over time or count events, so that a longer video has more time to score badly.
 
-Stable time is not among them, because its paired test covers only the duration that two videos share.
+The survival times are not among them, because their paired test covers only the duration that two videos share.
 """
 
 
+def is_time_to_failure(column: MetricInfo) -> bool:
+    """Return whether a column is the derived time to failure, rather than a plugin of that name."""
+    return column.name == TIME_TO_FAILURE.name and column.is_built_in
+
+
 def is_stable_time(column: MetricInfo) -> bool:
-    """Return whether a column is the built-in stable time."""
-    return column.name == STABLE_TIME and not is_from_plugin_file(column)
+    """Return whether a column is a time that the end of a video caps: the stable time or the time to failure."""
+    return column.name in (STABLE_TIME, TIME_TO_FAILURE.name) and column.is_built_in

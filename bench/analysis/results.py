@@ -24,6 +24,7 @@ from bench.analysis.dataframes.summary import build_summary_table
 from bench.analysis.dataframes.videos import build_videos_table
 from bench.analysis.records.seeds import use_name_as_prompt, with_paired_seeds
 from bench.analysis.records.sources import Sources
+from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.stats.intervals import Array
 from bench.store.records import Record
 from generators.api import MethodInfo
@@ -38,6 +39,7 @@ class Results:
         method_infos: Descriptions of methods that run.json does not describe.
 
     Attributes:
+        sources: The given sources, with the column `time_to_failure`.
         records: The records, with seeds renumbered for pairing (see `bench.analysis.records.seeds`), and with
             broken videos failed at 0 s (see `bench.analysis.broken`). The `videos` DataFrame has the stored seeds.
     """
@@ -48,6 +50,7 @@ class Results:
         classes: Mapping[str, type[Any]] = MappingProxyType({}),
         method_infos: Mapping[str, MethodInfo] = MappingProxyType({}),
     ) -> None:
+        sources = with_time_to_failure(sources)
         self.sources = sources
         self.info = sources.info
         self.classes = classes
@@ -80,7 +83,7 @@ class Results:
     @cached_property
     def breaks(self) -> pd.DataFrame:
         """One row per break of a video."""
-        return build_breaks_table(self.records, self.shared_frames)
+        return build_breaks_table(self.records, self.shared_frames, self.info.metrics)
 
     @property
     def notes(self) -> tuple[str, ...]:

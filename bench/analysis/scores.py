@@ -26,6 +26,7 @@ from bench.analysis.dataframes.curves import plot_model_curves, tabulate_curves
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries, is_lower_bound
 from bench.analysis.dataframes.videos import EXTRA_PREFIX, build_videos_table, seed_type
 from bench.analysis.records.sources import Sources, gather
+from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.temporal.windows import VIDEO
@@ -135,7 +136,7 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
 
         Returns:
             A DataFrame with the columns method, title, metric, mean, median, std, low and high (the 95 % confidence
-                interval), n, undefined, and lower_bound (true if some videos end before they degrade).
+                interval), n, undefined, and lower_bound (true if some videos end before they fail).
 
         Raises:
             BenchError: The table does not come from one call of `load`, or a results folder has become unreadable.
@@ -172,6 +173,7 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
 
 def _summarize_rows(rows: pd.DataFrame, sources: Sources) -> pd.DataFrame:
     """Return the table of `Scores.summarize` for some rows of the tidy table of `sources`."""
+    sources = with_time_to_failure(sources)
     is_selected = build_videos_table(sources)["record"].isin(rows["record"])
     metric_names = set(rows["metric"])
     metrics = tuple(metric for metric in sources.info.metrics if metric.name in metric_names)
@@ -209,6 +211,7 @@ def load_scores(folders: Sequence[str | Path], methods: str = "") -> Scores:
 @gc_disabled()
 def build_tidy_scores(sources: Sources) -> Scores:
     """Build the tidy table of the videos in `sources`."""
+    sources = with_time_to_failure(sources)
     reads = {metric.name: metric.inputs for metric in sources.info.metrics}
     rows = []
     for index, record in enumerate(sources.records):

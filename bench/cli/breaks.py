@@ -26,14 +26,14 @@ from bench.cli.options import (
 @click.option("--seams", default="", metavar="FRAMES", help=SEAMS_HELP)
 @profile_option("", "The settings of the metrics. Default: each metric's own defaults.")
 def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
-    """Show how long VIDEO stays stable, and where it degrades, stagnates or jumps.
+    """Show when VIDEO first fails, and where it degrades, repeats, stagnates or jumps.
 
     This is a quick look at one file, without a results folder.
     """
     from bench.analysis.sentences.outcomes import describe_video
     from bench.analysis.temporal.onset_breaks import describe_detector_notes
     from bench.analysis.temporal.single_video import has_cut_network, score_and_find_breaks
-    from bench.analysis.temporal.stability import read_stability
+    from bench.analysis.temporal.stability import read_file_stability
     from bench.planning.scoring_settings import parse_seams
     from bench.reporting.tables.breaks import (
         describe_clip_score,
@@ -56,8 +56,7 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
         print_output(f"The video {warning}.")
     for note in describe_detector_notes(scored.scores):
         log_message(f"note: {note}")
-    fps = scored.probe.fps if scored.probe.fps_known else 0.0
-    if stability := read_stability(scored.scores, scored.num_frames, fps):
+    if stability := read_file_stability(scored):
         sentences = filter(None, [describe_video(stability), describe_slight_degradation(stability)])
         print_output(f"{' '.join(sentences)}\n")
     print_output(format_breaks(events))

@@ -42,27 +42,31 @@ WITHOUT_INTERVALS = ("sliding", "second")
 def build_summary_table(
     scores: pd.DataFrame, records: Sequence[Record], metrics: Sequence[MetricInfo], *, intervals: bool = True
 ) -> pd.DataFrame:
-    """Return the `summary` DataFrame: the result of `summarize_scores`, with stable times from the survival curves.
+    """Return the `summary` DataFrame: the result of `summarize_scores`, with survival times from the survival curves.
 
     `records` are the videos of `scores`, after `fail_if_broken`.
     """
     summary = summarize_scores(scores, metrics, intervals=intervals)
-    if not any(map(is_stable_time, metrics)):
-        return summary
-    stable_times = summary[(summary["metric"] == STABLE_TIME) & (summary["reading"] == VIDEO)]
-    for row, method, count in stable_times[["method", "n"]].itertuples():
-        model = read_model_stability(record for record in records if record.method == method)
-        if model is None:
-            continue
-        plain_mean = summary.at[row, "mean"]
-        has_every_video = count == len(model.videos)
-        for name, value in _correct_stable_time(model, plain_mean if has_every_video else None).items():
-            summary.at[row, name] = math.nan if value is None else value
+    for metric in filter(is_stable_time, metrics):
+        times = summary[(summary["metric"] == metric.name) & (summary["reading"] == VIDEO)]
+        for row, method, count in times[["method", "n"]].itertuples():
+            model = _read_survival(metric, [record for record in records if record.method == method])
+            if model is None:
+                continue
+            plain_mean = summary.at[row, "mean"]
+            has_every_video = count == len(model.videos)
+            for name, value in _correct_survival_time(model, plain_mean if has_every_video else None).items():
+                summary.at[row, name] = math.nan if value is None else value
     return summary
 
 
-def _correct_stable_time(model: StabilityStatistics, plain_mean: float | None) -> dict[str, float | None]:
-    """Return the statistics of a model's stable time that its survival curve changes. No `plain_mean` keeps the mean.
+def _read_survival(metric: MetricInfo, records: Sequence[Record]) -> StabilityStatistics | None:
+    """Return one model's videos with the failures that a survival time counts."""
+    return read_model_stability(records, degradation_only=metric.name == STABLE_TIME)
+
+
+def _correct_survival_time(model: StabilityStatistics, plain_mean: float | None) -> dict[str, float | None]:
+    """Return the statistics of a model's survival time that its survival curve changes. No `plain_mean` keeps the mean.
 
     A plain mean would count the end of a short video as a failure, and would favor prompts with many seeds.
     """
@@ -84,8 +88,8 @@ def summarize_records(records: Sequence[Record], metrics: Sequence[MetricInfo]) 
 
 
 def is_lower_bound(metric: MetricInfo, records: Sequence[Record]) -> bool:
-    """Return whether the mean of one model's videos is only a lower bound, because some end before they degrade."""
-    model = read_model_stability(records) if is_stable_time(metric) else None
+    """Return whether the mean of one model's videos is only a lower bound, because some end before they fail."""
+    model = _read_survival(metric, records) if is_stable_time(metric) else None
     return model is not None and model.is_censored
 
 

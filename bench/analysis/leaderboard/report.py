@@ -22,18 +22,19 @@ from bench.analysis.dataframes.breaks import describe_detector_agreement
 from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.leaderboard import fidelity
 from bench.analysis.leaderboard.protocol_table import ProtocolTable, find_protocol, protocol_table
-from bench.analysis.metric_names import STABILITY_METRICS
+from bench.analysis.metric_names import HEADLINE_METRICS, STABILITY_METRICS, TIME_TO_FAILURE, is_time_to_failure
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.columns import table_columns
 from bench.analysis.ranking.marks import mark_best, sort_rows
 from bench.analysis.ranking.rows import BLOCKS, TableRow, ranked_methods, table_rows
-from bench.analysis.ranking.stability import ModelStability, summarize_stability
+from bench.analysis.ranking.stability import ModelStability, summarize_stability, unmark_stagnant_winners
 from bench.analysis.records.first_frames import keep_first_frames, keep_first_seconds
 from bench.analysis.records.selection import select_metrics
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
 from bench.analysis.sentences.breaks import describe_breaks
 from bench.analysis.sentences.caveats import write_caveats
+from bench.analysis.sentences.checks import describe_checks
 from bench.analysis.sentences.detector import describe_detector, find_detector_accuracies
 from bench.analysis.sentences.footnotes import Note, NoteKind, write_footnotes
 from bench.analysis.sentences.headline import describe_failures, write_headline
@@ -52,7 +53,7 @@ from bench.store.records import Record
 from bench.store.run_info import RunInfo, generated_methods
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
-from metrics.stability import ONSET_METRICS, STABLE_TIME
+from metrics.stability import STABLE_TIME
 from metrics.stability.accuracy import DetectorAccuracy
 
 MAX_HEADLINE_LINES = 3
@@ -138,8 +139,8 @@ class Report:
 
     @property
     def detector(self) -> str:
-        """The variant of the degradation metric, and what it left out. Empty if it was not scored."""
-        return describe_detector(self.results.records) if self.stability else ""
+        """The variant of the degradation metric, and what the checks for failures left out. Empty without either."""
+        return _describe_detection(self.results, self.stability)
 
     @property
     def accuracies(self) -> dict[str, DetectorAccuracy | None]:
@@ -274,8 +275,9 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
     comparisons = compare_pairs(ranked_methods(rows, columns), columns, results.scores, durations=results.durations)
     rows = mark_best(rows, columns, comparisons)
     stability = summarize_stability(results, rows) if reading == VIDEO else ()
-    if sort == STABLE_TIME:  # A model that never degrades comes first, even if its videos are shorter.
-        flawless = {model.row.method for model in stability if not model.onsets and not model.has_other_detector}
+    rows = unmark_stagnant_winners(rows, stability)
+    if sort in (TIME_TO_FAILURE.name, STABLE_TIME):  # A model that never fails comes first, however short it is.
+        flawless = {model.row.method for model in stability if _never_fails(model, sort)}
         rows.sort(key=lambda row: (BLOCKS.index(row.block), row.method not in flawless))
 
     stability_summary: tuple[str, ...] = ()
@@ -284,7 +286,7 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
     if any(model.row.block == "systems" for model in stability):
         stability_summary = write_headline(rows, stability, columns, comparisons)
         leads_with_stability = not _has_own_main_table(results, rows)
-        described_metrics = ONSET_METRICS if leads_with_stability else STABILITY_METRICS
+        described_metrics = HEADLINE_METRICS if leads_with_stability else STABILITY_METRICS
     other_columns = [column for column in columns if column.name not in described_metrics]
     if leads_with_stability:
         lines = list(stability_summary)
@@ -294,7 +296,7 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
     details = [*describe_each_metric(rows, other_columns, comparisons), *plan_prompts(rows, columns, comparisons)]
     headline, findings = _split_headline(lines, details)
 
-    detector = describe_detector(results.records) if stability else ""
+    detector = _describe_detection(results, stability)
     footnotes = (*write_footnotes(rows, columns, comparisons, results.records), *_as_notes([detector, *results.notes]))
     num_checkpoints = sum(parse_step_name(row.method) is not None for row in rows)
     return Report(
@@ -312,6 +314,24 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
         leads_with_stability=leads_with_stability,
         has_row_order=bool(sort) or num_checkpoints > 1,
     )
+
+
+def _describe_detection(results: Results, stability: Sequence[ModelStability]) -> str:
+    sentences = []
+    if stability:
+        sentences.append(describe_detector(results.records))
+    if stability or any(map(is_time_to_failure, results.info.metrics)):
+        sentences.append(describe_checks(results.records))
+    return " ".join(filter(None, sentences))
+
+
+def _never_fails(model: ModelStability, column: str) -> bool:
+    """Return whether no video of a comparable model has a failure that a survival time counts."""
+    if model.has_other_detector or model.row.broken:
+        return False
+    if column == STABLE_TIME:
+        return all(video.degradation_onset is None for video in model.videos.values())
+    return not model.onsets
 
 
 def _find_sort_column(columns: Sequence[MetricInfo], sort: str) -> MetricInfo:
@@ -382,8 +402,8 @@ def build_full_report(sources: Sources, options: ReportOptions) -> Report:
     results = all_results
     column_titles: dict[str, str] = {}
     if options.metrics:
-        info, column_titles = select_metrics(sources.info, protocol, options.metrics)
-        results = Results(replace(sources, info=info), classes, method_infos)
+        info, column_titles = select_metrics(all_results.info, protocol, options.metrics)
+        results = Results(replace(all_results.sources, info=info), classes, method_infos)
     reading = options.drift or options.scale or VIDEO
     report = _apply_user_order(build_short_report(results, reading, options.sort), options)
 

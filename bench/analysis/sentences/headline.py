@@ -2,37 +2,37 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 
 import pandas as pd
 
 from bench._system.console import count_noun, join_words, pluralize
-from bench.analysis.dataframes.comparisons import significant_pairs
-from bench.analysis.ranking.marks import list_wins
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability, is_comparable
+from bench.analysis.sentences.certainty import describe_certainty
+from bench.analysis.sentences.doubts import describe_courses, describe_false_alarms, describe_possibly_flawless
 from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.sentences.outcomes import (
     describe_broken,
-    describe_degradation,
-    describe_kinds,
+    describe_causes,
+    describe_failure,
     describe_video,
     format_length,
+    format_onsets,
     format_time_range,
+    only_degrades,
     parenthesize,
 )
-from bench.analysis.sentences.ranking import describe_tested_prompts, describe_unranked, plan_prompts
+from bench.analysis.sentences.ranking import describe_unranked
+from bench.analysis.temporal.failures import FAILURE_KINDS
 from bench.analysis.temporal.stability import Outcome
-from bench.analysis.titles import display_title
 from metrics.api import MetricInfo
-from metrics.stability import ONSET_METRICS
 
 MAX_NAMED = 4
 """Maximum number of models that a clause lists by name. Failing models are always all named."""
 
 MAX_DESCRIBED = 2
-"""Maximum number of degrading models that each get a clause. With more, only the first to fail gets one."""
+"""Maximum number of failing models that each get a clause. With more, only the first to fail gets one."""
 
 
 def write_headline(
@@ -57,40 +57,76 @@ def write_headline(
         remarks.extend(describe_unranked(rows))
         lines.append(" ".join(remarks))
     else:
-        flawless = [model for model in models if _is_flawless(model)]
         lines = [
-            _describe_flawless(flawless, total=len(rows)) if flawless else _describe_longest(models),
-            describe_failures(rows, models),
-            _describe_certainty(rows, models, columns, comparisons),
+            " ".join([*_describe_best(models, total=len(rows)), *_describe_stagnant_models(models)]),
+            describe_failures(rows, models, skip_possibly_flawless=True),
+            describe_certainty(rows, models, columns, comparisons),
         ]
     return tuple(line for line in lines if line)
 
 
-def _is_flawless(model: ModelStability) -> bool:
-    # A model that is unranked for frozen videos would hold up trivially. `describe_failures` names it.
-    return model.outcome is Outcome.HOLDS and not model.is_static and not model.row.broken
+def _describe_best(models: Sequence[ModelStability], total: int) -> list[str]:
+    """Return sentences on the models that hold up or may do so, or else on the one that lasts longest."""
+    flawless = [model for model in models if model.holds_up]
+    sentences = [_describe_flawless(flawless, total)] if flawless else []
+    sentences += describe_possibly_flawless(models)
+    if not sentences and (longest := _describe_longest(models)):
+        return [longest]
+    return sentences
 
 
-def describe_failures(rows: Sequence[TableRow], models: Sequence[ModelStability]) -> str:
-    """Return one line that names every model with broken or degraded videos, and every model that is not ranked."""
+def _describe_stagnant_models(models: Sequence[ModelStability]) -> list[str]:
+    """Return a sentence on the models that stagnate where others move, if there are any."""
+    stagnant = [model for model in models if model.moving_rivals and not model.is_static]
+    if not stagnant:
+        return []
+    counts = [f"{model.row.title} ({model.stagnant} of {model.checked_for_stagnation})" for model in stagnant]
+    common_rivals = [
+        title for title in stagnant[0].moving_rivals if all(title in model.moving_rivals for model in stagnant)
+    ]
+    rival = f"{common_rivals[0]} moves" if len(common_rivals) == 1 else "other models move"
+    return [f"Videos of {join_words(counts)} hardly change, although {rival} on the same prompts."]
+
+
+def describe_failures(
+    rows: Sequence[TableRow], models: Sequence[ModelStability], *, skip_possibly_flawless: bool = False
+) -> str:
+    """Return one line that names every model with broken or failed videos, and every model that is not ranked."""
     clauses = [describe_broken(row) for row in rows if row.broken and row.block == "systems"]
-    degrading = [model for model in models if model.degraded and model.row.block == "systems"]
-    # The worst model comes first: most of its videos degrade, and they do so earliest.
-    degrading.sort(key=lambda model: (model.outcome is not Outcome.DEGRADES, model.typical_seconds))
-    if len(degrading) <= MAX_DESCRIBED:
-        clauses.extend(map(describe_degradation, degrading))
+    failing = [model for model in models if model.failed and model.row.block == "systems"]
+    if skip_possibly_flawless:
+        failing = [model for model in failing if not model.may_hold_up]
+    # The worst model comes first: most of its videos fail, and they do so earliest.
+    failing.sort(key=lambda model: (model.outcome is not Outcome.DEGRADES, model.typical_seconds))
+    if len(failing) <= MAX_DESCRIBED:
+        clauses.extend(map(describe_failure, failing))
     else:
-        worst, *others = degrading
-        counts = [f"{model.row.title} ({len(model.degraded)} of {len(model.videos)})" for model in others]
-        clauses.append(describe_degradation(worst))
-        clauses.append(f"{join_words(counts)} also degrade")
+        clauses += [describe_failure(failing[0]), _list_other_failures(failing[1:])]
 
     sentences = []
     if clauses:
         sentences.append("; ".join(clauses) + ".")
+    sentences += describe_false_alarms(failing)
+    sentences += describe_courses(models)
     sentences.extend(_describe_forgetting(models))
     sentences.extend(describe_unranked(rows))
     return " ".join(sentences)
+
+
+def _list_other_failures(models: Sequence[ModelStability]) -> str:
+    """Return a clause with the number of failed videos of each of several models, and their main cause."""
+    all_degrade = all(map(only_degrades, models))
+    counts = []
+    for model in models:
+        count = f"{len(model.failed)} of {len(model.videos)}"
+        cause, videos = next(iter(model.causes.items()))
+        if all_degrade:
+            counts.append(f"{model.row.title} ({count})")
+        elif videos == len(model.failed):
+            counts.append(f"{model.row.title} ({count}; {FAILURE_KINDS[cause].noun})")
+        else:
+            counts.append(f"{model.row.title} ({count}; {FAILURE_KINDS[cause].noun} in {videos})")
+    return f"{join_words(counts)} also {'degrade' if all_degrade else 'fail'}"
 
 
 def _describe_forgetting(models: Sequence[ModelStability]) -> list[str]:
@@ -111,23 +147,25 @@ def _describe_only_model(model: ModelStability) -> list[str]:
     if len(model.videos) == 1 and model.row.ok == 1:
         (video,) = model.videos.values()
         return [describe_video(video, model.row.title)]
+    if model.may_hold_up:
+        return [" ".join([*describe_possibly_flawless([model]), *describe_courses([model])])]
     clauses = []
     if model.row.broken:
         clauses.append(describe_broken(model.row))
-    if model.degraded:
-        clauses.append(describe_degradation(model))
+    if model.failed:
+        clauses.append(describe_failure(model))
     if not clauses:
-        return [_describe_flawless([model], total=1)]
+        return [_describe_flawless([model], total=1)] if model.holds_up else []
     lines = ["; ".join(clauses) + "."]
 
-    # Without a median, the first line already gives the count, the onsets and a kind that all degraded videos share.
-    count = len(model.degraded)
-    kinds_vary = len(model.kinds) > 1 or any(videos != count for videos in model.kinds.values())
-    if model.degraded and (model.median_seconds is not None or kinds_vary):
-        verb = pluralize(count, "degrades", "degrade")
-        onsets = format_time_range([video.stable_seconds for video in model.degraded])
-        kinds = parenthesize([describe_kinds(model)])
-        lines.append(f"{count} of its {len(model.videos)} videos {verb}, after {onsets}{kinds}.")
+    # Without a median, the first line already gives the count, the onsets and a kind that all failed videos share.
+    count = len(model.failed)
+    kinds_vary = only_degrades(model) and list(model.kinds.values()) not in ([], [count])
+    if model.failed and (model.median_seconds is not None or kinds_vary):
+        verb = pluralize(count, "degrades", "degrade") if only_degrades(model) else pluralize(count, "fails", "fail")
+        kinds = parenthesize([describe_causes(model)]) if only_degrades(model) else ""
+        lines.append(f"{count} of its {len(model.videos)} videos {verb}, {format_onsets(model)}{kinds}.")
+    lines[-1] = " ".join([lines[-1], *describe_false_alarms([model]), *describe_courses([model])])
     return lines
 
 
@@ -139,7 +177,7 @@ def _name_models(models: Sequence[ModelStability]) -> str:
 
 
 def _describe_flawless(models: Sequence[ModelStability], total: int) -> str:
-    """Name the models that have no degraded video, out of `total` models."""
+    """Name the models that have no failed video, out of `total` models."""
     if len(models) == total == 2:
         subject = "Both models"
     elif len(models) == total > 2:
@@ -201,69 +239,22 @@ def _describe_stagnation(models: Sequence[ModelStability]) -> str:
 
 
 def _describe_longest(models: Sequence[ModelStability]) -> str:
-    """Return a sentence stating that no model holds up. It names the longest-lasting model if that is comparable."""
+    """Return a sentence stating that no model holds up. It names a longest-lasting model only if no row beats it."""
     failing = [model for model in models if model.onsets]
     if not failing:
         return ""
-    opening = "No model holds up" if len(failing) == len(models) else "No ranked model holds up"
+    opening = "No model holds up"
     if any(model.outcome is Outcome.MOSTLY_HOLDS for model in failing):
         opening += " in every video"
-    ranked = [model for model in failing if model.row.ranked and is_comparable(model.row)]
-    if len(ranked) < 2 or not all(ranked[0].outlasts(other) for other in ranked[1:]):
+    ranked = [model for model in models if model.row.ranked and is_comparable(model.row)]
+    if len(ranked) < 2:
         return f"{opening}."
     best = ranked[0]
+    leads_ranking = all(best.outlasts(other) for other in ranked[1:])
+    leads_table = all(best.restricted_mean.seconds >= other.restricted_mean.seconds for other in models)
+    if not (best.can_win and leads_ranking and leads_table):
+        return f"{opening}."
     mean = format_time_range([best.restricted_mean.seconds])
     if best.is_censored:
         mean = f"{LOWER_BOUND} {mean}"
     return f"{opening}; {best.row.title} lasts longest, {mean} on average."
-
-
-def _describe_certainty(
-    rows: Sequence[TableRow],
-    models: Sequence[ModelStability],
-    columns: Sequence[MetricInfo],
-    all_comparisons: pd.DataFrame,
-) -> str:
-    """Describe the significant differences in stable time or, if there are none, in degradation."""
-    comparisons = all_comparisons[all_comparisons["metric"].isin(ONSET_METRICS)]
-    tested = comparisons[comparisons["prompts"] > 0]
-    if not tested["difference"].any():
-        return ""
-    titles = {model.row.method: model.row.title for model in models}
-    titles |= {row.method: row.title for row in rows}  # Videos without a frame rate have degradation, but no onset.
-    by_name = {column.name: column for column in columns}
-    for metric in ONSET_METRICS:
-        pairs = comparisons[comparisons["metric"] == metric]
-        if len(significant_pairs(pairs)):
-            return _describe_significant_pairs(pairs, by_name[metric], titles)
-    if not any(model.onsets for model in models):
-        return ""  # No video degrades, so the headline claims no difference that needs a test.
-    tests = int(tested.groupby("metric").size().max())
-    has_untested_pairs = tests < comparisons.groupby("metric").size().max()
-    if has_untested_pairs:
-        num_pairs = math.comb(len(models), 2)
-        return (
-            f"The models have different prompts, so this is not a ranking: only {tests} of {num_pairs} pairs of models "
-            f"can be tested, and no difference is statistically significant."
-        )
-    subject = pluralize(tests, "the difference is", "these differences are")
-    finding = f"With {describe_tested_prompts(tested)}, {subject} not statistically significant."
-    onset_columns = [by_name[metric] for metric in ONSET_METRICS if metric in by_name]
-    first_plan = next(plan_prompts([model.row for model in models], onset_columns, all_comparisons), "")
-    return f"{finding} {first_plan}".rstrip()
-
-
-def _describe_significant_pairs(pairs: pd.DataFrame, column: MetricInfo, titles: dict[str, str]) -> str:
-    significant = significant_pairs(pairs)
-    quantity = display_title(column).lower()
-    prompts = f"With {describe_tested_prompts(significant)}"
-    if len(significant) == len(pairs):
-        subject = pluralize(len(pairs), "the difference", "every difference")
-        return f"{prompts}, {subject} in {quantity} is statistically significant."
-
-    wins = list_wins(column, pairs)
-    winners = [method for method in titles if method in wins]  # in the order of the models, which decides a tie
-    leader = max(winners, key=lambda method: len(wins[method]))
-    losers = [titles[method] for method in wins[leader]]
-    opponents = join_words(losers) if len(losers) <= MAX_NAMED else f"{len(losers)} models"
-    return f"{prompts}, {titles[leader]} is significantly better than {opponents} in {quantity}."

@@ -15,8 +15,10 @@ from bench._system.console import count_noun, pluralize
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.sentences.names import format_range
-from bench.analysis.temporal.stability import VideoStability
+from bench.analysis.temporal.failures import FAILURE_KINDS
+from bench.analysis.temporal.stability import MAX_KINDS, VideoStability
 from metrics import content
+from metrics.stability import DEGRADATION
 from metrics.stability.kinds import KINDS
 
 VERBS = {
@@ -29,6 +31,9 @@ VERBS = {
     "loss_of_structure": "loses structure",
 }
 """The verb phrase for each kind of degradation."""
+
+COURSES = {"recovered": "passes again", "only_at_end": "rests on the last seconds"}
+"""What is said of a degradation that does not simply last. See `metrics.stability.persistence`."""
 
 
 class Detail(NamedTuple):
@@ -49,15 +54,20 @@ def describe_video(video: VideoStability, subject: str = "The video") -> str:
     """Return one sentence about a single video."""
     if video.broken:
         return f"{subject} is broken from the start ({content.KINDS[video.broken]})."
-    details = [name_kinds(video.kinds)]
+    details = [name_kinds(video.kinds)] if video.cause == DEGRADATION else []
     if video.is_borderline:
         details.append("borderline")
+    if video.cause == DEGRADATION and video.persistence in COURSES:
+        details.append(COURSES[video.persistence])
     length = format_length([video.length])
     if video.onset is None:
         finding = f"{subject} holds up for all {length}{parenthesize(details)}"
         conjunction = "though it"
     else:
-        finding = f"{subject} degrades after {video.onset:.1f} s of {length}{parenthesize(details)}"
+        moment = f"after {video.onset:.1f} s of {length}" if video.onset else "from the start"
+        finding = f"{subject} {FAILURE_KINDS[video.cause].verb} {moment}{parenthesize(details)}"
+        if video.cause != DEGRADATION and video.degradation_onset is not None:
+            finding += f" and degrades after {video.degradation_onset:.1f} s{parenthesize([name_kinds(video.kinds)])}"
         conjunction = "and it"
     if video.stagnation_onset is None:
         return f"{finding}."
@@ -74,27 +84,44 @@ def summarize_outcome(model: ModelStability) -> OutcomeText:
     if broken:
         verdict = f"{len(broken)} of {videos} broken" if videos > 1 else "broken"
         details.append(name_broken_kinds(broken))
-        if model.degraded:
-            details.append(_count_degraded(model))
+        if model.failed:
+            details += [_count_failed(model), describe_causes(model)]
     elif model.median_seconds is not None:
-        verdict = f"degrades after {format_time_range([model.median_seconds])}"
-        details += ["median", f"{len(model.degraded)} of {videos} videos"]
-    elif model.degraded:
-        verdict = _count_degraded(model)
-    else:
+        verdict = f"{_name_failure(model)} {_format_moment([model.median_seconds])}"
+        details += ["median", f"{len(model.failed)} of {videos} videos"]
+        if model.degraded or len(model.causes) > 1:  # Otherwise, the verb names the only cause.
+            details.append(describe_causes(model))
+    elif model.failed:
+        verdict = _count_failed(model)
+        details.append(describe_causes(model))
+    elif model.holds_up:
         verdict = "holds up"
-    details.append(describe_kinds(model))
+    else:
+        verdict = "makes no progress"
     plain_details = [Detail(text) for text in details if text]
     return OutcomeText(verdict, (*plain_details, *_list_reservations(model)))
 
 
-def _count_degraded(model: ModelStability) -> str:
+def _name_failure(model: ModelStability) -> str:
+    """Return the verb of the cause that all failures of a model share, or "fails"."""
+    cause, *others = model.causes
+    return "fails" if others else FAILURE_KINDS[cause].verb
+
+
+def only_degrades(model: ModelStability) -> bool:
+    """Return whether degradation is the cause of every failure of a model, apart from broken videos."""
+    return len(model.degraded) == len(model.failed)
+
+
+def _count_failed(model: ModelStability) -> str:
     """Return a phrase such as "2 of 4 degrade after 3.0 to 7.4 s"."""
-    count = _count_videos(len(model.degraded), len(model.videos), "degrade", model.row)
-    return f"{count} after {_format_onsets(model)}"
+    verb = "degrade" if only_degrades(model) else "fail"
+    return f"{_count_videos(len(model.failed), len(model.videos), verb, model.row)} {format_onsets(model)}"
 
 
 def _list_reservations(model: ModelStability) -> Iterator[Detail]:
+    if model.may_hold_up:
+        yield Detail("within the false-alarm rate")
     if model.borderline:
         text = f"{model.borderline} borderline" if model.row.ok > 1 else "borderline"
         yield Detail(text, is_warning=True)
@@ -109,19 +136,21 @@ def describe_broken(row: TableRow) -> str:
     return f"{row.title} is broken{extent} ({name_broken_kinds(row.broken)})"
 
 
-def describe_degradation(model: ModelStability) -> str:
-    """Return a clause about a model with degraded videos. Its verb names a kind only if all of them show that kind."""
-    count = len(model.degraded)
+def describe_failure(model: ModelStability) -> str:
+    """Return a clause about a model with failed videos. Its verb names a kind only if all of them show that kind."""
+    count = len(model.failed)
     videos = len(model.videos)
     verb = _choose_verb(model)
     details = []
     if model.median_seconds is None or model.row.broken:
-        finding = f"{verb}{_format_extent(count, videos, model.row)} after {_format_onsets(model)}"
+        finding = f"{verb}{_format_extent(count, videos, model.row)} {format_onsets(model)}"
     else:
-        finding = f"{verb} after {format_time_range([model.median_seconds])}"
+        finding = f"{verb} {_format_moment([model.median_seconds])}"
         details.append("median")
         if count < videos:
             details.append(f"{count} of {videos} videos")
+    if len(model.causes) > 1:
+        details.append(describe_causes(model))
     if model.is_borderline:
         details.append("borderline")
     clause = f"{model.row.title} {finding}{parenthesize(details)}"
@@ -132,14 +161,24 @@ def describe_degradation(model: ModelStability) -> str:
 
 def _choose_verb(model: ModelStability) -> str:
     for kind, videos in model.kinds.items():
-        if videos == len(model.degraded) and kind in VERBS:
+        if videos == len(model.failed) and kind in VERBS:
             return VERBS[kind]
-    return "degrades"
+    return _name_failure(model)
 
 
-def describe_kinds(model: ModelStability) -> str:
-    """Return a model's main kinds of degradation, such as "blur, noise in 2"."""
-    return _count_kinds(model.kinds, len(model.degraded), KINDS)
+def describe_causes(model: ModelStability) -> str:
+    """Return why a model's videos first fail: "reset in 9, degradation in 2" or, if all degrade, "blur, noise in 2"."""
+    if only_degrades(model):
+        return _count_kinds(model.kinds, len(model.degraded), KINDS)
+    nouns = {name: kind.noun for name, kind in FAILURE_KINDS.items()}
+    return _count_kinds(model.causes, len(model.failed), nouns)
+
+
+def name_cause(video: VideoStability) -> str:
+    """Return the first failure of a failed video in a few words, such as "reset" or "blur, noise"."""
+    if video.cause == DEGRADATION and video.kinds:
+        return name_kinds(video.kinds[:MAX_KINDS])
+    return FAILURE_KINDS[video.cause].noun
 
 
 def name_broken_kinds(kinds: Sequence[str]) -> str:
@@ -171,8 +210,13 @@ def _format_extent(count: int, videos: int, row: TableRow) -> str:
     return f" in {count} of {count_noun(videos, 'video')}"
 
 
-def _format_onsets(model: ModelStability) -> str:
-    return format_time_range([video.stable_seconds for video in model.degraded])
+def format_onsets(model: ModelStability) -> str:
+    """Return when a model's videos fail, such as "after 3.0 to 7.4 s"."""
+    return _format_moment([video.stable_seconds for video in model.failed])
+
+
+def _format_moment(seconds: Sequence[float]) -> str:
+    return f"after {format_time_range(seconds)}" if any(seconds) else "from the start"
 
 
 def parenthesize(details: Sequence[str]) -> str:

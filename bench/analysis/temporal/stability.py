@@ -1,4 +1,4 @@
-"""Measure how long each video and each model lasts, from the scores `degradation`, `stable_time` and `stagnation`."""
+"""Measure how long each video and each model lasts, from the time to failure and the stability scores."""
 
 from __future__ import annotations
 
@@ -10,16 +10,35 @@ from enum import Enum, auto
 from functools import cached_property
 from statistics import fmean, median
 
+import numpy as np
+
+from bench.analysis.metric_names import TIME_TO_FAILURE
+from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.stats.survival import RestrictedMean, SurvivalStep, estimate_survival, median_survival
+from bench.analysis.temporal.failures import (
+    BROKEN,
+    ScoredVideo,
+    find_degradation_metric,
+    list_checks,
+    read_checks,
+    score_time_to_failure,
+)
+from bench.analysis.temporal.onset_breaks import find_declared_onsets
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.api import Score
-from metrics.stability import DEGRADATION, STABLE_TIME, STAGNATION, SUBJECT_DRIFT, reports_onset
+from metrics.files import ScoredFile
+from metrics.stability import DEGRADATION, STAGNATION, reports_onset
+from metrics.stability.accuracy import accuracy_at_length
 from metrics.stability.kinds import parse_kinds
+from metrics.stability.persistence import Persistence, classify_persistence
 from metrics.stability.severity import COLLAPSE, is_borderline
 
 MAX_KINDS = 2
 """Kinds of degradation that are named for a model."""
+
+MIN_EXCESS_STAGNATION = 1 / 3
+"""Stagnation counts against a model if its fraction of stagnant prompts exceeds another model's by this much."""
 
 
 @dataclass(frozen=True)
@@ -28,14 +47,18 @@ class VideoStability:
 
     Attributes:
         length: Duration in seconds.
-        onset: Second at which degradation becomes clear, or None if it never does.
+        onset: Second of the first failure, or None if the video never fails.
         kinds: Kinds of degradation, strongest first. Keys of `metrics.stability.kinds.KINDS`.
         severity: The `degradation` score, or None if only `stable_time` was scored.
         stagnation_onset: Second from which the video shows no progress until its end, or None.
         has_stagnation_score: False if stagnation was not scored or is undefined, as for a short clip.
         broken: How the video is broken from its start (a key of `metrics.content.KINDS`), or "". Its onset is then 0.
         prompt: The key of its prompt.
-        subject_onset: Second from which `subject_drift` sees another subject or scene, or None.
+        subject_onset: Second from which the video shows another subject or scene, or None.
+        cause: The kind of the first failure, or "". A key of `bench.analysis.temporal.failures.FAILURE_KINDS`.
+        degradation_onset: Second at which degradation becomes clear, even after another failure, or None.
+        persistence: Whether the degradation lasts, passes again or rests on the last seconds. None if it is unknown.
+        false_alarm_rate: How often the detector of degradation flags clean videos of this length. None if untested.
     """
 
     length: float
@@ -47,6 +70,10 @@ class VideoStability:
     broken: str = ""
     prompt: str = ""
     subject_onset: float | None = None
+    cause: str = ""
+    degradation_onset: float | None = None
+    persistence: Persistence | None = None
+    false_alarm_rate: float | None = None
 
     @property
     def stable_seconds(self) -> float:
@@ -56,6 +83,8 @@ class VideoStability:
     @property
     def is_borderline(self) -> bool:
         """True if the severity is so close to the threshold that the opposite verdict is plausible."""
+        if self.cause not in ("", DEGRADATION):
+            return False
         return self.severity is not None and is_borderline(self.severity)
 
 
@@ -63,28 +92,54 @@ def read_stability(
     scores: Mapping[str, Score | StoredScore], num_frames: int, fps: float, broken: str = ""
 ) -> VideoStability | None:
     """Return how long a video lasts, or None if that was not scored or its frame rate is unknown (`fps` is 0)."""
-    # A plugin may have one of these names. Its score has no onset, which must not count as "never degrades".
-    defined = {name: score for name, score in scores.items() if score.value is not None and reports_onset(score)}
-    degradation = defined.get(DEGRADATION)
-    source = degradation or defined.get(STABLE_TIME)
-    if source is None or not fps:
+    degradation_metric = find_degradation_metric(scores)
+    degradation = scores[degradation_metric] if degradation_metric else None
+    failure = scores.get(TIME_TO_FAILURE.name)
+    if not read_checks(failure):
+        failure = degradation  # Without a time to failure, only degradation counts.
+    if failure is None or not fps:
         return None
+    length = num_frames / fps
     if broken:
-        return VideoStability(num_frames / fps, 0.0, (), COLLAPSE, None, has_stagnation_score=False, broken=broken)
+        return VideoStability(length, 0.0, (), COLLAPSE, None, has_stagnation_score=False, broken=broken, cause=BROKEN)
+    with_onset = {name: score for name, score in scores.items() if score.value is not None and reports_onset(score)}
+    subject_changes = find_declared_onsets(with_onset).get("identity", [])
+    onset = _read_onset(failure, fps)
     return VideoStability(
-        length=num_frames / fps,
-        onset=_read_onset(source, fps),
-        kinds=parse_kinds(str(source.parts.get("kinds") or "")),
-        severity=degradation.value if degradation else None,
-        stagnation_onset=_read_onset(defined.get(STAGNATION), fps),
-        has_stagnation_score=STAGNATION in defined,
-        subject_onset=_read_onset(defined.get(SUBJECT_DRIFT), fps),
+        length=length,
+        onset=onset,
+        cause="" if onset is None else str(failure.parts.get("cause", DEGRADATION)),
+        degradation_onset=_read_onset(degradation, fps),
+        kinds=parse_kinds(str(degradation.parts.get("kinds") or "")) if degradation else (),
+        severity=with_onset[DEGRADATION].value if DEGRADATION in with_onset else None,
+        stagnation_onset=_read_onset(with_onset.get(STAGNATION), fps),
+        has_stagnation_score=STAGNATION in with_onset,
+        subject_onset=min((change.frame / fps for change in subject_changes), default=None),
+        persistence=classify_persistence(degradation.series, num_frames)
+        if degradation and degradation.series
+        else None,
+        false_alarm_rate=_read_false_alarm_rate(degradation, length),
     )
 
 
-def read_record_stability(record: Record) -> VideoStability | None:
-    """Return how long the video of a record lasts, or None if that is unknown."""
-    video = read_stability(record.scores, record.num_frames, stated_rate(record), record.broken or "")
+def read_file_stability(scored: ScoredFile) -> VideoStability | None:
+    """Return how long a video that was scored on its own lasts, or None if that is unknown."""
+    if not scored.probe.fps_known or find_degradation_metric(scored.scores) is None:
+        return None
+    video = ScoredVideo(scored.scores, scored.num_frames, scored.probe.fps, bool(scored.broken))
+    scores = {**scored.scores, TIME_TO_FAILURE.name: score_time_to_failure(video, list_checks(video))}
+    return read_stability(scores, video.num_frames, video.fps, scored.broken)
+
+
+def read_record_stability(record: Record, *, degradation_only: bool = False) -> VideoStability | None:
+    """Return how long the video of a record lasts, or None if that is unknown.
+
+    With `degradation_only`, the onset is the stable time instead of the time to failure.
+    """
+    scores = dict(record.scores)
+    if degradation_only:
+        scores.pop(TIME_TO_FAILURE.name, None)
+    video = read_stability(scores, record.num_frames, stated_rate(record), record.broken or "")
     if video is None:
         return None
     return replace(video, prompt=record.prompt_key)
@@ -97,15 +152,22 @@ def _read_onset(score: Score | StoredScore | None, fps: float) -> float | None:
     return None if frame is None else float(frame) / fps
 
 
+def _read_false_alarm_rate(score: Score | StoredScore | None, seconds: float) -> float | None:
+    if not isinstance(score, StoredScore):
+        return None
+    accuracy = accuracy_at_length(str(score.parts.get("variant")), score.version, seconds)
+    return accuracy.false_alarm_rate if accuracy else None
+
+
 class Outcome(Enum):
     """The overall result for a model's videos."""
 
     HOLDS = auto()
-    """No video degrades."""
+    """No video fails."""
     MOSTLY_HOLDS = auto()
-    """Some videos degrade or are broken, but fewer than half."""
+    """Some videos fail, but fewer than half."""
     DEGRADES = auto()
-    """Half of the videos or more degrade or are broken. Each prompt counts once."""
+    """Half of the videos or more fail. Each prompt counts once."""
 
 
 @dataclass(frozen=True)
@@ -125,27 +187,37 @@ class StabilityStatistics:
 
     @cached_property
     def onsets(self) -> list[float]:
-        """The onset of every video that degrades or is broken, in ascending order."""
+        """The onset of every video that fails, in ascending order."""
         return sorted(video.onset for video in self.videos.values() if video.onset is not None)
 
     @cached_property
-    def degraded(self) -> list[VideoStability]:
-        """The videos that start intact and then degrade."""
+    def failed(self) -> list[VideoStability]:
+        """The videos that fail, except those that are broken from the start."""
         return [video for video in self.videos.values() if video.onset is not None and not video.broken]
+
+    @cached_property
+    def degraded(self) -> list[VideoStability]:
+        """The videos whose first failure is degradation."""
+        return [video for video in self.failed if video.cause == DEGRADATION]
+
+    @property
+    def causes(self) -> dict[str, int]:
+        """The number of `failed` videos by the kind of their first failure, the most frequent kind first."""
+        return dict(Counter(video.cause for video in self.failed).most_common())
 
     @property
     def median_seconds(self) -> float | None:
-        """The time by which half of the videos have degraded. None if fewer do, or if it would rest on one video."""
+        """The time by which half of the videos have failed. None if fewer do, or if it would rest on one video."""
         return median_survival(self.survival)
 
     @property
     def outcome(self) -> Outcome:
-        """The extent of degradation: none, some or most of the videos."""
+        """The extent of failure: none, some or most of the videos."""
         if not self.onsets:
             return Outcome.HOLDS
-        _, degraded, prompts = self._observe()
+        _, failed, prompts = self._observe()
         seeds = Counter(prompts)
-        fraction = fmean(degraded, [1 / seeds[prompt] for prompt in prompts])
+        fraction = fmean(failed, [1 / seeds[prompt] for prompt in prompts])
         is_typical = self.median_seconds is not None or round(fraction, 9) >= 0.5
         return Outcome.DEGRADES if is_typical else Outcome.MOSTLY_HOLDS
 
@@ -156,17 +228,17 @@ class StabilityStatistics:
 
     @cached_property
     def restricted_mean(self) -> RestrictedMean:
-        """The mean stable time, as the area under the survival curve."""
+        """The mean time to failure, as the area under the survival curve."""
         return RestrictedMean(*self._observe())
 
     @property
     def typical_seconds(self) -> float:
-        """The median stable time or, if there is none, the mean."""
+        """The median time to failure or, if there is none, the mean."""
         return self.restricted_mean.seconds if self.median_seconds is None else self.median_seconds
 
     @property
     def is_censored(self) -> bool:
-        """True if a video ends before it degrades. The mean stable time is then a lower bound."""
+        """True if a video ends before it fails. The mean time to failure is then a lower bound."""
         return len(self.onsets) < len(self.videos)
 
     @property
@@ -184,6 +256,18 @@ class StabilityStatistics:
         """True if only borderline videos decide whether the model holds up."""
         failing = [video for video in self.videos.values() if video.onset is not None]
         return self.borderline > 0 and all(video.is_borderline for video in failing)
+
+    @cached_property
+    def degrades_by_chance(self) -> bool:
+        """True if a few videos degrade, but not significantly more than the detector flags among clean videos."""
+        if not self.degraded or self.outcome is not Outcome.MOSTLY_HOLDS:
+            return False
+        probabilities = np.ones(1)  # of 0, 1, 2, ... false alarms
+        for video in self.videos.values():
+            rate = video.false_alarm_rate or 0.0
+            probabilities = np.convolve(probabilities, [1 - rate, rate])
+        flagged = sum(video.degradation_onset is not None for video in self.videos.values())
+        return bool(probabilities[flagged:].sum() >= SIGNIFICANCE_LEVEL)
 
     @property
     def stagnant(self) -> int:
@@ -212,8 +296,26 @@ class StabilityStatistics:
         ordered = sorted(counts, key=lambda kind: (-counts[kind], position_sums[kind]))
         return {kind: counts[kind] for kind in ordered[:MAX_KINDS]}
 
+    def stagnates_more_than(self, other: StabilityStatistics) -> bool:
+        """Return whether this model mostly stagnates, although another model shows that its prompts allow motion."""
+        if not self.mostly_stagnates:
+            return False
+        own, others = self._stagnates_by_prompt, other._stagnates_by_prompt
+        shared = own.keys() & others.keys()
+        excess = sum(own[prompt] - others[prompt] for prompt in shared)
+        return bool(shared) and excess >= MIN_EXCESS_STAGNATION * len(shared)
+
+    @cached_property
+    def _stagnates_by_prompt(self) -> dict[str, float]:
+        """The fraction of each prompt's videos that stagnate."""
+        verdicts: dict[str, list[bool]] = {}
+        for video in self.videos.values():
+            if video.has_stagnation_score:
+                verdicts.setdefault(video.prompt, []).append(video.stagnation_onset is not None)
+        return {prompt: fmean(values) for prompt, values in verdicts.items()}
+
     def outlasts(self, other: StabilityStatistics) -> bool:
-        """Return whether this model has the higher mean stable time within the duration that both models cover."""
+        """Return whether this model lasts longer on average, within the duration that both models cover."""
         horizon = min(max(self.lengths), max(other.lengths))
         own_seconds = RestrictedMean(*self._observe(horizon)).seconds
         other_seconds = RestrictedMean(*other._observe(horizon)).seconds
@@ -222,10 +324,12 @@ class StabilityStatistics:
     def pick_typical_video(self, candidates: Collection[str]) -> str | None:
         """Return the key of the candidate that best shows the model's outcome, or None if no candidate shows it.
 
-        That is a broken video if the model has one, otherwise a degraded one, and only otherwise a clean one.
+        That is a broken video if the model has one, otherwise one with its main failure, or else a clean one.
         """
         broken = [video for video in self.videos.values() if video.broken]
-        examples = broken or self.degraded or [*self.videos.values()]
+        main_cause = next(iter(self.causes), "")
+        with_main_cause = [video for video in self.failed if video.cause == main_cause]
+        examples = broken or with_main_cause or [*self.videos.values()]
         seconds = self.median_seconds or median(video.stable_seconds for video in examples)
         severity = fmean(video.severity or 0.0 for video in examples)
         kinds = {*self.kinds}
@@ -243,20 +347,20 @@ class StabilityStatistics:
     def _observe(self, horizon: float = math.inf) -> tuple[list[float], list[bool], list[str]]:
         """Return the arguments of `estimate_survival` for the first `horizon` seconds of the videos."""
         seconds = []
-        degraded = []
+        failed = []
         prompts = []
         for video in self.videos.values():
             seconds.append(min(video.stable_seconds, horizon))
-            degraded.append(video.onset is not None and video.onset <= horizon)
+            failed.append(video.onset is not None and video.onset <= horizon)
             prompts.append(video.prompt)
-        return seconds, degraded, prompts
+        return seconds, failed, prompts
 
 
-def read_model_stability(records: Iterable[Record]) -> StabilityStatistics | None:
+def read_model_stability(records: Iterable[Record], *, degradation_only: bool = False) -> StabilityStatistics | None:
     """Return the stability of one model's finished videos, or None if none of them has such a score."""
     videos = {}
     for record in records:
-        video = read_record_stability(record) if record.status == "ok" else None
+        video = read_record_stability(record, degradation_only=degradation_only) if record.status == "ok" else None
         if video is not None:
             videos[record.key] = video
     return StabilityStatistics(videos) if videos else None

@@ -1,6 +1,6 @@
 """The survival chart: one small curve per model for the page, and a figure for papers.
 
-A curve shows the fraction of a model's videos that have not degraded yet, over time.
+A curve shows the fraction of a model's videos that have not failed yet, over time.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ PANEL_TITLE_LENGTH, BOLD_TITLE_LENGTH = 22, 18
 """Characters that fit above one panel, and above the highlighted model's panel. A longer title is wrapped."""
 
 TICK_LENGTH = 18
-"""Length of the mark at which a video ends without having degraded, in percent of the height of a curve."""
+"""Length of the mark at which a video ends without having failed, in percent of the height of a curve."""
 
 MAX_TICKS = 8
 TICK_SECONDS = (0.5, 1, 2, 5, 10, 20, 30, 60)
@@ -64,7 +64,7 @@ class SurvivalPaths:
         line: The Kaplan-Meier estimate.
         area: The area under it.
         band: Its confidence band.
-        censored: Tick marks where videos end without having degraded.
+        censored: Tick marks where videos end without having failed.
         end: Horizontal position at which the model's longest video ends, at most 100.
     """
 
@@ -135,7 +135,7 @@ def draw_survival(report: Report, folder: ReportFolder) -> SavedFigure:
     """Write `survival.svg` and `survival.pdf`."""
     with report_style():
         figure = _draw_overlay(report) if len(report.stability) <= MAX_BANDS else _draw_panels(report)
-        text = "Fraction of videos that have not yet degraded, over time"
+        text = "Fraction of videos that have not yet failed, over time"
         return save_figure(figure, "survival", text, "survival.csv", folder, get_highlight_label(report))
 
 
@@ -183,7 +183,7 @@ def _draw_overlay(report: Report) -> Figure:
         _plot_curve(axes, report, model, format_legend_label(find_row(report, model.row.method)))
     _format_axes(axes, report)
     axes.set_xlabel(_label_time_axis(report))
-    axes.set_ylabel("videos not yet degraded")
+    axes.set_ylabel("videos not yet failed")
     return figure
 
 
@@ -203,7 +203,7 @@ def _draw_panels(report: Report) -> Figure:
         is_leftmost = position % columns == 0
         axes.tick_params(labelleft=is_leftmost, labelsize=8)
     figure.supxlabel(_label_time_axis(report), fontsize=9)
-    figure.supylabel("videos not yet degraded", fontsize=9)
+    figure.supylabel("videos not yet failed", fontsize=9)
     return figure
 
 

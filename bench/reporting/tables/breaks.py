@@ -14,7 +14,8 @@ from bench.analysis.temporal.breaks import DRIFTS, JUMP_UNIT, KINDS, Break
 from bench.analysis.temporal.stability import VideoStability
 from bench.reporting.terminal.text_table import format_text_table
 from metrics.api import Score, mean_or_none
-from metrics.stability import DEGRADATION, SUBJECT_DRIFT
+from metrics.cards import load_cards
+from metrics.stability import DEGRADATION
 from metrics.stability.severity import CLEAR
 
 SLIGHT = 1.0
@@ -66,7 +67,10 @@ def describe_skipped_checks(reasons: Mapping[str, str]) -> list[str]:
         >>> describe_skipped_checks({"scuts": "the video has one frame"})
         ['Not checked: scuts (the video has one frame).']
     """
-    checks = {"clip": "the CLIP score", SUBJECT_DRIFT: f"whether {KINDS['identity']}"}
+    checks = {"clip": "the CLIP score"}
+    for name, card in load_cards().items():
+        if card.onset:
+            checks[name] = f"whether {KINDS[card.onset.kind]}"
     return [f"Not checked: {checks.get(name, name)} ({reason})." for name, reason in reasons.items()]
 
 

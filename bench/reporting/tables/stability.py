@@ -26,7 +26,7 @@ def tabulate_survival(report: Report) -> pd.DataFrame:
 
 
 def format_stability_latex(report: Report) -> str:
-    """Return `stability.tex`: stable time, degradation and stagnation, in the order of the page."""
+    """Return `stability.tex`: the stability metrics, in the order of the page."""
     displayed = arrange_for_display(report)
     by_name = {column.name: column for column in displayed.columns}
     columns = [by_name[name] for name in STABILITY_METRICS if name in by_name]

@@ -1,0 +1,219 @@
+"""The ways in which a video can fail, and the frame at which it first does.
+
+`FAILURE_KINDS` is the only list of them. A new kind needs a rule that finds its first frame, and an entry there.
+Stagnation, a new subject and a single cut are not failures, because a prompt may ask for them.
+
+Example: a video of 10 fps that freezes after its twentieth frame.
+    >>> from metrics.api import Score
+    >>> series = {"difference": [5.0] * 20 + [0.0] * 40, "frozen": [0.0] * 20 + [1.0] * 40}
+    >>> find_failures(ScoredVideo({"stillness": Score(66.7, {}, series)}, num_frames=61, fps=10.0))
+    {'freeze': 21}
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass
+from functools import cached_property, partial
+from types import MappingProxyType
+
+import numpy as np
+
+from bench.analysis.metric_names import STILLNESS
+from bench.analysis.temporal.breaks import Break, find_breaks
+from bench.analysis.temporal.findings import Kind
+from bench.analysis.temporal.switches import NO_SWITCHES, Switches
+from metrics.api import Part, Score
+from metrics.stability import DEGRADATION, STABLE_TIME, reports_onset
+from metrics.stability.variants import ScoreLike
+
+BROKEN = "broken"
+
+FREEZE_SECONDS = 2.0
+"""The shortest freeze that is a failure. A shorter one is only listed among the breaks."""
+
+MIN_FROZEN_FRACTION = 0.9
+"""The fraction of frame pairs that are frozen during a freeze. A keyframe changes even a frozen picture slightly."""
+
+RECURRING_JUMPS = 3
+RECURRENCE_SECONDS = 30.0
+"""Cuts and flashes keep recurring once there have been this many within this time."""
+
+SAME_EVENT_SECONDS = 1.0
+"""Findings that are closer than this describe one event, such as the start and the end of a flash."""
+
+
+@dataclass(frozen=True)
+class ScoredVideo:
+    """The input of the rules.
+
+    Attributes:
+        scores: The scores by metric.
+        num_frames: The number of scored frames.
+        fps: The frame rate, greater than 0.
+        is_broken: Whether `metrics.content` found the video broken from its start.
+        switches: The prompt switches.
+        shared_frames: The length of a shared first chunk, for which the model is not responsible.
+    """
+
+    scores: Mapping[str, ScoreLike]
+    num_frames: int
+    fps: float
+    is_broken: bool = False
+    switches: Switches = NO_SWITCHES
+    shared_frames: int = 0
+
+    @cached_property
+    def breaks(self) -> list[Break]:
+        """The breaks in the order in which they happen.
+
+        Seams are ignored, so that a jump counts the same whether or not the model declares its chunks.
+        """
+        scores = {name: score for name, score in self.scores.items() if name != "seams"}
+        breaks = find_breaks(scores, self.fps, (), self.switches, legacy=False)
+        return sorted(breaks, key=lambda event: event.frame)
+
+
+@dataclass(frozen=True)
+class FailureKind:
+    """One way in which a video can fail.
+
+    Attributes:
+        noun: Its name in tables and lists.
+        verb: What a video or model with this failure does.
+        can_check: Whether the stored scores of a video allow the check.
+        find: The rule. It returns the frame at which a video fails, or None.
+    """
+
+    noun: str
+    verb: str
+    can_check: Callable[[ScoredVideo], bool]
+    find: Callable[[ScoredVideo], int | None]
+
+
+def find_degradation_metric(scores: Mapping[str, ScoreLike]) -> str | None:
+    """Return the name of the score that states the onset of degradation, or None if there is none."""
+    for name in (DEGRADATION, STABLE_TIME):
+        # A plugin may have one of these names. Its score has no onset, which must not count as "never degrades".
+        if name in scores and scores[name].value is not None and reports_onset(scores[name]):
+            return name
+    return None
+
+
+def _has_degradation_score(video: ScoredVideo) -> bool:
+    return find_degradation_metric(video.scores) is not None
+
+
+def _has_frame_differences(video: ScoredVideo) -> bool:
+    return STILLNESS in video.scores and {"frozen", "difference"} <= video.scores[STILLNESS].series.keys()
+
+
+def _can_find_break(kind: Kind, video: ScoredVideo) -> bool:
+    return kind == "loop" and "collapse" in video.scores and bool(video.scores["collapse"].series)
+
+
+def _find_broken_start(video: ScoredVideo) -> int | None:
+    return 0 if video.is_broken else None
+
+
+def _find_degradation(video: ScoredVideo) -> int | None:
+    metric = find_degradation_metric(video.scores)
+    onset = video.scores[metric].parts["onset_frame"] if metric else None
+    return None if onset is None else int(onset)
+
+
+def _find_first_break(kind: Kind, video: ScoredVideo) -> int | None:
+    for event in video.breaks:
+        if event.kind == kind:
+            return max(event.frame, video.shared_frames)
+    return None
+
+
+def _find_lasting_freeze(video: ScoredVideo) -> int | None:
+    """Return the first repeated frame of the first lasting freeze, or 0 if the video never moves before it."""
+    first_pair = max(0, video.shared_frames - 1)
+    is_frozen = np.array(video.scores[STILLNESS].series["frozen"][first_pair:], dtype=float) == 1
+    window = max(2, round(FREEZE_SECONDS * video.fps))
+    if len(is_frozen) < window:
+        return None
+    fractions = np.lib.stride_tricks.sliding_window_view(is_frozen, window).mean(axis=1)
+    starts = np.flatnonzero((fractions >= MIN_FROZEN_FRACTION) & is_frozen[: len(fractions)])
+    if not len(starts):
+        return None
+    pair = first_pair + int(starts[0])
+    return pair + 1 if pair else 0
+
+
+def _find_recurring_jumps(kind: Kind, video: ScoredVideo) -> int | None:
+    """Return the jump with which cuts and flashes have become recurring, if most of them are of this kind.
+
+    The failure is dated to the last of these jumps, so that it does not depend on where the video ends.
+    """
+    jumps: list[Break] = []
+    for event in video.breaks:
+        if event.kind not in ("cut", "flash") or event.frame < video.shared_frames:
+            continue
+        if jumps and event.frame - jumps[-1].frame < SAME_EVENT_SECONDS * video.fps:
+            continue
+        jumps.append(event)
+        recent = jumps[-RECURRING_JUMPS:]
+        if len(recent) == RECURRING_JUMPS and event.frame - recent[0].frame <= RECURRENCE_SECONDS * video.fps:
+            is_main_kind = sum(jump.kind == kind for jump in recent) > RECURRING_JUMPS / 2
+            return event.frame if is_main_kind else None
+    return None
+
+
+def _fail_at_first(kind: Kind, noun: str, verb: str) -> FailureKind:
+    return FailureKind(noun, verb, partial(_can_find_break, kind), partial(_find_first_break, kind))
+
+
+def _fail_if_recurring(kind: Kind, noun: str, verb: str) -> FailureKind:
+    return FailureKind(noun, verb, _has_frame_differences, partial(_find_recurring_jumps, kind))
+
+
+FAILURE_KINDS: Mapping[str, FailureKind] = MappingProxyType(
+    {
+        BROKEN: FailureKind("broken start", "is broken", lambda video: True, _find_broken_start),
+        "freeze": FailureKind("freeze", "freezes", _has_frame_differences, _find_lasting_freeze),
+        "reset": _fail_at_first("loop", "reset", "returns to its opening"),
+        DEGRADATION: FailureKind("degradation", "degrades", _has_degradation_score, _find_degradation),
+        "cuts": _fail_if_recurring("cut", "recurring cuts", "keeps cutting"),
+        "flashes": _fail_if_recurring("flash", "recurring flashes", "keeps flashing"),
+    }
+)
+"""Every kind of failure by name. If several kinds describe one event, the first of them is its cause."""
+
+
+def list_checks(video: ScoredVideo) -> tuple[str, ...]:
+    """Return the kinds of failure that the stored scores of a video can show."""
+    return tuple(name for name, kind in FAILURE_KINDS.items() if kind.can_check(video))
+
+
+def find_failures(video: ScoredVideo) -> dict[str, int]:
+    """Return the first frame of each kind of failure in a video. Nothing else counts in a broken video."""
+    checks = (BROKEN,) if video.is_broken else list_checks(video)
+    frames = {name: FAILURE_KINDS[name].find(video) for name in checks}
+    return {name: frame for name, frame in frames.items() if frame is not None}
+
+
+def score_time_to_failure(video: ScoredVideo, checks: Collection[str]) -> Score:
+    """Return the seconds until a video first fails one of `checks`, or its duration if it passes all of them.
+
+    `parts` has `onset_frame`, `cause` (a key of `FAILURE_KINDS`, or ""), `capped` (true without a failure) and `checks`
+    (comma-separated). It also has the first frame of every failure in the video, under the name of its kind.
+    """
+    failures = find_failures(video)
+    counted = {name: frame for name, frame in failures.items() if name in checks}
+    onset = min(counted.values(), default=None)
+    parts: dict[str, Part] = {"onset_frame": onset, "capped": onset is None, "checks": ",".join(checks), **failures}
+    if onset is None:
+        return Score(video.num_frames / video.fps, {**parts, "cause": ""})
+    causes = [name for name, frame in counted.items() if frame - onset < SAME_EVENT_SECONDS * video.fps]
+    return Score(onset / video.fps, {**parts, "cause": causes[0]})
+
+
+def read_checks(score: ScoreLike | None) -> tuple[str, ...]:
+    """Return the checks behind a score of `score_time_to_failure`. Any other score has none."""
+    if score is None or not {"cause", "checks"} <= score.parts.keys():
+        return ()
+    return tuple(str(score.parts["checks"]).split(","))
