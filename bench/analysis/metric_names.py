@@ -23,6 +23,7 @@ TIME_TO_FAILURE = MetricInfo(
     "1",
     "Seconds until a video first fails in any way, such as degradation, a reset or a loop, or its duration.",
     position=50,
+    resolution=0.5,
 )
 """The headline column. It is derived from other scores; see `bench.analysis.records.time_to_failure`."""
 

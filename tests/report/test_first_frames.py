@@ -76,7 +76,9 @@ def test_models_of_different_lengths_become_comparable_and_later_failures_do_not
     report = report_on(info, records, 24)
     assert not report.caveats
     assert report.headline[:2] == ("Late and Short hold up for all 12 s.", "Early degrades after 4.0 s (median).")
-    assert report.headline[2] == "With 7 prompts, Late is significantly better than Early in stable time."
+    assert (
+        report.headline[2] == "With 7 prompts, Late and Short are significantly better than Early in time to failure."
+    )
     assert report.results.scores["stop"].max() == 24
 
 
@@ -138,7 +140,7 @@ def test_videos_of_different_frame_rates_keep_the_same_duration(length):
 
 def test_equal_frames_of_different_durations_are_not_compared_on_metrics_that_depend_on_time():
     report = report_on(*equal_videos_at((192, 16.0), (192, 24.0)))
-    assert {*report.comparisons["metric"]} == {"stable_time"}
+    assert {*report.comparisons["metric"]} == {"stable_time", "time_to_failure"}
     assert not report.comparisons["difference"].any()
     assert report.caveats[0].endswith("pass --seconds 8 to `report` to compare equal durations.")
 

@@ -36,7 +36,7 @@ VIDEOS = {
     "blurry": [stability_scores(onset) for onset in (2.0, 3.0, 4.0, 9.0)],
     "garish": [stability_scores(7.0, "oversaturation,blur")] * 3 + [HOLDS],
     "shaky": [stability_scores(10.0, "darkening"), HOLDS, HOLDS, HOLDS],
-    "steady": [HOLDS, HOLDS, STAGNATES, STAGNATES],
+    "steady": [HOLDS, HOLDS, HOLDS, STAGNATES],
 }
 STILLNESS = MetricInfo("stillness", "Still", "% of frame pairs", "lower", "1")
 
@@ -57,11 +57,11 @@ def test_the_headline_names_videos_that_lose_their_subject_without_degrading():
 
 def test_the_headline_gives_the_finding_first_and_its_certainty_last():
     holds, fails, certainty = stability_report(VIDEOS).headline
-    assert holds == "Steady holds up for all 12 s, though half of its videos hardly change."
+    assert holds == "Steady holds up for all 12 s."
     assert fails == ("Blurry blurs after 3.0 s (median); Garish (3 of 4) and Shaky (1 of 4) also degrade.")
     assert certainty.startswith(
         "With 4 prompts, these differences are not statistically significant. "
-        "For Steady and Shaky on Stable time, 80% power takes about "
+        "For Steady and Shaky on Time to failure, 80% power takes about "
     )
 
 
@@ -71,14 +71,18 @@ def test_the_headline_gives_the_finding_first_and_its_certainty_last():
         ({"a": [HOLDS] * 3, "b": [HOLDS] * 3}, ["Both models hold up for all 12 s."]),
         (
             {"a": [HOLDS] * 2, "b": [STAGNATES] * 2},
-            ["Both models hold up for all 12 s, though B hardly changes."],
+            ["A holds up for all 12 s. Videos of B (2 of 2) hardly change, although A moves on the same prompts."],
+        ),
+        (
+            {"a": [STAGNATES, HOLDS], "b": [STAGNATES, HOLDS]},
+            ["Both models hold up for all 12 s, though half of their videos hardly change."],
         ),
         (
             {"a": [stability_scores(2.0)] * 8, "b": [stability_scores(6.0, "noise")] * 8},
             [
                 "No model holds up; B lasts longest, 6.0 s on average.",
                 "A blurs after 2.0 s (median); B turns noisy after 6.0 s (median).",
-                "With 8 prompts, the difference in stable time is statistically significant.",
+                "With 8 prompts, the difference in time to failure is statistically significant.",
             ],
         ),
         ({"a": [stability_scores(3.5, "blur,color_cast")]}, ["A degrades after 3.5 s of 12 s (blur, color cast)."]),
@@ -155,7 +159,9 @@ def test_scores_of_another_version_variant_or_checkpoint_are_never_ranked_with_t
     assert order_survival_curves(report)[-1].row.method == "other"
     assert "other" not in {*report.comparisons["first"], *report.comparisons["second"]}
     assert not any(report.has_winner(column.name) for column in report.columns)
-    assert report.caveats[0].startswith("Other cannot be compared on Degradation, Stagnation and Stable time: ")
+    assert report.caveats[0].startswith(
+        "Other cannot be compared on Degradation, Stagnation, Stable time and Time to failure: "
+    )
 
 
 def test_undefined_stagnation_is_explained_once_and_does_not_count_as_moving():
@@ -229,11 +235,18 @@ def test_videos_without_a_frame_rate_have_no_survival_curve():
     assert (report.stability, report.leads_with_stability) == ((), False)
 
 
-def test_the_terminal_is_sorted_by_stable_time_and_needs_no_legend():
+def test_the_terminal_is_sorted_by_time_to_failure_and_needs_no_legend():
     report = make_report(*with_stillness(VIDEOS, dict.fromkeys(VIDEOS, 0.0)))
     text = format_summary(report)
     header, *lines = text.splitlines()
-    assert re.split(r"\s\s+", header) == ["model", "Stable time ↑", "Degradation ↓", "Stagnation ↓", "Frozen frames ↓"]
+    assert re.split(r"\s\s+", header) == [
+        "model",
+        "Time to failure ↑",
+        "Stable time ↑",
+        "Degradation ↓",
+        "Stagnation ↓",
+        "Frozen frames ↓",
+    ]
     assert [line.split()[0] for line in lines[:4]] == ["Steady", "Shaky", "Garish", "Blurry"]
     assert lines[3].endswith("degrades after 3.0 s (median; 4 of 4 videos; blur)")
     assert "\n".join(report.headline) in text
@@ -319,7 +332,7 @@ def test_the_survival_chart_is_written_for_papers_and_programs(folder):
 
 def test_the_table_for_a_paper_has_the_titles_order_and_units_of_the_page(folder):
     table = (folder / "scores.tex").read_text()
-    assert re.search(r"Method & Stable time.* & Degradation.* & Stagnation.* & .*Frozen\\\\frames", table)
+    assert re.search(r"Method & .*failure.* & Stable time.* & Degradation.* & Stagnation.* & .*Frozen\\\\frames", table)
     assert r"& {\scriptsize s} & {\scriptsize 0 to 3}" in table
     assert table.index("\nSteady & $\\geq$") < table.index("\nBlurry & 4.50")
 

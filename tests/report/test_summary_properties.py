@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from bench.analysis.sentences.outcomes import VERBS
+from bench.analysis.sentences.outcomes import VERBS, describe_broken, describe_failure
 from bench.config.prompt import Prompt
 from bench.reporting.tables.display import arrange_for_display
 from bench.reporting.terminal.summary import format_summary
@@ -113,28 +113,41 @@ def check_counts(text, videos):
     assert "median" not in text or sum(video.fails for video in videos) > 1, text
 
 
+def check_model_statements(report, model, videos):
+    """Check the statements on one model, each on its own, so that no test has to find them in the headline."""
+    verdict, details = report.outcomes[model.row.method]
+    check_counts("; ".join([verdict, *(detail.text for detail in details)]), videos)
+    headline = " ".join(report.headline)
+    degraded = sum(video.degrades for video in videos)
+    if any(video.broken for video in videos):
+        check_counts(describe_broken(model.row), videos)
+    if len(report.stability) == 1:
+        check_counts(headline, videos)
+    elif degraded:
+        check_counts(describe_failure(model), videos)
+        assert describe_failure(model) in headline or f"{model.row.title} ({degraded} of {len(videos)}" in headline
+
+
 @settings(max_examples=40, deadline=None, derandomize=True)
 @given(runs())
 def test_the_summary_of_stability_matches_the_data(run):
     report = build_report(run)
     assert 1 <= len(report.headline) <= 3
-    headline = " ".join(report.headline)
+    first_sentence = report.headline[0].split(". ")[0]
+    before_verb, verb, _ = first_sentence.partition(" hold")
+    said_to_hold_up = before_verb if verb and not before_verb.endswith(" may") else ""
     table = {line.split()[0]: line for line in format_summary(report).splitlines() if "  " in line}
     for model in report.stability:
         name = model.row.title
         videos = run[name]
+        check_model_statements(report, model, videos)
         fails = any(video.fails for video in videos)
         verdict, details = report.outcomes[model.row.method]
         outcome = "; ".join([verdict, *(detail.text for detail in details)])
-        check_counts(outcome, videos)
-        for clause in re.findall(
-            rf"\b{name} (?!lasts|and|on |hardly|holds?|is sig)(?:\([^)]*\)|\.\d|[^.;,(])*", headline
-        ):
-            check_counts(re.split(r" and (?=[A-Z])", clause)[0], videos)
 
-        assert (verdict == "holds up") != fails
-        assert not fails or name in re.sub(r"For .* takes.*|\w+ lasts longest", "", headline)
-        assert not fails or name not in re.match(r"(.*?) holds? up|", report.headline[0])[0]
+        assert (verdict == "holds up") == (not fails and not model.moving_rivals)
+        assert verdict == "holds up" or name not in said_to_hold_up
+        assert (f"{name} is broken" in " ".join(report.headline)) == any(video.broken for video in videos)
         assert ("broken" in outcome) == any(video.broken for video in videos)
         assert ("stagnate" in outcome) == any(v.stagnation == "stagnates" and not v.broken for v in videos)
         assert ("borderline" in outcome) == any(v.is_borderline and not v.broken for v in videos)

@@ -8,26 +8,29 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
-from pathlib import Path, PurePath
+from pathlib import Path
 from typing import Any
 
 import pandas as pd
 
-from bench._system.console import join_words, log_message
+from bench._system.console import log_message
 from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.breaks import describe_detector_agreement
 from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.leaderboard import fidelity
+from bench.analysis.leaderboard.plugins import load_report_catalog
 from bench.analysis.leaderboard.protocol_table import ProtocolTable, find_protocol, protocol_table
-from bench.analysis.metric_names import HEADLINE_METRICS, STABILITY_METRICS, TIME_TO_FAILURE, is_time_to_failure
-from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.leaderboard.summary import split_headline, write_summary
+from bench.analysis.metric_names import TIME_TO_FAILURE, is_time_to_failure
 from bench.analysis.ranking.columns import table_columns
 from bench.analysis.ranking.marks import mark_best, sort_rows
+from bench.analysis.ranking.model_tests import compare_models
 from bench.analysis.ranking.rows import BLOCKS, TableRow, ranked_methods, table_rows
 from bench.analysis.ranking.stability import ModelStability, summarize_stability, unmark_stagnant_winners
+from bench.analysis.records.common_duration import keep_common_duration
 from bench.analysis.records.first_frames import keep_first_frames, keep_first_seconds
 from bench.analysis.records.selection import select_metrics
 from bench.analysis.records.sources import Sources
@@ -35,19 +38,15 @@ from bench.analysis.results import Results
 from bench.analysis.sentences.breaks import describe_breaks
 from bench.analysis.sentences.caveats import write_caveats
 from bench.analysis.sentences.checks import describe_checks
-from bench.analysis.sentences.detector import describe_detector, find_detector_accuracies
+from bench.analysis.sentences.detector import describe_accuracy_by_length, describe_detector, find_detector_accuracies
 from bench.analysis.sentences.footnotes import Note, NoteKind, write_footnotes
-from bench.analysis.sentences.headline import describe_failures, write_headline
 from bench.analysis.sentences.names import format_metric_list
 from bench.analysis.sentences.outcomes import OutcomeText, summarize_outcome
 from bench.analysis.sentences.outdated_scores import describe_outdated_scores
-from bench.analysis.sentences.ranking import describe_each_metric, describe_ranking, plan_prompts
 from bench.analysis.temporal.derived_scores import describe_context
 from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
-from bench.analysis.titles import display_title
-from bench.config.catalog import Catalog, find_plugins, is_from_plugin_file, is_trusted_plugin
 from bench.config.training_steps import parse_step_name
-from bench.errors import ConfigError, PluginError
+from bench.errors import ConfigError
 from bench.planning.scoring_settings import DEFAULT_PROFILE
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, generated_methods
@@ -55,8 +54,6 @@ from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
 from metrics.stability import STABLE_TIME
 from metrics.stability.accuracy import DetectorAccuracy
-
-MAX_HEADLINE_LINES = 3
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -92,7 +89,7 @@ class Report:
         rows: One row per model, grouped by block.
         comparisons: The paired tests of the ranked models. See `bench.analysis.dataframes.comparisons`.
         caveats: Warnings shown above the table.
-        headline: The main findings and their certainty, in at most `MAX_HEADLINE_LINES` lines.
+        headline: The main findings and their certainty, in at most three lines.
         footnotes: The notes under the table.
         protocol: The published table with the measured models added, if the run follows a protocol.
         findings: Further sentences that the headline has no room for.
@@ -103,6 +100,8 @@ class Report:
         has_column_order: Whether the user chose the order of the columns.
         title: The heading of the page. Empty for the name of the run.
         highlight: The method that the PDF figures emphasize, or empty.
+        duration_note: The caveat that the videos were cut to their common duration, or empty.
+        uncut_results: The results before that cut, or None if there was no cut.
     """
 
     results: Results
@@ -122,6 +121,13 @@ class Report:
     has_column_order: bool = False
     title: str = ""
     highlight: str = ""
+    duration_note: str = ""
+    uncut_results: Results | None = None
+
+    @property
+    def with_whole_videos(self) -> Report:
+        """This table with the results of the whole videos, from which the files on single videos are written."""
+        return self if self.uncut_results is None else replace(self, results=self.uncut_results)
 
     def has_winner(self, column: str) -> bool:
         """Return whether the best model is significantly better than another one. Only then do tables mark a column."""
@@ -139,7 +145,7 @@ class Report:
 
     @property
     def detector(self) -> str:
-        """The variant of the degradation metric, and what the checks for failures left out. Empty without either."""
+        """The variant and accuracy of the degradation metric, and what the checks for failures left out."""
         return _describe_detection(self.results, self.stability)
 
     @property
@@ -257,13 +263,16 @@ def _find_common_reason(records: Sequence[Record], metric: str) -> str:
 
 
 @gc_disabled()
-def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -> Report:
+def build_short_report(
+    results: Results, reading: str = VIDEO, sort: str = "", *, all_results: Results | None = None
+) -> Report:
     """Build the table with its marks and tests, as `run` prints it.
 
     Args:
         results: The results of the run.
         reading: "video" for plain scores, "vbench" for VBench's final scale, or a key of `DRIFTS`.
         sort: The metric by which to sort the rows within each block. Empty keeps the order of the published table.
+        all_results: The results with every metric, if `results` has only those chosen for display.
 
     Raises:
         ConfigError: `sort` is not a column of the table, or the run has no values for `reading`.
@@ -272,7 +281,10 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
     rows = table_rows(results, columns)
     if sort:
         rows = sort_rows(rows, _find_sort_column(columns, sort))
-    comparisons = compare_pairs(ranked_methods(rows, columns), columns, results.scores, durations=results.durations)
+    if all_results is None or all_results is results:
+        comparisons = compare_models(results, rows, columns)
+    else:
+        comparisons = _compare_on_all_columns(all_results, reading, shown=columns)
     rows = mark_best(rows, columns, comparisons)
     stability = summarize_stability(results, rows) if reading == VIDEO else ()
     rows = unmark_stagnant_winners(rows, stability)
@@ -280,22 +292,7 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
         flawless = {model.row.method for model in stability if _never_fails(model, sort)}
         rows.sort(key=lambda row: (BLOCKS.index(row.block), row.method not in flawless))
 
-    stability_summary: tuple[str, ...] = ()
-    leads_with_stability = False
-    described_metrics: Sequence[str] = ()  # The sentences on stability cover these, so the ranking leaves them out.
-    if any(model.row.block == "systems" for model in stability):
-        stability_summary = write_headline(rows, stability, columns, comparisons)
-        leads_with_stability = not _has_own_main_table(results, rows)
-        described_metrics = HEADLINE_METRICS if leads_with_stability else STABILITY_METRICS
-    other_columns = [column for column in columns if column.name not in described_metrics]
-    if leads_with_stability:
-        lines = list(stability_summary)
-    else:
-        lines = list(describe_ranking(rows, other_columns, comparisons))
-        lines.insert(1, describe_failures(rows, stability))
-    details = [*describe_each_metric(rows, other_columns, comparisons), *plan_prompts(rows, columns, comparisons)]
-    headline, findings = _split_headline(lines, details)
-
+    summary = write_summary(results, rows, stability, columns, comparisons)
     detector = _describe_detection(results, stability)
     footnotes = (*write_footnotes(rows, columns, comparisons, results.records), *_as_notes([detector, *results.notes]))
     num_checkpoints = sum(parse_step_name(row.method) is not None for row in rows)
@@ -306,20 +303,28 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
         rows=tuple(rows),
         comparisons=comparisons,
         caveats=tuple(write_caveats(rows, columns, results.records)),
-        headline=headline,
+        headline=summary.headline,
         footnotes=footnotes,
-        findings=findings,
+        findings=summary.findings,
         stability=stability,
-        stability_summary=stability_summary,
-        leads_with_stability=leads_with_stability,
+        stability_summary=summary.stability_summary,
+        leads_with_stability=summary.leads_with_stability,
         has_row_order=bool(sort) or num_checkpoints > 1,
     )
+
+
+def _compare_on_all_columns(results: Results, reading: str, shown: Sequence[MetricInfo]) -> pd.DataFrame:
+    """Return the tests of the shown columns. Hidden columns are tested too, so that hiding one changes no p-value."""
+    columns = table_columns(results, reading)
+    comparisons = compare_models(results, table_rows(results, columns), columns)
+    is_shown = comparisons["metric"].isin([column.name for column in shown])
+    return comparisons[is_shown].reset_index(drop=True)
 
 
 def _describe_detection(results: Results, stability: Sequence[ModelStability]) -> str:
     sentences = []
     if stability:
-        sentences.append(describe_detector(results.records))
+        sentences += [describe_detector(results.records), *describe_accuracy_by_length(results.records)]
     if stability or any(map(is_time_to_failure, results.info.metrics)):
         sentences.append(describe_checks(results.records))
     return " ".join(filter(None, sentences))
@@ -339,29 +344,6 @@ def _find_sort_column(columns: Sequence[MetricInfo], sort: str) -> MetricInfo:
     if column_metric(sort) not in by_metric:
         raise ConfigError(f"--sort {sort}: not a column of the table. Available: {', '.join(by_metric) or 'none'}")
     return by_metric[column_metric(sort)]
-
-
-def _split_headline(lines: Iterable[str], findings: Iterable[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Return the first lines as the headline, and the other lines with those findings that the headline lacks."""
-    lines = [line for line in lines if line]
-    headline = lines[:MAX_HEADLINE_LINES]
-    rest = []
-    for sentence in (*lines[MAX_HEADLINE_LINES:], *findings):
-        is_in_headline = any(sentence in line for line in headline)
-        if not is_in_headline and sentence not in rest:
-            rest.append(sentence)
-    return tuple(headline), tuple(rest)
-
-
-def _has_own_main_table(results: Results, rows: Sequence[TableRow]) -> bool:
-    """Return whether a run follows a paper's protocol or compares with a reference, so that those scores come first."""
-    names = {metric.name for metric in results.info.metrics}
-    if names <= {*STABILITY_METRICS}:
-        return False
-    if results.info.reference or find_protocol(results.sources) is not None:
-        return True
-    generated = {record.method for record in results.records if not record.source}
-    return names >= {*TABLE_1} and any(row.published and row.method in generated for row in rows)
 
 
 def _as_notes(sentences: Sequence[str]) -> tuple[Note, ...]:
@@ -386,18 +368,31 @@ def _prepare_shortening(sources: Sources, options: ReportOptions, option: str) -
             f"{option} cannot be combined with --bundle, which stores the scores of whole videos. "
             f"Write the bundle without {option}; `report BUNDLE {option} N` then gives this report."
         )
-    catalog, _ = _load_catalog(sources.info, options.plugins)
+    catalog, _ = load_report_catalog(sources.info, options.plugins)
     return {name: plugin.cls for name, plugin in catalog.metrics.items()}
+
+
+def build_run_report(sources: Sources) -> Report:
+    """Build the table that `run` and `score` print. It ranks the models on the same duration as the full report."""
+    catalog, _ = load_report_catalog(sources.info, ())
+    common = keep_common_duration(sources, {name: plugin.cls for name, plugin in catalog.metrics.items()})
+    return _with_duration_note(build_short_report(Results(common.sources)), common.note)
+
+
+def _with_duration_note(report: Report, note: str) -> Report:
+    return replace(report, duration_note=note, caveats=(*report.caveats, note)) if note else report
 
 
 def build_full_report(sources: Sources, options: ReportOptions) -> Report:
     """Build the report for some options, including breaks, fidelity and the published results of the protocol."""
-    catalog, missing = _load_catalog(sources.info, options.plugins)
+    catalog, missing = load_report_catalog(sources.info, options.plugins)
     for note in missing:
         log_message(f"note: {note}")
     classes = {name: plugin.cls for name, plugin in catalog.metrics.items()}
     method_infos = {name: plugin.info for name, plugin in catalog.methods.items()}
-    all_results = Results(sources, classes, method_infos)
+    common = keep_common_duration(sources, classes)
+    all_results = Results(common.sources, classes, method_infos)
+    whole_results = Results(sources, classes, method_infos) if common.note else all_results
     protocol = find_protocol(sources)
     results = all_results
     column_titles: dict[str, str] = {}
@@ -405,20 +400,23 @@ def build_full_report(sources: Sources, options: ReportOptions) -> Report:
         info, column_titles = select_metrics(all_results.info, protocol, options.metrics)
         results = Results(replace(all_results.sources, info=info), classes, method_infos)
     reading = options.drift or options.scale or VIDEO
-    report = _apply_user_order(build_short_report(results, reading, options.sort), options)
+    report = _apply_user_order(build_short_report(results, reading, options.sort, all_results=all_results), options)
+    if common.note:
+        uncut_results = Results(replace(whole_results.sources, info=results.info), classes, method_infos)
+        report = replace(_with_duration_note(report, common.note), uncut_results=uncut_results)
 
     break_sentences = describe_breaks(results, report.rows)
     lines = report.headline
     if not report.leads_with_stability:
         lines = (" ".join(fidelity.describe_fidelity(results)), *lines, *break_sentences[:1])
-    details = (*report.findings, *describe_context(results.records), *break_sentences)
-    headline, findings = _split_headline(lines, details)
+    details = (*report.findings, *describe_context(whole_results.records), *break_sentences)
+    headline, findings = split_headline(lines, details)
 
     outdated = tuple(describe_outdated_scores(results.records))
     caveats = (*report.caveats, *(note.full_text for note in outdated))
     published = None
     if protocol is not None:
-        published = protocol_table(protocol, all_results, report.rows, column_titles)
+        published = protocol_table(protocol, whole_results, report.rows, column_titles)
         caveats = (*published.caveats, *caveats)
     remarks = (*sources.notes, *missing, *describe_detector_agreement(results.records))
     footnotes = (*report.footnotes, *outdated, *_as_notes(remarks))
@@ -443,35 +441,3 @@ def _apply_user_order(report: Report, options: ReportOptions) -> Report:
         has_row_order=report.has_row_order or bool(options.methods),
         has_column_order=bool(options.metrics),
     )
-
-
-def _load_catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, tuple[str, ...]]:
-    """Load the methods and metrics for a report, and return them with a note on metrics that stay unavailable.
-
-    A plugin file listed in run.json is untrusted. It is imported only if this user has passed it to a command before.
-    """
-    given_names = {PurePath(file).name for file in named}
-    others = [file for file in info.plugins if PurePath(file).name not in given_names]
-    trusted = [file for file in others if is_trusted_plugin(file)]
-    try:
-        catalog = find_plugins([*named, *trusted])
-    except PluginError as error:
-        if named:
-            raise
-        return find_plugins(), (f"No curves for the metrics of a plugin file: {error}.",)
-    absent = [display_title(metric) for metric in info.metrics if not _is_available(metric, catalog)]
-    untrusted = [PurePath(file).name for file in others if file not in trusted]
-    if not absent or not untrusted:
-        return catalog, ()
-    return catalog, (
-        f"No curves for {join_words(absent)}: plugin files listed in run.json are not imported automatically. "
-        f"If you trust {join_words(untrusted, 'or')}, pass it with --plugin.",
-    )
-
-
-def _is_available(metric: MetricInfo, catalog: Catalog) -> bool:
-    """Return whether a catalog has a metric of a run. A built-in metric does not replace a plugin of the same name."""
-    plugin = catalog.metrics.get(metric.name)
-    if plugin is None:
-        return False
-    return is_from_plugin_file(plugin.info) or not is_from_plugin_file(metric)

@@ -33,11 +33,14 @@ class Ranking:
         best: The methods that share the best mean. Empty if that mean could be due to easier prompts: the best model
             must share prompts with every other model, and be at least as good on them.
         beats: For each method, the methods that it beats significantly on their shared prompts.
+        is_outscored: Whether a model that cannot be compared has a better mean than all of these methods. No
+            sentence may then call one of them the best.
     """
 
     order: Sequence[tuple[str, float]]
     best: Sequence[str]
     beats: Mapping[str, Sequence[str]]
+    is_outscored: bool = False
 
     @property
     def methods(self) -> list[str]:
@@ -82,7 +85,21 @@ def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.Da
     others = [method for method, _ in order[len(best) :]]
     if len(order) < 2 or not _leads_on_shared_prompts(best, others, column, tests):
         best = []
-    return Ranking(order, best, list_wins(column, tests))
+    is_outscored = bool(order) and _is_outscored(order[0][1], rows, column)
+    return Ranking(order, best, list_wins(column, tests), is_outscored)
+
+
+def _is_outscored(best_mean: float, rows: Sequence[TableRow], column: MetricInfo) -> bool:
+    left_out = [row for row in rows if row.block == "systems" and not row.is_compared_on(column.name)]
+    means = [row.scores[column.name].mean for row in left_out]
+    return any(mean is not None and is_better_mean(column, mean, best_mean) for mean in means)
+
+
+def is_better_mean(column: MetricInfo, mean: float, other: float) -> bool:
+    """Return whether a mean is better than another one, by more than floating-point rounding."""
+    if is_same_mean(mean, other):
+        return False
+    return mean > other if column.better == "higher" else mean < other
 
 
 def list_wins(column: MetricInfo, tests: pd.DataFrame) -> dict[str, list[str]]:

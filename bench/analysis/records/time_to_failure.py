@@ -58,13 +58,7 @@ def add_time_to_failure(
     for index, record in enumerate(records):
         if index in checked:
             score = _score_record(record, checked[index], shared_checks)
-        elif index in videos:
-            score = StoredScore(None, reason=f"the video was not checked for {main_check}", status="skipped")
-        elif record.status == "ok":
-            score = StoredScore(None, reason="the video states no frame rate", status="skipped")
-        else:
-            continue
-        extended[index] = replace(record, scores={**record.scores, name: score})
+            extended[index] = replace(record, scores={**record.scores, name: score})
     return (*metrics, TIME_TO_FAILURE), tuple(extended)
 
 

@@ -18,7 +18,14 @@ from bench.planning.scoring_settings import DEFAULT_PROFILE
 from metrics.api import MetricInfo
 from metrics.cards import metrics_with_trait
 
-ADDED_METRICS = (*metrics_with_trait("added_default"), "breaks", "cuts_made", "switch_response", "switch_jump")
+ADDED_METRICS = (
+    *metrics_with_trait("added_default"),
+    "time_to_failure",
+    "breaks",
+    "cuts_made",
+    "switch_response",
+    "switch_jump",
+)
 """Default metrics added since the first release of `compare`. Derived columns have no card, and are listed here."""
 
 

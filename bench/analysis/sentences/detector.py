@@ -7,13 +7,24 @@ from collections.abc import Iterator, Sequence
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.metric_names import STABILITY_METRICS
+from bench.analysis.sentences.outcomes import format_length
+from bench.analysis.temporal.failures import find_degradation_metric
 from bench.planning.scoring_settings import DEFAULT_PROFILE
+from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.stability import DEGRADATION, ONSET_METRICS
-from metrics.stability.accuracy import ACCURACY, DetectorAccuracy, detector_accuracy
+from metrics.stability.accuracy import (
+    ACCURACY,
+    DetectorAccuracy,
+    accuracy_at_length,
+    detector_accuracy,
+    find_length_band,
+)
 from metrics.stability.degradation import Degradation
 from metrics.stability.notes import describe_notes
 from metrics.stability.variants import DINOV2, LABELS, TEXTURE
+
+MAX_NAMED_LENGTHS = 3
 
 MAX_NOTED_MODELS = 3
 """A remark of the detector names this many models. With more, it counts them."""
@@ -26,6 +37,34 @@ def describe_detector(records: Sequence[Record]) -> str:
         return ""
     variants = f"{join_words(labels)} {pluralize(len(labels), 'variant')}"
     return " ".join([f"Degradation is detected with the {variants}.", *_describe_detector_notes(records)])
+
+
+def describe_accuracy_by_length(records: Sequence[Record]) -> list[str]:
+    """Return how often the detectors erred on test videos that are as long as these, or that this was not tested."""
+    has_several_detectors = len(_list_detectors(records)) > 1
+    sentences = []
+    untested_lengths = []
+    for record in records:
+        metric = find_degradation_metric(record.scores)
+        if metric is None or not stated_rate(record):
+            continue
+        score = record.scores[metric]
+        variant = str(score.parts.get("variant"))
+        seconds = record.num_frames / stated_rate(record)
+        band = find_length_band(seconds)
+        accuracy = accuracy_at_length(variant, score.version, seconds)
+        if band is None or accuracy is None:
+            untested_lengths.append(seconds)
+            continue
+        detector = f"{LABELS[variant]} (version {score.version})" if has_several_detectors else "the detector"
+        sentences.append(
+            f"On test videos of {band.label}, {detector} missed {accuracy.missed} of {accuracy.failures} clear "
+            f"failures, and flagged {accuracy.false_alarms} of {accuracy.clean} clean videos."
+        )
+    if untested_lengths:
+        lengths = [*dict.fromkeys(format_length([seconds]) for seconds in sorted(untested_lengths))]
+        sentences.append(f"The detector's accuracy is untested at {join_words(lengths, most=MAX_NAMED_LENGTHS)}.")
+    return list(dict.fromkeys(sentences))
 
 
 def advise_on_detector(records: Sequence[Record]) -> str:

@@ -36,7 +36,11 @@ MAX_DESCRIBED = 2
 
 
 def write_headline(
-    rows: Sequence[TableRow], models: Sequence[ModelStability], columns: Sequence[MetricInfo], comparisons: pd.DataFrame
+    rows: Sequence[TableRow],
+    models: Sequence[ModelStability],
+    columns: Sequence[MetricInfo],
+    comparisons: pd.DataFrame,
+    losses: Sequence[str],
 ) -> tuple[str, ...]:
     """Return up to three lines: the models that hold up, those that fail, and the certainty of the differences.
 
@@ -45,6 +49,7 @@ def write_headline(
         models: The stability of every model, longest-lasting first. Trivial baselines and upper bounds are ignored.
         columns: The columns of the table.
         comparisons: The paired tests on these columns.
+        losses: Sentences on what the leading models lack. They qualify the first line.
     """
     rows = [row for row in rows if row.block == "systems"]
     models = [model for model in models if model.row.block == "systems"]
@@ -58,7 +63,7 @@ def write_headline(
         lines.append(" ".join(remarks))
     else:
         lines = [
-            " ".join([*_describe_best(models, total=len(rows)), *_describe_stagnant_models(models)]),
+            " ".join([*_describe_best(models, total=len(rows)), *_describe_stagnant_models(models), *losses]),
             describe_failures(rows, models, skip_possibly_flawless=True),
             describe_certainty(rows, models, columns, comparisons),
         ]
@@ -76,8 +81,9 @@ def _describe_best(models: Sequence[ModelStability], total: int) -> list[str]:
 
 
 def _describe_stagnant_models(models: Sequence[ModelStability]) -> list[str]:
-    """Return a sentence on the models that stagnate where others move, if there are any."""
-    stagnant = [model for model in models if model.moving_rivals and not model.is_static]
+    """Return a sentence on the models that stagnate where others move, and that might otherwise seem good."""
+    lasting = [model for model in models if model.outcome is not Outcome.DEGRADES or model is models[0]]
+    stagnant = [model for model in lasting if model.moving_rivals and not model.is_static]
     if not stagnant:
         return []
     counts = [f"{model.row.title} ({model.stagnant} of {model.checked_for_stagnation})" for model in stagnant]

@@ -126,7 +126,7 @@ def test_scored_videos_are_checked_and_compared_by_their_model_names(tmp_path, m
     assert call("compare", "old", "new", "--margin", "scuts=1", "--json") == 1
     counts, *rows = json.loads(capsys.readouterr().out)["metrics"]
     assert "1.npy (blank)" in counts["failures"][0]
-    assert [row["metric"] for row in rows if row["old_is_lower_bound"]] == ["stable_time"]
+    assert [row["metric"] for row in rows if row["old_is_lower_bound"]] == ["stable_time", "time_to_failure"]
     assert call("compare", "old", "newer") == 4
 
 

@@ -47,7 +47,12 @@ def test_stable_time_with_unequal_seeds_is_the_same_in_every_output(tmp_path):
         "compare": compare_versions(versions, CompareOptions(metrics=["stable_time"])).rows[0].new,
     }
     assert means == dict.fromkeys(means, 9.5)
-    assert loaded["lower_bound"].to_dict() == {"degradation": False, "stagnation": False, "stable_time": True}
+    assert loaded["lower_bound"].to_dict() == {
+        "degradation": False,
+        "stagnation": False,
+        "stable_time": True,
+        "time_to_failure": True,
+    }
 
 
 def test_a_slice_of_loaded_scores_summarizes_its_own_rows(tmp_path):

@@ -45,7 +45,7 @@ def test_a_model_that_never_degrades_is_listed_first_and_never_loses(shape, sort
 def test_a_failure_within_the_shared_duration_still_counts():
     report = make_report(*make_run(long=(LONG, [10.0] * PROMPTS), short=(FASTER, [2.0] * PROMPTS)))
     assert report.headline[0] == "No model holds up; Long lasts longest, 10.0 s on average."
-    assert report.headline[-1] == "With 8 prompts, the difference in stable time is statistically significant."
+    assert report.headline[-1] == "With 8 prompts, the difference in time to failure is statistically significant."
     assert report.comparisons.set_index("metric").loc["stable_time", "difference"] == 3.0
 
 

@@ -1,0 +1,45 @@
+"""Load the methods and metrics that a report needs to read stored series."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import PurePath
+
+from bench._system.console import join_words
+from bench.analysis.titles import display_title
+from bench.config.catalog import Catalog, find_plugins, is_from_plugin_file, is_trusted_plugin
+from bench.errors import PluginError
+from bench.store.run_info import RunInfo
+from metrics.api import MetricInfo
+
+
+def load_report_catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, tuple[str, ...]]:
+    """Load the methods and metrics for a report, and return them with a note on metrics that stay unavailable.
+
+    A plugin file listed in run.json is untrusted. It is imported only if this user has passed it to a command before.
+    """
+    given_names = {PurePath(file).name for file in named}
+    others = [file for file in info.plugins if PurePath(file).name not in given_names]
+    trusted = [file for file in others if is_trusted_plugin(file)]
+    try:
+        catalog = find_plugins([*named, *trusted])
+    except PluginError as error:
+        if named:
+            raise
+        return find_plugins(), (f"No curves for the metrics of a plugin file: {error}.",)
+    absent = [display_title(metric) for metric in info.metrics if not _is_available(metric, catalog)]
+    untrusted = [PurePath(file).name for file in others if file not in trusted]
+    if not absent or not untrusted:
+        return catalog, ()
+    return catalog, (
+        f"No curves for {join_words(absent)}: plugin files listed in run.json are not imported automatically. "
+        f"If you trust {join_words(untrusted, 'or')}, pass it with --plugin.",
+    )
+
+
+def _is_available(metric: MetricInfo, catalog: Catalog) -> bool:
+    """Return whether a catalog has a metric of a run. A built-in metric does not replace a plugin of the same name."""
+    plugin = catalog.metrics.get(metric.name)
+    if plugin is None:
+        return False
+    return is_from_plugin_file(plugin.info) or not is_from_plugin_file(metric)
