@@ -27,6 +27,7 @@ from bench.store.external_videos import outdated_reason
 from bench.store.records import Record, Status, StoredScore
 from bench.store.renaming import rename_in_run_info
 from bench.store.store import Store
+from metrics.features.base import SERIES_REVISION
 from metrics.runtime.availability import OMITTED
 
 
@@ -105,6 +106,11 @@ class TaskPlanner:
         self._color_conversion = color_conversion
         self._infos = {name: catalog.metrics[name].info for name in metrics}
         self.settings = {name: score_settings(catalog.metrics[name], settings) for name, settings in metrics.items()}
+        self._series_revisions = {
+            name: getattr(catalog.metrics[name].cls, SERIES_REVISION, 0)
+            for name, info in self._infos.items()
+            if info.is_built_in
+        }
         self._completable = {
             name
             for name, settings in metrics.items()
@@ -165,7 +171,13 @@ class TaskPlanner:
                 reasons[name] = f"the prompt switches that {name} uses changed"
             elif OMITTED in score.parts and name in self._completable:
                 reasons[name] = f"the {score.parts[OMITTED]} of {name} can now be computed"
+            elif self._lacks_series(name, score):
+                reasons[name] = f"{name} now stores more series"
         return reasons
+
+    def _lacks_series(self, metric: str, score: StoredScore) -> bool:
+        revision = self._series_revisions.get(metric, 0)
+        return bool(revision) and score.value is not None and int(score.parts.get(SERIES_REVISION) or 0) < revision
 
     def is_current(self, metric: str, score: StoredScore) -> bool:
         """Return whether a score was computed with the metric's current version and settings."""

@@ -12,13 +12,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
 import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Part, Score, Series, metric
+from metrics.continuity.opening import compare_with_opening
 from metrics.errors import SettingError
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
+from metrics.features.base import SERIES_REVISION, Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.frame_statistics import MAX_ANCHORS, THUMBNAIL_SIDE, FrameStatistics, frame_columns
 from metrics.per_frame import Columns, WindowedMetric
 
@@ -50,7 +52,7 @@ _FRAMES_PER_BLOCK = 512
     better="neither",
     version="2",
     definition="How closely a video returns to its first frames after moving away from them.",
-    reads="",
+    reads="fps",
 )
 @dataclass
 class SinkCollapse(WindowedMetric, FeatureReader):
@@ -60,7 +62,7 @@ class SinkCollapse(WindowedMetric, FeatureReader):
     drop of this distance below its running maximum, as a percentage of the overall maximum. A cut back to an earlier
     shot and a circling camera have the same effect, so inspect the frame given in `parts["frame"]`.
 
-    Series: `distance`, one value per frame, in gray levels.
+    Series, with one value per frame: `distance` in gray levels, and those of `compare_with_opening`.
 
     Attributes:
         sink_frames: The number of first frames to compare with, from 1 to 3.
@@ -69,13 +71,14 @@ class SinkCollapse(WindowedMetric, FeatureReader):
     """
 
     sink_frames: int = 1
+    series_revision: ClassVar[int] = 1
 
     def __post_init__(self) -> None:
         if not 1 <= self.sink_frames <= MAX_ANCHORS:
             raise SettingError(f"`sink_frames` must be 1 to {MAX_ANCHORS}, not {self.sink_frames}")
 
     def features(self) -> tuple[Feature, ...]:
-        return (FrameStatistics("anchor_distance", self.sink_frames),)
+        return (FrameStatistics("anchor_distance", self.sink_frames), FrameStatistics("gray"))
 
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
         distances = series["distance"][:, start:stop]
@@ -86,16 +89,17 @@ class SinkCollapse(WindowedMetric, FeatureReader):
         return 100 * largest
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        (feature,) = self.features()
+        feature, gray = self.features()
         columns = tables[feature]["anchor_distance"]
         if len(columns) < max(2, self.sink_frames):
             return Score(None, {}, {"distance": []}, f"collapse needs {max(2, self.sink_frames)} frames or more")
         distances = columns.mean(axis=1)
-        series = {"distance": to_json_list(distances)}
+        series = {"distance": to_json_list(distances), **compare_with_opening(tables[gray]["gray"], video.fps)}
         parts: dict[str, Part] = {
             "frame": int((np.maximum.accumulate(distances) - distances).argmax()),
             "farthest": float(distances.max()),
             "sink_frames": self.sink_frames,
+            SERIES_REVISION: self.series_revision,
         }
         return Score(self.window(series, 0, len(distances)), parts, series)
 

@@ -64,6 +64,13 @@ __all__ = [
 Arrays = Mapping[str, NDArray[Any]]
 """Named arrays that a pass returns for a video, small enough to cache on disk."""
 
+SERIES_REVISION = "series_revision"
+"""The name of a metric's attribute, and of an entry of its `parts`, that rises when a release adds series.
+
+Scores of an earlier revision are computed again when a command is repeated. Unlike scores of an earlier version, they
+remain comparable until then.
+"""
+
 
 class FeaturePass(Protocol):
     """The computation of one feature on one video. Each video gets a new pass."""

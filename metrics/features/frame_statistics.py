@@ -24,6 +24,9 @@ from metrics.features.buffers import FrameRows
 THUMBNAIL_SIDE = 16
 """Side of a thumbnail in pixels: small enough that codec noise averages out, large enough to tell poses apart."""
 
+GRAY_SIDE = 32
+"""Side of a grayscale thumbnail in pixels, which has enough detail to tell a replay from similar motion."""
+
 MAX_ANCHORS = 3
 """Number of initial frames (anchors) that every frame is compared with.
 
@@ -61,6 +64,7 @@ FRAME_COLUMNS: Mapping[str, tuple[type[np.number[Any]], tuple[int, ...]]] = Mapp
     {
         "colour": (np.float32, (3,)),
         "thumbnail": (np.uint8, (THUMBNAIL_SIDE, THUMBNAIL_SIDE, 3)),
+        "gray": (np.uint8, (GRAY_SIDE, GRAY_SIDE)),
         "difference": (np.float32, ()),
         "exposure": (np.float64, (len(EXPOSURE_COLUMNS),)),
         "anchor_distance": (np.float64, (MAX_ANCHORS,)),
@@ -69,13 +73,16 @@ FRAME_COLUMNS: Mapping[str, tuple[type[np.number[Any]], tuple[int, ...]]] = Mapp
 )
 """The dtype and row shape of each output array."""
 
+DEFAULT_COLUMNS = ("colour", "thumbnail", "difference", "exposure", "anchor_distance", "detail")
+"""The columns that are computed if none is named."""
+
 
 @dataclass(frozen=True)
 class FrameStatistics:
     """Settings of the frame-statistics pass, which has no weights.
 
     Attributes:
-        column: the key of `FRAME_COLUMNS` to compute; empty for all.
+        column: the key of `FRAME_COLUMNS` to compute; empty for `DEFAULT_COLUMNS`.
         anchors: the number of initial frames that every frame is compared with, 1 to `MAX_ANCHORS`.
     """
 
@@ -90,7 +97,7 @@ class FrameStatistics:
         return self
 
     def begin(self, prompt: str) -> FrameStatisticsPass:
-        return FrameStatisticsPass([self.column] if self.column else list(FRAME_COLUMNS), self.anchors)
+        return FrameStatisticsPass([self.column] if self.column else DEFAULT_COLUMNS, self.anchors)
 
 
 def frame_columns(tables: Mapping[Any, Arrays], *names: str) -> Arrays:
@@ -104,6 +111,7 @@ class FrameStatisticsPass(PreparingPass):
     Arrays (only the requested ones are present):
         colour: float32 [T, 3], mean RGB, 0..255.
         thumbnail: uint8 [T, 16, 16, 3], area-averaged.
+        gray: uint8 [T, 32, 32], a grayscale thumbnail.
         difference: float32 [T - 1], mean absolute difference to the next frame over pixels and channels, 0..255.
         exposure: float64 [T, 5], the columns of `EXPOSURE_COLUMNS`, 0..1 each.
         anchor_distance: float64 [T, anchors], root mean square difference to each of the first frames, gray levels; NaN
@@ -111,7 +119,7 @@ class FrameStatisticsPass(PreparingPass):
         detail: float64 [T, 2], the columns of `DETAIL_COLUMNS`.
     """
 
-    def __init__(self, columns: Sequence[str] = tuple(FRAME_COLUMNS), anchors: int = MAX_ANCHORS) -> None:
+    def __init__(self, columns: Sequence[str] = DEFAULT_COLUMNS, anchors: int = MAX_ANCHORS) -> None:
         self._rows = {name: FrameRows(FRAME_COLUMNS[name][0]) for name in columns}
         self._num_anchors = anchors
         self._anchors = list[NDArray[np.uint8]]()
@@ -122,6 +130,7 @@ class FrameStatisticsPass(PreparingPass):
         measures: Mapping[str, Callable[[Frames], Sequence[Any]]] = {
             "colour": lambda frames: list(map(measure_mean_color, frames)),
             "thumbnail": lambda frames: list(map(make_thumbnail, frames)),
+            "gray": lambda frames: [resize_gray(frame, GRAY_SIDE, GRAY_SIDE) for frame in frames],
             "difference": self._measure_differences,
             "exposure": measure_exposure,
             "anchor_distance": lambda frames: list(map(self._measure_anchor_distances, frames)),
@@ -168,6 +177,16 @@ def make_thumbnail(frame: NDArray[np.uint8]) -> NDArray[np.uint8]:
     import cv2
 
     return np.asarray(cv2.resize(frame, (THUMBNAIL_SIDE, THUMBNAIL_SIDE), interpolation=cv2.INTER_AREA), np.uint8)
+
+
+def resize_gray(frame: NDArray[np.uint8], width: int, height: int) -> NDArray[np.uint8]:
+    """Convert a frame to grayscale, and resize it by area averaging."""
+    import cv2
+
+    gray = cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY)
+    while gray.shape[0] >= 4 * height and gray.shape[1] >= 4 * width:  # OpenCV has a much faster path for halving.
+        gray = cv2.resize(gray, None, fx=0.5, fy=0.5, interpolation=cv2.INTER_AREA)
+    return np.asarray(cv2.resize(gray, (width, height), interpolation=cv2.INTER_AREA), np.uint8)
 
 
 def measure_exposure(frames: Frames) -> list[tuple[float, ...]]:

@@ -1,4 +1,4 @@
-"""Stillness: the percentage of frozen frame pairs, and loop detection.
+"""Stillness: the percentage of frozen frame pairs, and the series that show loops, reversals and moving stills.
 
 A frozen video has the best possible warp error, so report this metric together with MAWE.
 
@@ -18,35 +18,31 @@ from typing import ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.api import Part, Score, metric
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
+from metrics.api import Part, Prefix, Score, Series, metric
+from metrics.continuity.replays import find_replays, has_replay_series, match_earlier_frames
+from metrics.features.base import SERIES_REVISION, Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.flow_statistics import FlowSettings
-from metrics.features.frame_statistics import FrameStatistics, frame_columns
+from metrics.features.frame_statistics import THUMBNAIL_SIDE, FrameStatistics, frame_columns
+from metrics.features.rigid_motion import RIGID_SERIES, RigidMotion
 from metrics.per_frame import SeriesMean
 from metrics.runtime.availability import OMITTED, OptionalPart
 
 __all__ = [
     "FLOOR_PERCENTILE",
     "FROZEN_DIFFERENCE",
-    "MAX_LOOP_PERIOD",
     "MIN_LOOP_FRACTION",
-    "REPEAT_DIFFERENCE",
     "Stillness",
     "consecutive_correlations",
-    "detect_loop",
 ]
 
 FROZEN_DIFFERENCE = 0.25
 """Largest mean absolute difference of a frozen pair, in gray levels. It allows for compression noise."""
 
-REPEAT_DIFFERENCE = 1.5
-"""Largest mean absolute difference between the thumbnails of a frame and its repetition, in gray levels."""
-
 MIN_LOOP_FRACTION = 0.5
-"""Fraction of frames that must repeat the frame one period earlier for a video to count as a loop."""
+"""Fraction of the frames after the first period that must be replayed for a video to count as a loop."""
 
-MAX_LOOP_PERIOD = 600
-"""Longest loop period to search for, in frames, since the cost is quadratic. `repetition` finds longer loops."""
+MIN_FROZEN_PERCENT = 50
+"""The score from which a video counts as frozen."""
 
 FLOOR_PERCENTILE = 10
 """The percentile of per-pair motion that is reported as the motion floor."""
@@ -60,19 +56,19 @@ FLOOR_PERCENTILE = 10
     version="2",
     same_series=("1",),
     definition="Percentage of frame pairs that are frozen. Models with frozen or looping videos are flagged.",
-    reads="",
+    reads="fps",
 )
 @dataclass
 class Stillness(FlowSettings, SeriesMean, FeatureReader):
     """The percentage of frame pairs whose mean absolute difference is at most `FROZEN_DIFFERENCE`.
 
-    `parts` contains the longest frozen span, the fraction of repeated frames, the loop period (up to `MAX_LOOP_PERIOD`)
-    and the motion floor. `parts["flag"]` is "frozen" if at least half of the pairs are frozen, "loop" for a loop, or
+    `parts` contains the longest frozen span, the fraction of repeated frames, the loop period and the motion floor.
+    `parts["flag"]` is "frozen" if at least half of the pairs are frozen, "loop" if the video mostly replays itself, or
     "".
 
-    Series, where index i is the pair of frames i and i + 1: `frozen` (0 or 1), `difference` (gray levels) and
-    `correlation` (between the thumbnails, -1 to 1). Break detection uses the correlation to distinguish a flash from a
-    cut.
+    Series, where index i is the pair of frames i and i + 1: `frozen` (0 or 1), `difference` and `thumbnail_difference`
+    (gray levels), and `correlation` (between the thumbnails, -1 to 1), which distinguishes a flash from a cut. The
+    series of `match_earlier_frames` and `RigidMotionPass` have one value per frame.
 
     Attributes:
         flow: The optical flow estimator, used only for the motion floor. The motion floor is omitted if this is empty
@@ -81,6 +77,7 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
 
     column = "frozen"
     compares = 2
+    series_revision = 1
     too_short = "stillness needs at least two frames"
     optional_part: ClassVar[OptionalPart] = OptionalPart("motion floor", "flow_weights", changes_value=False)
 
@@ -92,38 +89,55 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
         return bool(self.flow) and not self._uses_flow
 
     def features(self) -> tuple[Feature, ...]:
-        statistics = FrameStatistics("difference"), FrameStatistics("thumbnail")
+        statistics = FrameStatistics("difference"), FrameStatistics("thumbnail"), FrameStatistics("gray"), RigidMotion()
         return (*statistics, self.flow_feature()) if self._uses_flow else statistics
+
+    def features_at(self, fps: float) -> tuple[Feature, ...]:
+        return tuple(RigidMotion.at(fps) if feature == RigidMotion() else feature for feature in self.features())
 
     def scaled(self, mean: NDArray[np.float64]) -> NDArray[np.float64]:
         return 100 * mean
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        statistics = frame_columns(tables, "difference", "thumbnail")
+        statistics = frame_columns(tables, "difference", "thumbnail", "gray")
         frozen = statistics["difference"] <= FROZEN_DIFFERENCE
         score = self.scored(frozen)
         spans = (len(list(span)) for still, span in groupby(frozen.tolist()) if still)
-        repeated, period = detect_loop(statistics["thumbnail"])
-        flag = "loop" if period else ""
-        if score.value is not None and score.value >= 50:
-            flag = "frozen"
+        thumbnails = statistics["thumbnail"].reshape(-1, THUMBNAIL_SIDE**2 * 3)
+        alignment = next(arrays for feature, arrays in tables.items() if isinstance(feature, RigidMotion))
+        series = {
+            "difference": to_json_list(statistics["difference"]),
+            "thumbnail_difference": to_json_list(mean_differences(thumbnails[1:], thumbnails[:-1]).round(3)),
+            "correlation": to_json_list(consecutive_correlations(statistics["thumbnail"]).round(2)),
+            **match_earlier_frames(statistics["gray"], video.fps),
+            **{name: to_json_list(alignment[name].round(3)) for name in RIGID_SERIES},
+        }
         parts: dict[str, Part] = {
             "longest_frozen_span": max(spans, default=0),
-            "repeated_share": repeated,
-            "period": period,
-            "flag": flag,
+            **_summarize_replays(series, video.fps, video.num_frames),
+            SERIES_REVISION: self.series_revision,
         }
+        if score.value is not None and score.value >= MIN_FROZEN_PERCENT:
+            parts["flag"] = "frozen"
         if self.omits_optional_part():
             parts[OMITTED] = self.optional_part.name
         elif self.flow:
             motion = tables[self.flow_feature()]["motion"]
             finite = motion[np.isfinite(motion)]
             parts["motion_floor"] = float(np.percentile(finite, FLOOR_PERCENTILE)) if len(finite) else None
-        series = {
-            "difference": to_json_list(statistics["difference"]),
-            "correlation": to_json_list(consecutive_correlations(statistics["thumbnail"]).round(2)),
-        }
         return replace(score, parts=parts, series={**score.series, **series})
+
+    def score_prefix(self, prefix: Prefix) -> Score:
+        """Flag the video again. A loop that an earlier release stored without series must fit twice."""
+        stored = prefix.full_score.parts
+        parts: dict[str, Part] = {"flag": ""}
+        if has_replay_series(prefix.series):
+            parts = _summarize_replays(prefix.series, prefix.fps, prefix.num_frames)
+        elif 0 < 2 * int(stored.get("period") or 0) <= prefix.num_frames:
+            parts = {"repeated_share": stored.get("repeated_share"), "period": stored["period"], "flag": "loop"}
+        if prefix.value >= MIN_FROZEN_PERCENT:
+            parts["flag"] = "frozen"
+        return Score(prefix.value, parts, prefix.series)
 
 
 def consecutive_correlations(thumbnails: NDArray[np.uint8]) -> NDArray[np.float64]:
@@ -142,41 +156,18 @@ def consecutive_correlations(thumbnails: NDArray[np.uint8]) -> NDArray[np.float6
     return correlations
 
 
-def detect_loop(thumbnails: NDArray[np.uint8]) -> tuple[float, int | None]:
-    """Return the fraction of frames that repeat an earlier frame, and the loop period (None if there is no loop).
-
-    A frame counts as repeated only if it differs from the frame half a period earlier, so a frozen video is not a loop.
-    The fraction is the maximum over all periods. The period is the shortest one that reaches 95 % of this maximum, or
-    None if the fraction is below `MIN_LOOP_FRACTION`.
-
-    Example:
-        >>> levels = np.tile(np.arange(0, 80, 10, dtype=np.uint8), 3)
-        >>> detect_loop(np.broadcast_to(levels[:, None, None, None], (24, 4, 4, 3)))
-        (1.0, 8)
-    """
-    flattened = thumbnails.reshape(len(thumbnails), -1)
-    fractions = [
-        _repeated_fraction(flattened, period) for period in range(2, min(MAX_LOOP_PERIOD, len(flattened) // 2) + 1)
-    ]
-    best = max(fractions, default=0.0)
-    if best < MIN_LOOP_FRACTION:
-        return best, None
-    return best, 2 + next(i for i, fraction in enumerate(fractions) if fraction >= 0.95 * best)
+def _summarize_replays(series: Series, fps: float, num_frames: int) -> dict[str, Part]:
+    """Return the fraction of replayed frames, and the flag and period of a video that mostly replays itself."""
+    replays = list(find_replays(series, fps))
+    period = next((replay.lag for replay in replays if not replay.is_reversed), 0)
+    replayed = sum(replay.stop - replay.start for replay in replays)
+    fraction = min(1.0, replayed / max(1, period, num_frames - period))
+    if fraction < MIN_LOOP_FRACTION:
+        return {"repeated_share": fraction, "period": None, "flag": ""}
+    return {"repeated_share": fraction, "period": period or None, "flag": "loop"}
 
 
-def _repeated_fraction(flattened: NDArray[np.uint8], period: int) -> float:
-    """Return the fraction of the frames from index `period` on that repeat the frame one period earlier."""
-    same = _mean_differences(flattened[period:], flattened[:-period]) <= REPEAT_DIFFERENCE
-    candidates = period + np.flatnonzero(same)
-    if not len(candidates):
-        return 0.0
-    moved = _mean_differences(flattened[candidates], flattened[candidates - period // 2]) > 2 * REPEAT_DIFFERENCE
-    return int(moved.sum()) / len(same)
-
-
-def _mean_differences(first: NDArray[np.uint8], second: NDArray[np.uint8]) -> NDArray[np.float64]:
+def mean_differences(first: NDArray[np.uint8], second: NDArray[np.uint8]) -> NDArray[np.float64]:
     """Return the mean absolute difference between corresponding rows of two arrays."""
-    import cv2
-
-    totals = np.asarray(cv2.absdiff(first, second)).sum(axis=1, dtype=np.uint32)
-    return np.asarray(totals / first.shape[1], np.float64)
+    differences: NDArray[np.float64] = (np.maximum(first, second) - np.minimum(first, second)).mean(axis=1)
+    return differences

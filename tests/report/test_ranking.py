@@ -674,9 +674,9 @@ def test_an_unranked_model_shows_the_reason() -> None:
     glide = next(line for line in format_summary(new_report).splitlines() if line.startswith("Glide "))
     assert glide.endswith("not ranked: all 3 videos loop")
     breaks = [(one.method, one.kind, one.frame) for one in new_report.results.breaks.itertuples()]
-    assert breaks == [("glide", "loop", 12)] * 3
+    assert breaks == [("glide", "repeat", 16)] * 3  # the end of the shared first chunk
     (loops,) = summarize_break_kinds(new_report.results.breaks).itertuples()
-    assert (loops.kind, loops.videos, loops.frame) == ("loop", 3, 12)
+    assert (loops.kind, loops.videos, loops.frame) == ("repeat", 3, 16)
 
 
 def test_every_format_warns_about_toy_models() -> None:

@@ -7,14 +7,13 @@ record), method, and the fields of `bench.analysis.temporal.breaks.Break`.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import astuple, fields, replace
 
 import pandas as pd
 
 from bench._compat.drift_rules import is_legacy_record
-from bench.analysis.metric_names import STILLNESS
-from bench.analysis.temporal.breaks import CUT_DETECTORS, DRIFTS, Break, find_breaks, to_breaks
+from bench.analysis.temporal.breaks import CUT_DETECTORS, LASTING_KINDS, Break, find_breaks, to_breaks
 from bench.analysis.temporal.onset_breaks import find_stagnation
 from bench.analysis.temporal.switches import Switches
 from bench.store.external_videos import stated_rate
@@ -62,22 +61,9 @@ def _breaks_after_first_chunk(record: Record, shared: int, metrics: Sequence[Met
     for event in found:
         if event.frame >= shared:
             breaks.append(event)
-        elif event.kind in DRIFTS or event.kind == "stagnation":
+        elif event.kind in LASTING_KINDS:
             breaks.append(replace(event, frame=shared, seconds=shared / fps if fps else None))
-    return [*breaks, *_find_repetition(record, breaks)]
-
-
-def _find_repetition(record: Record, breaks: Sequence[Break]) -> Iterator[Break]:
-    """Yield the start of repetition if `stillness` reports a loop that is not yet among the breaks."""
-    score = record.scores.get(STILLNESS)
-    if score is None or score.parts.get("flag") != "loop" or any(event.kind == "loop" for event in breaks):
-        return
-    period = float(score.parts.get("period") or 0)
-    fraction = float(score.parts.get("repeated_share") or 0)
-    fps = stated_rate(record)
-    certainty = max(0.5, min(1.0, fraction))
-    seconds = period / fps if fps else None
-    yield Break(int(period), seconds, "loop", certainty, STILLNESS, 100 * fraction, "% of its frames repeat", "loop")
+    return breaks
 
 
 def first_breaks(breaks: pd.DataFrame, by: str = "kind") -> pd.DataFrame:

@@ -25,6 +25,9 @@ Kind = Literal[
     "structure",
     "stagnation",
     "broken",
+    "repeat",
+    "reversal",
+    "moving_still",
 ]
 
 SeriesByMetric = Mapping[str, Mapping[str, Sequence[float | None]]]

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass
-from itertools import product
+from itertools import pairwise, product
 
 from bench.analysis.temporal.findings import ASSUMED_FPS
 from bench.store.records import Record
@@ -19,6 +19,9 @@ CUT_TOLERANCE_SECONDS = 1.5
 
 Generators switch prompts between blocks of frames, which can be this far from the time in the prompt list.
 """
+
+RESPONSE_SECONDS = 5.0
+"""The time that a model may take to show a new prompt."""
 
 TRANSITION_FRAMES = 4
 """Jumps this close to a requested cut belong to it. Video autoencoders decode four frames from one latent frame."""
@@ -31,16 +34,23 @@ class Switches:
     Attributes:
         frames: The first frame of every prompt after the first, in ascending order.
         cuts: The subset of `frames` at which the prompt requests a cut.
+        returns: The subset of `frames` at which the first prompt takes over again from another prompt.
     """
 
     frames: tuple[int, ...] = ()
     cuts: tuple[int, ...] = ()
+    returns: tuple[int, ...] = ()
 
     @classmethod
     def of(cls, record: Record) -> Switches:
         """Return the switches within the frames of a video that were scored."""
         frames = tuple(frame for frame in record.prompt.switch_frames if 0 < frame < record.num_frames)
-        return cls(frames, tuple(frame for frame in frames if frame in record.prompt.cuts))
+        texts = [text.casefold().split() for text in record.prompt.texts]
+        returns = []
+        for frame, (previous, text) in zip(record.prompt.switch_frames, pairwise(texts), strict=False):
+            if frame in frames and text == texts[0] and text != previous:
+                returns.append(frame)
+        return cls(frames, tuple(frame for frame in frames if frame in record.prompt.cuts), tuple(returns))
 
     def match_cuts(self, jumps: Collection[int], fps: float) -> dict[int, int]:
         """Return the nearest jump for each requested cut that has one. A jump answers at most one request."""
@@ -57,6 +67,15 @@ class Switches:
         requested: set[int] = set()
         for cut in self.match_cuts(jumps, fps).values():
             requested.update(jump for jump in jumps if abs(jump - cut) <= TRANSITION_FRAMES)
+        return requested
+
+    def select_returns(self, resets: Collection[int], fps: float) -> set[int]:
+        """Return the resets that follow a switch back to the first prompt. No other switch requests a reset."""
+        requested = set()
+        for switch, reset in product(self.returns, resets):
+            delay = (reset - switch) / (fps or ASSUMED_FPS)
+            if -CUT_TOLERANCE_SECONDS <= delay <= RESPONSE_SECONDS:
+                requested.add(reset)
         return requested
 
 

@@ -122,7 +122,7 @@ def test_flow_and_clip_features_are_computed_once(all_metrics, monkeypatch):
             one, "open", lambda source, prompt, sanitized=sanitized: opened.append(source) or sanitized(source, prompt)
         )
     compute_scores(all_metrics, make_random_walk(9))
-    assert len(opened) == len(set(opened)) == 6  # mini flow, dis flow, clip, three frame statistics
+    assert len(opened) == len(set(opened)) == 8  # mini flow, dis flow, clip, rigid motion, four frame statistics
 
 
 def test_only_requested_frame_statistics_are_computed():

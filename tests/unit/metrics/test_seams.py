@@ -3,13 +3,14 @@
 import numpy as np
 import pytest
 
+from metrics._compat.exact_loops import detect_loop
 from metrics.aggregation.drift import bind_window, first_and_last_5s, theil_sen
 from metrics.alignment.clip import ClipScore
 from metrics.continuity.seam_search import guess_boundaries
 from metrics.continuity.seams import Seams
 from metrics.features.cache import FeatureCache
 from metrics.files import score_file
-from metrics.motion.stillness import Stillness, detect_loop
+from metrics.motion.stillness import Stillness
 from metrics.scoring import VideoScorer
 from tests.conftest import shared_data
 

@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 from huggingface_hub import constants
 
-from bench.analysis.temporal.breaks import Break, breaks_of
+from bench.analysis.temporal.breaks import DRIFTS, Break, breaks_of
 from bench.reporting import write_report
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import StoredScore
@@ -150,7 +150,7 @@ def test_panning_to_a_brighter_area_is_not_a_drift() -> None:
     background = 80 + 0.25 * x + 30 * np.sin(x / 11) * np.cos(y / 9)
     levels = np.stack([background[:, 2 * at : 2 * at + 128] for at in range(60)])
     assert levels[-1].mean() > levels[0].mean() + 25
-    assert kinds(detect_toy_breaks(np.repeat(levels[..., None], 3, axis=3).astype(np.uint8), "")) == {}
+    assert DRIFTS.isdisjoint(kinds(detect_toy_breaks(np.repeat(levels[..., None], 3, axis=3).astype(np.uint8), "")))
 
 
 @pytest.mark.parametrize(("share", "found"), [(0.5, {}), (0.7, {"exposure": 20})])

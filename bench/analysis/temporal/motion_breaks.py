@@ -1,0 +1,95 @@
+"""Find the spans in which a video shows nothing new: freezes, loops, reversals and moving stills.
+
+All of them are read from the series of `stillness`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+import numpy as np
+
+from bench.analysis.temporal.findings import NEIGHBORHOOD, Finding, SeriesByMetric, read_series
+from metrics.continuity.replays import find_replays, has_replay_series
+from metrics.continuity.spans import find_spans
+from metrics.features.rigid_motion import SPAN_STEPS, RigidMotion
+from metrics.motion.stillness import MIN_LOOP_FRACTION
+from metrics.stability.variants import ScoreLike
+
+FROZEN_SECONDS = 0.4
+"""The shortest freeze that counts as a break."""
+
+SEAM_TOLERANCE_SECONDS = 0.75
+"""A jump this close to the estimated start of a replay is its exact start."""
+
+MAX_STILL_RESIDUAL = 0.02
+"""The largest `rigid_residual` of a moving still. Compression and noise leave up to this much."""
+
+MIN_STILL_SHIFT = 0.1
+"""The smallest `rigid_shift` of a moving still. A fixed view of a calm scene is left to `stagnation`."""
+
+MAX_RESIDUAL_PER_SHIFT = 0.04
+"""The slower the image moves, the smaller its residual must be."""
+
+STILL_SECONDS = 3.0
+"""The time for which frames must match their aligned earlier frames. A real scene may hold still for a moment."""
+
+STILL_GAP_SECONDS = 1.0
+STILL_MERGE_SECONDS = 5.0
+"""The longest interruption of a moving still before and after it is confirmed, such as a keyframe or a turn."""
+
+
+def find_freezes(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
+    """Yield the start of every freeze that follows motion."""
+    frozen = read_series(series, "stillness", "frozen")
+    if frozen is None:
+        return
+    min_frames = max(3, round(FROZEN_SECONDS * fps))
+    edges = np.flatnonzero(np.diff(np.concatenate([[0.0], frozen, [0.0]])))
+    for start, stop in zip(edges[::2].tolist(), edges[1::2].tolist(), strict=True):
+        length = stop - start
+        if start == 0 or length < min_frames:
+            continue
+        was_mostly_frozen = frozen[max(0, start - NEIGHBORHOOD) : start].mean() > 0.5
+        if not was_mostly_frozen:
+            yield Finding(start + 1, "freeze", length / min_frames, "stillness", float(length), "frames")
+
+
+def find_repeats(series: SeriesByMetric, fps: float, jumps: Collection[int]) -> Iterator[Finding]:
+    """Yield the start of every loop and reversal. `jumps` holds the first frame after each jump or reset."""
+    for replay in find_replays(series.get("stillness", {}), fps):
+        nearby = [jump for jump in jumps if abs(jump - replay.start) <= SEAM_TOLERANCE_SECONDS * fps]
+        start = min(nearby, default=replay.start)
+        if replay.is_reversed:
+            yield Finding(start, "reversal", replay.evidence, "stillness", float(replay.stop - start), "frames")
+        else:
+            yield Finding(start, "repeat", replay.evidence, "stillness", float(replay.lag), "frames per loop", "loop")
+
+
+def find_flagged_loop(stillness: ScoreLike | None) -> Iterator[Finding]:
+    """Yield the exact loop that releases up to 0.6.0 stored in `parts`, without a series."""
+    if stillness is None or stillness.parts.get("flag") != "loop" or has_replay_series(stillness.series):
+        return
+    period = int(stillness.parts.get("period") or 0)
+    fraction = float(stillness.parts.get("repeated_share") or 0)
+    evidence = fraction / MIN_LOOP_FRACTION
+    if period:
+        yield Finding(period, "repeat", evidence, "stillness", 100 * fraction, "% of its frames repeat", "loop")
+
+
+def find_moving_stills(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
+    """Yield the start of every span in which one image only pans, zooms or rotates."""
+    shift = read_series(series, "stillness", "rigid_shift")
+    residual = read_series(series, "stillness", "rigid_residual")
+    if shift is None or residual is None:
+        return
+    is_rigid = residual <= np.minimum(MAX_STILL_RESIDUAL, MAX_RESIDUAL_PER_SHIFT * shift)
+    is_moving_still = is_rigid & (shift >= MIN_STILL_SHIFT)
+    min_frames = STILL_SECONDS * fps
+    max_gap = STILL_GAP_SECONDS * fps
+    for span in find_spans(is_moving_still.astype(float), min_frames, max_gap, STILL_MERGE_SECONDS * fps):
+        start = span.start - SPAN_STEPS * RigidMotion.at(fps).step
+        if start <= max_gap:
+            start = 0
+        length = float(span.stop - start)
+        yield Finding(start, "moving_still", span.evidence / min_frames, "stillness", length, "frames", "moving still")

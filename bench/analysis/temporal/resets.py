@@ -1,0 +1,144 @@
+"""Find resets: sudden returns to the opening of a video, also known as sink collapse.
+
+The distance to the opening drops within a few frames, after it has been large for a while. Natural motion can also
+lower that distance, as in an orbit or when a person leaves a room. So the return must also be faster than the motion
+around it. The thresholds were chosen on resets of LongLive and HunyuanVideo, with camera footage as a control.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import NamedTuple
+
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+
+from bench.analysis.stats.intervals import Array
+from bench.analysis.temporal.findings import Finding, SeriesByMetric, read_series
+from bench.analysis.temporal.jumps import ISOLATED_JUMP_RATIO, NOISE_FLOOR, read_differences
+
+
+class DistanceScale(NamedTuple):
+    """A series of `collapse` that measures the distance to the opening, with its thresholds.
+
+    Attributes:
+        name: The name of the series.
+        min_departure: A drop is measured relative to at least this distance, so that tiny movements do not count.
+        min_drop: The fraction of the distance that a reset undoes.
+    """
+
+    name: str
+    min_departure: float
+    min_drop: float
+
+
+SCALES = (DistanceScale("opening_distance", 0.2, 0.42), DistanceScale("distance", 10.0, 0.35))
+"""In order of preference. Releases up to 0.6.0 stored only `distance`, which also responds to brightness."""
+
+RETURN_SECONDS = 0.5
+"""The time within which the distance drops."""
+
+AWAY_SECONDS = 2.0
+"""The time for which the video was away before. This spares an object that briefly passes in front of the lens."""
+
+FULL_DROP = 0.75
+"""A return that undoes this fraction of the distance is complete."""
+
+MAX_CLOSER_FRACTION = 0.15
+"""After a partial return, at most this fraction of the earlier frames were closer to the opening."""
+
+NEW_VIEW_FRACTION = 0.8
+"""If this fraction of the image has changed, the video has left its opening view, and not only moved its subject."""
+
+MIN_SPEEDUP = 1.4
+"""A reset's largest frame difference is at least this many times the median before it. An orbit keeps its speed."""
+
+MIN_PEAK_RATIO = 1.15
+"""If the changed fraction is unknown, that difference must also exceed the largest one before it by this factor."""
+
+
+def select_scale(series: SeriesByMetric) -> DistanceScale | None:
+    """Return the best stored distance to the opening, or None if the series cannot show resets."""
+    if not any(series.get(metric, {}).get("difference") for metric in ("stillness", "flickering")):
+        return None
+    return next((scale for scale in SCALES if series.get("collapse", {}).get(scale.name)), None)
+
+
+def find_resets(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
+    """Yield every reset, at the frame with its largest change."""
+    scale = select_scale(series)
+    if scale is None:
+        return
+    distance = read_series(series, "collapse", scale.name)
+    difference = read_differences(series)
+    if distance is None or difference is None or len(distance) != len(difference) + 1:
+        return
+    search = _ResetSearch(
+        scale=scale,
+        distance=distance,
+        speed=np.concatenate([difference[:1], difference]) + NOISE_FLOOR,
+        changed=read_series(series, "collapse", "changed_fraction"),
+        return_frames=max(1, round(RETURN_SECONDS * fps)),
+        away_frames=max(2, round(AWAY_SECONDS * fps)),
+    )
+    drops: dict[int, float] = {}
+    start = None
+    for frame, drop in sorted([*search.find_returns(), *search.find_jumps_back()]):
+        if start is None or frame - start > 2 * search.return_frames:
+            start = frame
+        drops[start] = max(drop, drops.get(start, 0.0))
+    for frame, drop in drops.items():
+        yield Finding(frame, "loop", drop / scale.min_drop, "collapse", 100 * drop, "% of the way back", "reset")
+
+
+@dataclass(frozen=True)
+class _ResetSearch:
+    """The per-frame series of one video. `speed` is a frame's difference from the previous frame."""
+
+    scale: DistanceScale
+    distance: Array
+    speed: Array
+    changed: Array | None
+    return_frames: int
+    away_frames: int
+
+    def find_returns(self) -> Iterator[tuple[int, float]]:
+        """Yield (frame, drop) for the returns after a long absence. A return may be yielded several times."""
+        padded = np.pad(self.distance, (self.away_frames + self.return_frames - 1, 0))
+        drops = self._measure_drops(sliding_window_view(padded, len(self.distance))[: self.away_frames].min(axis=0))
+        for frame in np.flatnonzero(drops >= self.scale.min_drop).tolist():
+            start = frame - self.return_frames + 1
+            peak = start + int(self.speed[start : frame + 1].argmax())
+            is_unusually_close = (
+                np.mean(self.distance[self.return_frames : start] < self.distance[frame]) <= MAX_CLOSER_FRACTION
+            )
+            if (is_unusually_close or drops[frame] >= FULL_DROP) and self._is_sudden(start, peak):
+                yield peak, float(drops[frame])
+
+    def find_jumps_back(self) -> Iterator[tuple[int, float]]:
+        """Yield (frame, drop) for complete returns within one frame, which need no long absence.
+
+        The jump must exceed all motion since the video left. Otherwise it is the end of a flash or an occlusion.
+        """
+        drops = self._measure_drops(np.pad(self.distance[:-1], (1, 0)))
+        for frame in np.flatnonzero(drops >= FULL_DROP).tolist():
+            close_frames = np.flatnonzero(self.distance[:frame] <= self.distance[frame - 1] / 2)
+            departure = max(frame - self.away_frames, close_frames.max(initial=0))
+            if self.speed[frame] >= ISOLATED_JUMP_RATIO * self.speed[departure:frame].max():
+                yield frame, float(drops[frame])
+
+    def _measure_drops(self, before: Array) -> Array:
+        drops: Array = (before - self.distance) / np.maximum(before, self.scale.min_departure)
+        return drops
+
+    def _is_sudden(self, start: int, peak: int) -> bool:
+        """Return whether a return that begins at `start` and is fastest at `peak` is too fast for natural motion."""
+        before = slice(start - self.away_frames, start)
+        if self.speed[peak] < MIN_SPEEDUP * np.median(self.speed[before]):
+            return False
+        peak_ratio = float(self.speed[peak] / self.speed[before].max())
+        if self.changed is None:
+            return peak_ratio >= MIN_PEAK_RATIO
+        has_left_view = float(np.median(self.changed[before])) >= NEW_VIEW_FRACTION
+        return has_left_view or peak_ratio >= ISOLATED_JUMP_RATIO

@@ -1,0 +1,83 @@
+"""Compare every frame with the opening of its video. Break detection finds resets in these series.
+
+Example: the third frame shows the first one again, darker.
+    >>> first, other = 2 * np.random.default_rng(0).integers(0, 128, (2, 32, 32), dtype=np.uint8)
+    >>> series = compare_with_opening(np.stack([first, other, first // 2]), fps=2.0)
+    >>> series["opening_distance"][2], series["changed_fraction"]
+    (0.0, [0.0, 1.0, 0.0])
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from metrics.features.base import to_json_list
+
+OPENING_SERIES = ("opening_distance", "changed_fraction")
+"""The series of `compare_with_opening`."""
+
+OPENING_SECONDS = 0.5
+"""The length of the opening. A model may return to any of its sink frames."""
+
+PATCH_SIDE = 4
+"""The side of a patch, in pixels of the thumbnail."""
+
+MIN_CONTRAST = 2.0
+"""The standard deviation, in gray levels, below which a thumbnail or a patch is blank."""
+
+SAME_PATCH_CORRELATION = 0.9
+"""The correlation from which a patch counts as unchanged."""
+
+FRAMES_PER_BLOCK = 256
+"""The number of frames that are compared at once, which bounds memory use."""
+
+
+def compare_with_opening(thumbnails: NDArray[np.uint8], fps: float) -> dict[str, list[float | None]]:
+    """Return the series of `OPENING_SERIES` for grayscale thumbnails [T, H, W], with one value per frame.
+
+    `opening_distance` is the square root of one minus the correlation with the most similar frame of the opening: 0 for
+    the same image in any brightness and contrast, and 1 for an unrelated image. `changed_fraction` is the fraction of
+    the opening's patches that have changed. The opening starts at the first frame that is not blank.
+    """
+    first = next((frame for frame, image in enumerate(thumbnails) if image.std() >= MIN_CONTRAST), len(thumbnails))
+    stop = first + max(1, round(OPENING_SECONDS * fps))
+    opening = thumbnails[first:stop]
+    distances, fractions = np.zeros((2, len(thumbnails)))
+    for start in range(stop, len(thumbnails), FRAMES_PER_BLOCK):
+        block = slice(start, start + FRAMES_PER_BLOCK)
+        distances[block] = _measure_distances(thumbnails[block], opening)
+        fractions[block] = _measure_changed_fractions(thumbnails[block], opening[-1])
+    return {"opening_distance": to_json_list(distances.round(3)), "changed_fraction": to_json_list(fractions.round(2))}
+
+
+def standardize(vectors: NDArray[Any]) -> NDArray[np.float64]:
+    """Scale the last axis to zero mean and unit norm, so that dot products are correlations."""
+    centered: NDArray[np.float64] = vectors - vectors.mean(axis=-1, keepdims=True)
+    norms = np.sqrt(np.einsum("...i,...i->...", centered, centered))
+    centered /= np.maximum(norms, 1e-9)[..., None]
+    return centered
+
+
+def _measure_distances(images: NDArray[np.uint8], opening: NDArray[np.uint8]) -> NDArray[np.float64]:
+    correlations = standardize(images.reshape(len(images), -1)) @ standardize(opening.reshape(len(opening), -1)).T
+    distances: NDArray[np.float64] = np.sqrt(np.clip(1 - correlations.max(axis=1), 0, 1))
+    return distances
+
+
+def _measure_changed_fractions(images: NDArray[np.uint8], reference: NDArray[np.uint8]) -> NDArray[np.float64]:
+    (patches,) = _split_into_patches(reference[None])
+    has_texture = patches.std(axis=1) >= MIN_CONTRAST
+    correlations = np.einsum("tpi,pi->tp", standardize(_split_into_patches(images)), standardize(patches))
+    is_changed = correlations[:, has_texture] < SAME_PATCH_CORRELATION
+    fractions: NDArray[np.float64] = is_changed.sum(axis=1) / max(1, has_texture.sum())
+    return fractions
+
+
+def _split_into_patches(images: NDArray[np.uint8]) -> NDArray[np.uint8]:
+    """Reshape images [T, H, W] to [T, patches, pixels]."""
+    count, height, width = images.shape
+    grid = images.reshape(count, height // PATCH_SIDE, PATCH_SIDE, width // PATCH_SIDE, PATCH_SIDE)
+    return grid.swapaxes(2, 3).reshape(count, -1, PATCH_SIDE**2)

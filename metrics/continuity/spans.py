@@ -1,0 +1,45 @@
+"""Find the spans of a video in which evidence accumulates, without looking ahead.
+
+Example: the first burst is too weak. The second one survives a gap of one frame.
+    >>> find_spans(np.array([1, 0, 0, 0, 1, 1, 0, 1, 1, 0]), threshold=3, max_gap=1, merge_gap=1)
+    [Span(start=4, confirmed=7, stop=9, evidence=4.0)]
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+
+class Span(NamedTuple):
+    """The frames start <= i < stop, the frame at which their evidence reaches the threshold, and its total."""
+
+    start: int
+    confirmed: int
+    stop: int
+    evidence: float
+
+
+def find_spans(evidence: NDArray[np.float64], threshold: float, max_gap: float, merge_gap: float) -> list[Span]:
+    """Return the spans of positive evidence whose sum reaches `threshold`.
+
+    Args:
+        evidence: One value per frame.
+        threshold: The sum that confirms a span.
+        max_gap: The number of frames without evidence that a span survives until it is confirmed.
+        merge_gap: The number of such frames that it survives afterwards.
+    """
+    frames = np.flatnonzero(evidence > 0)
+    if not len(frames):
+        return []
+    spans: list[Span] = []
+    for run in np.split(frames, 1 + np.flatnonzero(np.diff(frames) > max_gap + 1)):
+        totals = np.cumsum(evidence[run])
+        start, stop, total = int(run[0]), int(run[-1]) + 1, float(totals[-1])
+        if spans and start - spans[-1].stop <= merge_gap:
+            spans[-1] = spans[-1]._replace(stop=stop, evidence=spans[-1].evidence + total)
+        elif total >= threshold:
+            spans.append(Span(start, int(run[np.searchsorted(totals, threshold)]), stop, total))
+    return spans
