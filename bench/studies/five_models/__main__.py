@@ -1,0 +1,83 @@
+"""Command line of `python -m bench.studies.five_models`."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Sequence
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import pandas as pd
+
+from bench import score
+from bench.errors import BenchError, ConfigError
+from bench.store.files import file_digest
+from bench.studies import five_models
+from bench.studies.publish import publish
+from metrics.cards import metrics_with_trait
+from metrics.stability.variants import DINOV2
+
+VIDEOS = Path(__file__).with_name("videos.csv")
+
+COMMIT = "de1b84c7ceb15d3a639aef4d40dc61a81b213595"
+"""The commit of the source that has these files."""
+
+PIXEL_METRICS = ("scuts", "stillness", "exposure", "collapse", "repetition")
+METRICS = (*PIXEL_METRICS, *metrics_with_trait("stability"), *metrics_with_trait("shares_dinov2"))
+"""The metrics that `score` computes after `fetch degradation`."""
+
+SETTINGS = {"metrics.degradation.model": DINOV2, "metrics.stillness.flow": ""}
+"""With these settings, the scores do not depend on which other weights have been fetched."""
+
+
+def build_manifest(source: Path) -> pd.DataFrame:
+    """Return the manifest of the videos in a clone of the source.
+
+    Raises:
+        ConfigError: A video is missing or has changed.
+    """
+    rows = []
+    for video in pd.read_csv(VIDEOS).itertuples():
+        path = source.absolute() / video.repo_path
+        if not path.is_file() or file_digest(path) != video.sha256:
+            raise ConfigError(f"{path} is missing or has changed. Check out commit {COMMIT} in {source}")
+        rows.append({"path": path, "method": video.model, "prompt": f"Prompt {video.prompt_number + 1}"})
+    return pd.DataFrame(rows)
+
+
+def score_videos(source: Path, out: str) -> None:
+    """Score the videos into the results folder `out`.
+
+    Raises:
+        BenchError: A video is missing, or a score could not be computed.
+    """
+    with TemporaryDirectory() as scratch:
+        manifest = Path(scratch, "manifest.csv")
+        build_manifest(source).to_csv(manifest, index=False)
+        scores = score(manifest=manifest, metrics=METRICS, out=out, set=SETTINGS)
+    missing = scores[scores["status"] != "ok"]
+    if len(missing):
+        raise ConfigError(f"{out}: {len(missing)} scores are missing. The first reason: {missing['reason'].iloc[0]}")
+
+
+def main(arguments: Sequence[str] | None = None) -> None:
+    """Run the command."""
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.studies.five_models",
+        description=five_models.__doc__,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    parser.add_argument("source", type=Path, help="a clone of Reward-Forcing/reward-forcing.github.io")
+    parser.add_argument("file", type=Path, help="ZIP file to write")
+    parser.add_argument("--out", default="results/five-models", help="results folder, whose report shows the videos")
+    options = parser.parse_args(arguments)
+    try:
+        score_videos(options.source, options.out)
+        publish(options.out, prompts=0, target=options.file)
+    except BenchError as error:
+        parser.exit(2, f"error: {error}\n")
+    print(f"{options.file}: {options.file.stat().st_size / 1e6:.1f} MB")
+
+
+if __name__ == "__main__":
+    main()
