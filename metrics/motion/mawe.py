@@ -22,7 +22,7 @@ from typing import Literal
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.api import Part, Score, metric, row_means
+from metrics.api import Part, Prefix, Score, metric, row_means
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.flow_statistics import FlowSettings
@@ -88,6 +88,10 @@ class Mawe(FlowSettings, WindowedMetric, FeatureReader):
         parts["flow_pass"] = self.flow_feature().identity(video.prompt)
         parts |= _count_unusual_pairs(pairs) | _summarize_pairs(pairs, self.coeff)
         return Score(value, parts, series, "" if value is not None else explain_undefined(pairs))
+
+    def score_prefix(self, prefix: Prefix) -> Score:
+        pairs = {name: np.array(values, dtype=np.float64) for name, values in prefix.series.items()}
+        return Score(prefix.value, _summarize_pairs(pairs, self.coeff), prefix.series)
 
 
 def _ratio_of_means(numerators: NDArray[np.float64], denominators: NDArray[np.float64]) -> float | None:

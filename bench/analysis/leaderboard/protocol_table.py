@@ -12,9 +12,11 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+import pandas as pd
 from msgspec.structs import replace
 
 from bench._system.console import count_noun
+from bench.analysis.broken import penalize_broken
 from bench.analysis.protocols.deviations import find_deviations, has_dimension_tags
 from bench.analysis.protocols.imports import ImportedResults, is_measured
 from bench.analysis.protocols.result_files import MAX_RATING
@@ -248,10 +250,23 @@ def _column_mean(results: Results, column: Column, videos: Sequence[int]) -> flo
                 moving.append(float(score.parts["dynamic"] or 0))
         return column.times * sum(moving) / len(moving) if moving else None
     table = results.scores[results.scores["reading"] == column.reading]
-    table = table[(table["metric"] == column.metric) & table["video"].isin(videos)]
+    table = table[table["metric"] == column.metric]
+    if column.part:
+        table = _replace_with_part(table, results, column)
+    table = table[table["video"].isin(videos)]
     if column.segment:
         table = table[table["window"] == column.segment - 1]
     mean = float(table["value"].mean())
     if math.isnan(mean):
         return None
     return rating(column.rated, mean) if column.rated else column.times * mean
+
+
+def _replace_with_part(scores: pd.DataFrame, results: Results, column: Column) -> pd.DataFrame:
+    """Return rows of the `scores` DataFrame with the column's detail as their value. Broken videos are penalized."""
+    values = []
+    for index in scores["video"]:
+        score = results.records[index].scores.get(column.metric)
+        part = None if score is None else score.parts.get(column.part)
+        values.append(float(part) if isinstance(part, int | float) else math.nan)
+    return penalize_broken(scores.assign(value=values), results.records, results.info.metrics)

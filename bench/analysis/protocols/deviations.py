@@ -104,6 +104,8 @@ def _explain_empty_column(protocol: Protocol, name: str, records: Sequence[Recor
     if any(score.status == "skipped" for score in scores):
         return "not measured, for lack of weights"
     if any(score.value is not None for score in scores):
+        if column.part:
+            return f"no score has a value for the detail {column.part!r}"
         return "not defined for videos as short as these"
     reasons = [score.reason for score in scores if score.reason]
     return f"without a value ({reasons[0]})" if reasons else "not measured"
@@ -231,6 +233,8 @@ def _setting_deviations(protocol: Protocol, records: Sequence[Record]) -> Iterat
         if name not in used_metrics:
             continue
         required = resolve_key_settings(catalog.metrics[name], settings)
+        if name == "mawe":  # Every score contains both formulas, and each column names its own.
+            required = {key: value for key, value in required.items() if key != "mode"}
         unrecorded = get_added_defaults(catalog.metrics[name].cls)
         differences: list[str] = []
         for record in records:

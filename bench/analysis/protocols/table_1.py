@@ -8,7 +8,7 @@ from functools import cache
 from types import MappingProxyType
 from typing import NamedTuple
 
-from bench.config.profile import load_profile
+from bench.config.profile import Settings, load_profile
 from bench.config.protocol import get_protocol
 
 TABLE_1 = ("mawe", "scuts", "clip")
@@ -28,11 +28,29 @@ def find_published_row(method: str) -> PublishedRow:
     return _load_table_1().get(_normalize_name(method), PublishedRow())
 
 
+def upgrade_table_1(settings: Settings) -> Settings:
+    """Return a run's stored settings with both MAWE columns, if the run has the `table1` protocol of 0.6.0 or earlier.
+
+    Those releases put the script's formula beside Table 1's values. Their scores contain both formulas.
+    """
+    if "table" not in settings:  # A bundle of several runs has their settings under their names.
+        return {name: upgrade_table_1(run) if isinstance(run, Mapping) else run for name, run in settings.items()}
+    stored = settings["table"]
+    if not isinstance(stored, Mapping) or set(stored.get("columns", ())) != set(TABLE_1):
+        return settings
+    current = load_profile("table1")
+    if stored.get("title") != current.table["title"]:
+        return settings
+    corrections = {key: current.table[key] for key in ("columns", "unknown", "notes")}
+    published = [*settings.get("published", ()), *current.published[1:]]
+    return {**settings, "table": {**stored, **corrections}, "published": published}
+
+
 @cache
 def _load_table_1() -> Mapping[str, PublishedRow]:
     protocol = get_protocol(load_profile("table1"))
     assert protocol is not None
-    (table,) = protocol.published
+    table = protocol.published[0]
     groups = {model: group for group, models in table.groups.items() for model in models}
     return {
         _normalize_name(title): PublishedRow(n, groups[title], values)

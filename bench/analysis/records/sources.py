@@ -28,6 +28,7 @@ from bench.analysis.protocols.imports import (
     save_results,
 )
 from bench.analysis.protocols.result_files import check_scale, load_results
+from bench.analysis.protocols.table_1 import upgrade_table_1
 from bench.analysis.records.selection import select_models
 from bench.analysis.records.variants import with_common_variant
 from bench.analysis.temporal.derived_scores import with_long_dynamics
@@ -281,6 +282,7 @@ def _read_folder(store: Store) -> Sources:
 
 def _upgrade_run_info(info: RunInfo) -> RunInfo:
     """Apply `FORMERLY_RANKED_METRICS` and `STORED_LABELS` to the description of a run."""
+    info = replace(info, settings=upgrade_table_1(info.settings))
     metrics = []
     for metric in info.metrics:
         metrics.append(replace(metric, better="neither") if metric.name in FORMERLY_RANKED_METRICS else metric)
