@@ -26,7 +26,7 @@ from bench.cli.options import (
         "report results/scores",
         "report results/table1 --metrics mawe,scuts,clip",
         "report results/ours results/baselines --out comparison",
-        "report results/scores --metrics stable_time,degradation --highlight ours --filmstrip 'red balloon'",
+        "report results/scores --metrics time_to_failure,scuts --highlight ours --filmstrip 'red balloon'",
     ],
 )
 @click.argument("runs", nargs=-1)
@@ -51,7 +51,7 @@ from bench.cli.options import (
 @click.option(
     "--scale", type=click.Choice(["vbench"]), callback=none_to_empty, help="Normalize scores as VBench's totals do."
 )
-@click.option("--sort", default="", metavar="METRIC", help="Sort models by this metric. Default: stable_time.")
+@click.option("--sort", default="", metavar="METRIC", help="Sort models by this metric. Default: time_to_failure.")
 @click.option(
     "--frames",
     type=click.IntRange(min=2),

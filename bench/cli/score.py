@@ -245,14 +245,14 @@ def _read_records(grid: Grid, store: Store) -> Iterator[Record]:
 
 
 def _print_results(records: Sequence[Record], metrics: Sequence[MetricInfo], store: Store, summary: RunSummary) -> None:
-    """Print the tables and the next step. A terminal gets the per-video table only if it fits on a screen."""
+    """Print the tables and the next step. A per-video table that does not fit on a screen goes to a file."""
     from bench.cli.progress import format_last_line
     from bench.reporting.terminal import scores_table
     from bench.reporting.terminal.plan_table import SCREEN_VIDEOS
     from bench.store.files import write_text
 
     next_step = format_last_line(store, summary)
-    if len(records) <= SCREEN_VIDEOS or not sys.stdout.isatty():
+    if len(records) <= SCREEN_VIDEOS:
         print_output(scores_table.format_score_tables(records, metrics))
         print_output(next_step)
         return
@@ -266,9 +266,11 @@ def _print_results(records: Sequence[Record], metrics: Sequence[MetricInfo], sto
 
 def _finish(grid: Grid, store: Store, summary: RunSummary, json_path: Path | None) -> NoReturn:
     """Print the scores, write them as JSON if requested, and exit."""
+    from bench.analysis.sentences.checks import describe_checks
     from bench.analysis.sentences.detector import advise_on_detector, describe_detector
     from bench.planning.common_format import advise_on_formats
     from bench.reporting.terminal import scores_table
+    from bench.reporting.terminal.failure_scores import with_failure_scores
 
     for line in summary.remarks():
         log_message(line)
@@ -283,7 +285,10 @@ def _finish(grid: Grid, store: Store, summary: RunSummary, json_path: Path | Non
         log_message(detector)
     if download_advice := advise_on_detector(records):
         log_message(download_advice)
-    _print_results(records, metrics, store, summary)
+    printed_records, columns = with_failure_scores(records, metrics, lambda: _read_records(grid, store))
+    if checks := describe_checks(printed_records):
+        log_message(checks)
+    _print_results(printed_records, columns, store, summary)
     if advice := advise_on_formats(store.records_without_series(), str(store)):
         print_output(advice)
     # The JSON files come last, so that the table is printed even if the disk is full.

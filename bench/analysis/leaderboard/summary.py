@@ -10,7 +10,6 @@ import pandas as pd
 from bench.analysis.leaderboard.main_columns import find_table_1_columns
 from bench.analysis.leaderboard.protocol_table import find_protocol
 from bench.analysis.metric_names import HEADLINE_METRICS, STABILITY_METRICS
-from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.results import Results
@@ -47,7 +46,7 @@ def write_summary(
     if any(model.row.block == "systems" for model in stability):
         losses = describe_losses_of_leaders(results, stability)
         stability_summary = write_headline(rows, stability, columns, comparisons, losses)
-        leads_with_stability = not table_1 and not _has_own_main_table(results, rows)
+        leads_with_stability = not table_1 and not _has_own_main_table(results)
         described_metrics = HEADLINE_METRICS if leads_with_stability else STABILITY_METRICS
 
     other_columns = [column for column in columns if column.name not in described_metrics]
@@ -81,12 +80,9 @@ def split_headline(lines: Iterable[str], findings: Iterable[str]) -> tuple[tuple
     return tuple(headline), tuple(rest)
 
 
-def _has_own_main_table(results: Results, rows: Sequence[TableRow]) -> bool:
+def _has_own_main_table(results: Results) -> bool:
     """Return whether a run follows a paper's protocol or compares with a reference, so that those scores come first."""
     names = {metric.name for metric in results.info.metrics}
     if names <= {*STABILITY_METRICS}:
         return False
-    if results.info.reference or find_protocol(results.sources) is not None:
-        return True
-    generated = {record.method for record in results.records if not record.source}
-    return names >= {*TABLE_1} and any(row.published and row.method in generated for row in rows)
+    return bool(results.info.reference) or find_protocol(results.sources) is not None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 
 from bench.analysis.dataframes.comparisons import significant_pairs
 from bench.analysis.leaderboard.report import Report
@@ -16,7 +16,6 @@ from bench.analysis.sentences.footnotes import (
 )
 from bench.reporting.tables.formatting import format_all_scores
 from metrics.api import MetricInfo
-from metrics.stability.accuracy import DetectorAccuracy
 
 
 def write_score_caption(report: Report, columns: Sequence[MetricInfo]) -> str:
@@ -37,24 +36,3 @@ def write_score_caption(report: Report, columns: Sequence[MetricInfo]) -> str:
     if any(row.own_start for row in report.rows):
         sentences.append(f"{OWN_START} marks models that generate their own first frames.")
     return " ".join(sentences)
-
-
-def describe_error_rates(accuracies: Mapping[str, DetectorAccuracy | None]) -> str:
-    """Return the end of the sentence that defines "holds up": how often each detector was wrong in a test.
-
-    Example:
-        >>> describe_error_rates({"pixels, version 0": None})
-        '; its miss rate was not measured'
-    """
-    clauses = []
-    for name, accuracy in accuracies.items():
-        if accuracy is None:
-            continue
-        detector = f"the detector ({name})" if len(accuracies) > 1 else "the detector"
-        clauses.append(
-            f"{detector} missed {accuracy.miss_rate:.0%} of the clear failures in a test, "
-            f"and flagged {accuracy.false_alarm_rate:.0%} of the clean videos"
-        )
-    if not clauses:
-        return "; its miss rate was not measured"
-    return ": " + "; ".join(clauses)

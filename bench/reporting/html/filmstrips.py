@@ -1,11 +1,16 @@
-"""The filmstrips of the page: for each prompt, one row of frames per model, with onsets, jumps and switches."""
+"""The filmstrips of the page: for each prompt, one row of frames per model, with failures, jumps and switches."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.ranking.rows import TableRow
+from bench.analysis.ranking.stability import ModelStability
+from bench.analysis.sentences.outcomes import name_cause
+from bench.analysis.temporal.breaks import DRIFTS
+from bench.analysis.temporal.failures import FAILURE_KINDS, SAME_EVENT_SECONDS, find_degradation_metric, read_checks
 from bench.analysis.temporal.onset_breaks import describe_detector_notes, find_degraded_spans
 from bench.analysis.temporal.stability import VideoStability, read_record_stability
 from bench.analysis.temporal.switches import Switches
@@ -45,8 +50,9 @@ class Filmstrip:
         preview: The files that show it.
         frames: The moments at which its frames were taken.
         jumps: Its cuts, visible seams, loops and flashes.
-        drifts: Its other breaks, for a video without a stability score.
+        drifts: Its other breaks, for a video without a degradation score.
         stability: How long it lasts, or None if that was not scored.
+        model: How long its model lasts, or None if the report gives no verdict on that.
     """
 
     row: TableRow
@@ -56,6 +62,14 @@ class Filmstrip:
     jumps: tuple[Moment, ...]
     drifts: tuple[Moment, ...]
     stability: VideoStability | None
+    model: ModelStability | None
+
+    @property
+    def holds_up(self) -> bool:
+        """True if no failure was found, and not for lack of motion or of a check for degradation."""
+        if self.stability is None or self.model is None or self.onset or self.other_failures:
+            return False
+        return self.model.can_win or self.stagnation is None
 
     @property
     def is_borderline(self) -> bool:
@@ -64,10 +78,27 @@ class Filmstrip:
 
     @property
     def onset(self) -> Moment | None:
-        """The moment from which the video is clearly degraded."""
-        if self.stability is None:
+        """The first failure. Its kind names the cause."""
+        if self.stability is None or self.stability.onset is None:
             return None
-        return self._locate_seconds(self.stability.onset)
+        return self._locate_seconds(self.stability.onset, name_cause(self.stability))
+
+    @property
+    def other_failures(self) -> list[Moment]:
+        """The failures of other kinds that follow the first one, or that the table does not count."""
+        score = self.record.scores.get(TIME_TO_FAILURE.name)
+        if score is None or not read_checks(score):
+            return []
+        first = self.onset
+        moments = []
+        for name, kind in FAILURE_KINDS.items():
+            frame = score.parts.get(name)
+            if frame is None:
+                continue
+            moment = locate_frame(self.record, int(frame), kind.noun)
+            if first is None or abs(moment.seconds - first.seconds) >= SAME_EVENT_SECONDS:
+                moments.append(moment)
+        return sorted(moments, key=lambda moment: moment.frame)
 
     @property
     def degraded(self) -> list[tuple[Moment, Moment]]:
@@ -77,17 +108,18 @@ class Filmstrip:
             spans = [(0, self.record.num_frames)]
         elif score is not None and score.value is not None:
             spans = find_degraded_spans(score, self.record.num_frames)
-        elif self.onset is not None:
-            spans = [(self.onset.frame, self.record.num_frames)]
+        elif self.stability is not None and self.stability.degradation_onset is not None:
+            spans = [(round(self.stability.degradation_onset * self.record.fps), self.record.num_frames)]
         else:
             spans = []
         return [(locate_frame(self.record, start), locate_frame(self.record, stop)) for start, stop in spans]
 
     @property
     def recovery(self) -> Moment | None:
-        """The moment from which a degraded video is intact until its end."""
+        """The moment from which a degraded video is intact until its end, unless it also fails in another way."""
         spans = self.degraded
-        if not spans:
+        has_other_cause = self.stability is not None and self.stability.cause != DEGRADATION
+        if not spans or has_other_cause or self.other_failures:
             return None
         _, last_end = spans[-1]
         return last_end if last_end.frame < self.record.num_frames else None
@@ -114,10 +146,10 @@ class Filmstrip:
             return None
         return self._locate_seconds(self.stability.stagnation_onset)
 
-    def _locate_seconds(self, seconds: float | None) -> Moment | None:
+    def _locate_seconds(self, seconds: float | None, kind: str = "") -> Moment | None:
         if seconds is None:
             return None
-        return locate_frame(self.record, round(seconds * self.record.fps))
+        return locate_frame(self.record, round(seconds * self.record.fps), kind)
 
 
 @dataclass(frozen=True)
@@ -158,10 +190,12 @@ def build_filmstrips(report: Report, previews: Previews) -> list[FilmstripGroup]
     prompt_indices = index_prompts(report, previews)
     shown = [record for record in report.results.records if record.key in previews.by_key]
     strips_by_group: dict[tuple[int, int], list[Filmstrip]] = {}
+    models = {model.row.method: model for model in report.stability}
     for row in report.rows:
+        model = models.get(row.method)
         for record in shown:
             if record.method == row.method:
-                strip = _build_filmstrip(row, record, previews.by_key[record.key], breaks.get(record.key, []))
+                strip = _build_filmstrip(row, model, record, previews.by_key[record.key], breaks.get(record.key, []))
                 strips_by_group.setdefault((prompt_indices[record.prompt_key], record.seed), []).append(strip)
     groups = []
     for prompt_index, seed in sorted(strips_by_group):
@@ -180,14 +214,22 @@ def _locate_breaks(report: Report, previews: Previews) -> dict[str, list[Moment]
     return breaks
 
 
-def _build_filmstrip(row: TableRow, record: Record, preview: Preview, breaks: list[Moment]) -> Filmstrip:
+def _build_filmstrip(
+    row: TableRow, model: ModelStability | None, record: Record, preview: Preview, breaks: list[Moment]
+) -> Filmstrip:
     stability = read_record_stability(record)
+    drifts = []
+    if stability is None:
+        drifts = [moment for moment in breaks if moment.kind not in JUMP_KINDS]
+    elif find_degradation_metric(record.scores) is None:
+        drifts = [moment for moment in breaks if moment.kind in DRIFTS]
     return Filmstrip(
         row=row,
         record=record,
         preview=preview,
         frames=tuple(locate_frame(record, frame) for frame in choose_strip_frames(record.num_frames)),
         jumps=tuple(moment for moment in breaks if moment.kind in JUMP_KINDS),
-        drifts=tuple(moment for moment in breaks if moment.kind not in JUMP_KINDS and stability is None),
+        drifts=tuple(drifts),
         stability=stability,
+        model=model,
     )

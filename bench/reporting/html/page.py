@@ -24,9 +24,10 @@ from bench.analysis.inline_code import split_code
 from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.segments import build_segment_tables
+from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.sentences.footnotes import NOT_COMPARED
-from bench.analysis.sentences.outcomes import format_length, name_kinds
+from bench.analysis.sentences.outcomes import format_length
 from bench.analysis.temporal.breaks import KINDS
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_unit
@@ -35,12 +36,13 @@ from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import get_method_style
 from bench.reporting.figures.survival_chart import choose_survival_axis, choose_ticks, trace_survival
 from bench.reporting.figures.time_curves import MAX_LINES
-from bench.reporting.html.captions import describe_error_rates, write_score_caption
+from bench.reporting.html.captions import write_score_caption
 from bench.reporting.html.filmstrips import Filmstrip, FilmstripGroup, build_filmstrips
 from bench.reporting.html.page_data import build_viewer_data, describe_broken, to_script_json
 from bench.reporting.html.previews import STRIP_FRAMES, Previews
 from bench.reporting.tables import formatting, protocol
 from bench.reporting.tables.breaks import describe_evidence
+from bench.reporting.tables.causes import count_first_failures, name_first_failure
 from bench.reporting.tables.display import (
     find_shared_flags,
     opens_with_table_1,
@@ -76,13 +78,15 @@ HIDDEN_SETTINGS = ("table", "published")
 
 TEMPLATE_HELPERS: dict[str, object] = {
     "column_metric": column_metric,
+    "count_first_failures": count_first_failures,
     "count_noun": count_noun,
     "describe_broken": describe_broken,
     "describe_evidence": describe_evidence,
     "display_unit": display_unit,
     "format_mean": formatting.format_mean,
     "is_missing": pd.isna,
-    "name_kinds": name_kinds,
+    "is_time_to_failure": is_time_to_failure,
+    "name_first_failure": name_first_failure,
     "pluralize": pluralize,
     "first_seconds_caption": FIRST_SECONDS_CAPTION,
     "kinds": KINDS,
@@ -229,7 +233,7 @@ def describe_survival_chart(report: Report, filmstrips: Sequence[FilmstripGroup]
             }
         )
     ticks = [(seconds, round(100 * seconds / axis_seconds, 2)) for seconds in choose_ticks(axis_seconds)]
-    return {"lines": lines, "ticks": ticks, "error_rates": describe_error_rates(report.accuracies)}
+    return {"lines": lines, "ticks": ticks}
 
 
 def _list_strips(groups: Sequence[FilmstripGroup]) -> list[Filmstrip]:

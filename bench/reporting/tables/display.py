@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from bench.analysis.leaderboard.main_columns import find_table_1_columns
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.metric_names import is_stable_time
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.flags import Flag
 from bench.analysis.ranking.rows import BLOCKS, TableRow
@@ -16,7 +17,6 @@ from bench.analysis.temporal.stability import Outcome
 from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
 from metrics.cards import apply_card
-from metrics.stability import STABLE_TIME
 
 
 def arrange_for_display(report: Report) -> Report:
@@ -26,8 +26,7 @@ def arrange_for_display(report: Report) -> Report:
     if report.leads_with_stability:
         if not report.has_column_order:
             columns.sort(key=_get_column_position)
-        has_stable_time = any(column.name == STABLE_TIME for column in columns)
-        if has_stable_time and not report.has_row_order:
+        if any(map(is_stable_time, columns)) and not report.has_row_order:
             by_stability = [model.row.method for model in report.stability]
             rows.sort(key=lambda row: (BLOCKS.index(row.block), _find_position(row.method, by_stability)))
     return replace(report, columns=tuple(columns), rows=tuple(rows))
@@ -46,8 +45,8 @@ def _find_position(name: str, order: Sequence[str]) -> int:
 def order_survival_curves(report: Report) -> list[ModelStability]:
     """Return the models in the order of the survival chart, which is the user's order if there is one.
 
-    The chart and the headline give each model's median onset, so the earliest median comes last. The score table is
-    sorted by the mean instead, which one lasting video can raise considerably.
+    The chart and the headline give each model's median time to failure, so the earliest median comes last. The
+    score table is sorted by the mean instead, which one lasting video can raise considerably.
     """
     if report.has_row_order:
         positions = {row.method: position for position, row in enumerate(report.rows)}

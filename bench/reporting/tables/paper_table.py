@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.detector import find_detector_accuracies
 from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, TIED
+from bench.reporting.tables.causes import count_first_failures
 from bench.reporting.tables.display import arrange_for_display, select_scored_columns
 from bench.reporting.tables.formatting import (
     ARROWS,
@@ -36,11 +38,17 @@ def format_paper_table(report: Report) -> str:
     report = arrange_for_display(report)
     columns = _select_columns(report)
     cells = [_format_cell(row, column) for row in report.rows for column in columns]
+    causes = _name_main_causes(report, columns)
+    headers = [column.title for column in columns]
+    units = [_format_unit(column) for column in columns]
+    if causes:
+        headers.append("Main failure")
+        units.append("(videos)")
     table = TexTable(
         caption=_write_caption(report, columns, cells),
-        headers=[column.title for column in columns],
-        units=[_format_unit(column) for column in columns],
-        groups=_group_rows(report.rows, columns),
+        headers=headers,
+        units=units,
+        groups=_group_rows(report.rows, columns, causes),
         notes=[*list_comments(report, cells), *_list_partial_means(report.rows, columns)],
         label="paper-table",
         is_plain=True,
@@ -56,7 +64,17 @@ def _select_columns(report: Report) -> Sequence[MetricInfo]:
     return ranking or scored
 
 
-def _group_rows(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[tuple[str, list[TexRow]]]:
+def _name_main_causes(report: Report, columns: Sequence[MetricInfo]) -> dict[str, str]:
+    """Return the most frequent first failure of each model that fails, if the table shows the time to failure."""
+    if not any(map(is_time_to_failure, columns)):
+        return {}
+    causes = {row.method: count_first_failures(report.results.finished(row.method)) for row in report.rows}
+    return {method: phrases[0] for method, phrases in causes.items() if phrases}
+
+
+def _group_rows(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], causes: Mapping[str, str]
+) -> list[tuple[str, list[TexRow]]]:
     """Return the title and the rows of each group: ranked models, unranked models, and then the other blocks."""
     has_ranking = any(row.ranked for row in rows)
     groups: dict[str, list[TexRow]] = {"": [], UNRANKED: []}
@@ -67,7 +85,7 @@ def _group_rows(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list
             title = UNRANKED
         else:
             title = ""
-        groups.setdefault(title, []).append(_format_row(row, columns))
+        groups.setdefault(title, []).append(_format_row(row, columns, causes))
     return [(title, lines) for title, lines in groups.items() if lines]
 
 
@@ -80,9 +98,11 @@ def _format_unit(column: MetricInfo) -> str:
     return f"({unit}) {arrow}".strip()
 
 
-def _format_row(row: TableRow, columns: Sequence[MetricInfo]) -> TexRow:
-    means = [_format_mean(_format_cell(row, column)) for column in columns]
-    return [escape_latex(format_model_name(row)), *means]
+def _format_row(row: TableRow, columns: Sequence[MetricInfo], causes: Mapping[str, str]) -> TexRow:
+    cells = [_format_mean(_format_cell(row, column)) for column in columns]
+    if causes:
+        cells.append(escape_latex(causes.get(row.method, "–")))
+    return [escape_latex(format_model_name(row)), *cells]
 
 
 def _format_cell(row: TableRow, column: MetricInfo) -> FormattedScore:

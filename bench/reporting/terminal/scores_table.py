@@ -17,11 +17,12 @@ from typing import Any
 from bench._system.console import join_words
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, fail_if_broken
 from bench.analysis.dataframes.summary import summarize_records
-from bench.analysis.metric_names import is_stable_time
+from bench.analysis.metric_names import is_stable_time, is_time_to_failure
 from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
 from bench.analysis.titles import display_title
 from bench.config.provenance import current_release
+from bench.reporting.tables.causes import count_first_failures, name_first_failure
 from bench.reporting.tables.formatting import format_header, is_identical
 from bench.reporting.terminal.plan_table import VIDEOS_AT_EACH_END, format_path, shorten_prompt
 from bench.reporting.terminal.text_table import format_text_table
@@ -62,7 +63,7 @@ def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo])
     for record in map(fail_if_broken, records):
         prompt = shorten_prompt(record.prompt.text)
         frames = str(record.num_frames or "-")
-        scores = [_format_score(_get_value(record, metric.name), metric, [record]) for metric in columns]
+        scores = [_format_video_score(record, metric) for metric in columns]
         status = "; ".join([_describe_status(record, names), *record.flags])
         rows.append((format_path(record.source), prompt, record.title, frames, *scores, status))
     return format_text_table(rows)
@@ -79,6 +80,9 @@ def format_model_table(records: Sequence[Record], metrics: Sequence[MetricInfo])
         videos = by_method[model["method"]]
         means = [_format_score(model["mean"][metric.name], metric, videos) for metric in columns]
         rows.append((model["title"], *counts, *means))
+    causes = [", ".join(count_first_failures(videos)) for videos in by_method.values()]
+    if any(causes) and any(map(is_time_to_failure, columns)):
+        rows = [(*row, cause or "-") for row, cause in zip(rows, ["first failures", *causes], strict=True)]
     return format_text_table(rows)
 
 
@@ -249,8 +253,14 @@ def _get_value(record: Record, metric: str) -> float | None:
     return score.value if score is not None else None
 
 
+def _format_video_score(record: Record, metric: MetricInfo) -> str:
+    score = _format_score(_get_value(record, metric.name), metric, [record])
+    cause = name_first_failure(record) if is_time_to_failure(metric) and not record.broken else ""
+    return f"{score} ({cause})" if cause else score
+
+
 def _format_score(value: float | None, metric: MetricInfo, records: Sequence[Record]) -> str:
-    """Format the score or the mean score of some videos. It is a lower bound if a video ends before it degrades."""
+    """Format the score or the mean score of some videos. It is a lower bound if a video ends before it fails."""
     if value is None:
         return "-"
     if is_identical(value, metric.unit):

@@ -50,10 +50,10 @@ def test_a_terminal_shows_models_and_failures_and_names_the_file(monkeypatch, ca
     assert table.count(".mkv") == 22
 
 
-def test_piped_output_keeps_every_video(capsys):
+def test_piped_output_also_opens_with_the_models(capsys):
     score_all()
-    assert capsys.readouterr().out.count(".mkv") == 22
-    assert not list(Path("results/scores").glob("*.txt"))
+    assert capsys.readouterr().out.startswith("model ")
+    assert Path("results/scores/scores-per-video.txt").read_text().count(".mkv") == 22
 
 
 def test_a_terminal_lists_a_few_videos(monkeypatch, capsys):
