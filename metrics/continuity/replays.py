@@ -53,7 +53,7 @@ LARGE_CHANGE = 6.0
 """The change of a pixel over one step, in gray levels, beyond which it gains little weight."""
 
 MAX_CYCLE_SECONDS = 4.5
-MAX_CYCLE_AREA = 0.5
+MAX_CYCLE_AREA = 0.6
 """The longest period of a subject's own cycle, such as a bounce or a spin, and the largest area that it covers."""
 
 CYCLE_DISTANCE = 0.6

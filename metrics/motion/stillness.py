@@ -24,6 +24,7 @@ from metrics.features.base import SERIES_REVISION, Arrays, Feature, FeatureReade
 from metrics.features.flow_statistics import FlowSettings
 from metrics.features.frame_statistics import THUMBNAIL_SIDE, FrameStatistics, frame_columns
 from metrics.features.rigid_motion import RIGID_SERIES, RigidMotion
+from metrics.motion.moving_stills import find_still_spans
 from metrics.per_frame import SeriesMean
 from metrics.runtime.availability import OMITTED, OptionalPart
 
@@ -62,9 +63,9 @@ FLOOR_PERCENTILE = 10
 class Stillness(FlowSettings, SeriesMean, FeatureReader):
     """The percentage of frame pairs whose mean absolute difference is at most `FROZEN_DIFFERENCE`.
 
-    `parts` contains the longest frozen span, the fraction of repeated frames, the loop period and the motion floor.
-    `parts["flag"]` is "frozen" if at least half of the pairs are frozen, "loop" if the video mostly replays itself, or
-    "".
+    `parts` contains the longest frozen span, the fractions of repeated frames and of moving stills, the loop period and
+    the motion floor. `parts["flag"]` is "frozen" if at least half of the pairs are frozen, "loop" if the video mostly
+    replays itself, or "".
 
     Series, where index i is the pair of frames i and i + 1: `frozen` (0 or 1), `difference` and `thumbnail_difference`
     (gray levels), and `correlation` (between the thumbnails, -1 to 1), which distinguishes a flash from a cut. The
@@ -114,7 +115,7 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
         }
         parts: dict[str, Part] = {
             "longest_frozen_span": max(spans, default=0),
-            **_summarize_replays(series, video.fps, video.num_frames),
+            **_summarize_spans(series, video.fps, video.num_frames),
             SERIES_REVISION: self.series_revision,
         }
         if score.value is not None and score.value >= MIN_FROZEN_PERCENT:
@@ -132,7 +133,7 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
         stored = prefix.full_score.parts
         parts: dict[str, Part] = {"flag": ""}
         if has_replay_series(prefix.series):
-            parts = _summarize_replays(prefix.series, prefix.fps, prefix.num_frames)
+            parts = _summarize_spans(prefix.series, prefix.fps, prefix.num_frames)
         elif 0 < 2 * int(stored.get("period") or 0) <= prefix.num_frames:
             parts = {"repeated_share": stored.get("repeated_share"), "period": stored["period"], "flag": "loop"}
         if prefix.value >= MIN_FROZEN_PERCENT:
@@ -156,15 +157,20 @@ def consecutive_correlations(thumbnails: NDArray[np.uint8]) -> NDArray[np.float6
     return correlations
 
 
-def _summarize_replays(series: Series, fps: float, num_frames: int) -> dict[str, Part]:
-    """Return the fraction of replayed frames, and the flag and period of a video that mostly replays itself."""
+def _summarize_spans(series: Series, fps: float, num_frames: int) -> dict[str, Part]:
+    """Return the fractions of replayed frames and of moving stills, and the flag and period of a loop."""
     replays = list(find_replays(series, fps))
     period = next((replay.lag for replay in replays if not replay.is_reversed), 0)
     replayed = sum(replay.stop - replay.start for replay in replays)
     fraction = min(1.0, replayed / max(1, period, num_frames - period))
-    if fraction < MIN_LOOP_FRACTION:
-        return {"repeated_share": fraction, "period": None, "flag": ""}
-    return {"repeated_share": fraction, "period": period or None, "flag": "loop"}
+    is_loop = fraction >= MIN_LOOP_FRACTION
+    still_frames = sum(span.stop - span.start for span in find_still_spans(series, fps))
+    return {
+        "repeated_share": fraction,
+        "period": period if is_loop and period else None,
+        "flag": "loop" if is_loop else "",
+        "moving_still_share": still_frames / max(1, num_frames),
+    }
 
 
 def mean_differences(first: NDArray[np.uint8], second: NDArray[np.uint8]) -> NDArray[np.float64]:

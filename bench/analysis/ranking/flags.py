@@ -263,7 +263,7 @@ def _video_flags(finished: Sequence[Record]) -> FlagFields:
 
 
 def detect_static(record: Record) -> str | None:
-    """Return "frozen" or "loop" for a static video, "" for a normal one, and None if no score can tell.
+    """Return "frozen", "loop" or "moving still" for a static video, "" for a normal one, and None if no score can tell.
 
     Without a `stillness` score, a video counts as frozen if at least half of its adjacent frames have the same
     brightness, saturation and contrast.
@@ -271,6 +271,8 @@ def detect_static(record: Record) -> str | None:
     score = record.scores.get(STILLNESS)
     exposure = record.scores.get(EXPOSURE)
     if score is not None and score.status == "ok":
+        if float(score.parts.get("moving_still_share") or 0) >= MIN_STATIC_FRACTION:
+            return "moving still"
         return str(score.parts.get("flag") or "")
     if exposure is None or not all(exposure.series.get(name) for name in APPEARANCE_SERIES):
         return None
@@ -282,7 +284,7 @@ def detect_static(record: Record) -> str | None:
 
 
 def _static_flags(finished: Sequence[Record]) -> FlagFields:
-    """Yield the `STATIC` flag if any video is frozen or loops."""
+    """Yield the `STATIC` flag if any video is frozen, loops or is a moving still."""
     checked = 0
     counts: Counter[str] = Counter()
     for record in finished:
@@ -295,7 +297,11 @@ def _static_flags(finished: Sequence[Record]) -> FlagFields:
     if not counts:
         return
     static = counts.total()
-    verbs = {"loop": pluralize(static, "loops", "loop"), "frozen": pluralize(static, "is frozen", "are frozen")}
+    verbs = {
+        "loop": pluralize(static, "loops", "loop"),
+        "frozen": pluralize(static, "is frozen", "are frozen"),
+        "moving still": pluralize(static, "is a moving still image", "are moving still images"),
+    }
     predicate = " or ".join(verbs.get(kind, kind) for kind in sorted(counts, reverse=True))
     most_common_kind, _ = counts.most_common(1)[0]
     yield FlagKind.STATIC, {"what": most_common_kind, **_count_failed_videos(static, checked, predicate)}

@@ -42,6 +42,7 @@ from metrics.api import MetricInfo, OnsetKind
 from metrics.continuity.opening import OPENING_SERIES
 from metrics.continuity.replays import REPLAY_SERIES, has_replay_series
 from metrics.features.rigid_motion import RIGID_SERIES
+from metrics.motion.moving_stills import has_rigid_series
 from metrics.stability import DEGRADATION, STAGNATION
 from metrics.stability.variants import ScoreLike
 
@@ -180,7 +181,7 @@ def checkable_kinds(scores: Mapping[str, ScoreLike]) -> frozenset[Kind]:
         kinds.add("loop")
     if has_replay_series(stillness):
         kinds.update(("repeat", "reversal"))
-    if all(name in stillness for name in RIGID_SERIES):
+    if has_rigid_series(stillness):
         kinds.add("moving_still")
     return frozenset(kinds)
 

@@ -20,7 +20,7 @@ from types import MappingProxyType
 import numpy as np
 
 from bench.analysis.metric_names import STILLNESS
-from bench.analysis.temporal.breaks import Break, find_breaks
+from bench.analysis.temporal.breaks import Break, checkable_kinds, find_breaks
 from bench.analysis.temporal.findings import Kind
 from bench.analysis.temporal.switches import NO_SWITCHES, Switches
 from metrics.api import Part, Score
@@ -109,7 +109,7 @@ def _has_frame_differences(video: ScoredVideo) -> bool:
 
 
 def _can_find_break(kind: Kind, video: ScoredVideo) -> bool:
-    return kind == "loop" and "collapse" in video.scores and bool(video.scores["collapse"].series)
+    return kind in checkable_kinds(video.scores)
 
 
 def _find_broken_start(video: ScoredVideo) -> int | None:
@@ -174,7 +174,10 @@ def _fail_if_recurring(kind: Kind, noun: str, verb: str) -> FailureKind:
 FAILURE_KINDS: Mapping[str, FailureKind] = MappingProxyType(
     {
         BROKEN: FailureKind("broken start", "is broken", lambda video: True, _find_broken_start),
+        "moving_still": _fail_at_first("moving_still", "moving still", "is only a moving still image"),
         "freeze": FailureKind("freeze", "freezes", _has_frame_differences, _find_lasting_freeze),
+        "loop": _fail_at_first("repeat", "loop", "loops"),
+        "reversal": _fail_at_first("reversal", "reversal", "plays backwards"),
         "reset": _fail_at_first("loop", "reset", "returns to its opening"),
         DEGRADATION: FailureKind("degradation", "degrades", _has_degradation_score, _find_degradation),
         "cuts": _fail_if_recurring("cut", "recurring cuts", "keeps cutting"),

@@ -11,8 +11,7 @@ import numpy as np
 
 from bench.analysis.temporal.findings import NEIGHBORHOOD, Finding, SeriesByMetric, read_series
 from metrics.continuity.replays import find_replays, has_replay_series
-from metrics.continuity.spans import find_spans
-from metrics.features.rigid_motion import SPAN_STEPS, RigidMotion
+from metrics.motion.moving_stills import find_still_spans
 from metrics.motion.stillness import MIN_LOOP_FRACTION
 from metrics.stability.variants import ScoreLike
 
@@ -21,22 +20,6 @@ FROZEN_SECONDS = 0.4
 
 SEAM_TOLERANCE_SECONDS = 0.75
 """A jump this close to the estimated start of a replay is its exact start."""
-
-MAX_STILL_RESIDUAL = 0.02
-"""The largest `rigid_residual` of a moving still. Compression and noise leave up to this much."""
-
-MIN_STILL_SHIFT = 0.1
-"""The smallest `rigid_shift` of a moving still. A fixed view of a calm scene is left to `stagnation`."""
-
-MAX_RESIDUAL_PER_SHIFT = 0.04
-"""The slower the image moves, the smaller its residual must be."""
-
-STILL_SECONDS = 3.0
-"""The time for which frames must match their aligned earlier frames. A real scene may hold still for a moment."""
-
-STILL_GAP_SECONDS = 1.0
-STILL_MERGE_SECONDS = 5.0
-"""The longest interruption of a moving still before and after it is confirmed, such as a keyframe or a turn."""
 
 
 def find_freezes(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
@@ -79,17 +62,6 @@ def find_flagged_loop(stillness: ScoreLike | None) -> Iterator[Finding]:
 
 def find_moving_stills(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
     """Yield the start of every span in which one image only pans, zooms or rotates."""
-    shift = read_series(series, "stillness", "rigid_shift")
-    residual = read_series(series, "stillness", "rigid_residual")
-    if shift is None or residual is None:
-        return
-    is_rigid = residual <= np.minimum(MAX_STILL_RESIDUAL, MAX_RESIDUAL_PER_SHIFT * shift)
-    is_moving_still = is_rigid & (shift >= MIN_STILL_SHIFT)
-    min_frames = STILL_SECONDS * fps
-    max_gap = STILL_GAP_SECONDS * fps
-    for span in find_spans(is_moving_still.astype(float), min_frames, max_gap, STILL_MERGE_SECONDS * fps):
-        start = span.start - SPAN_STEPS * RigidMotion.at(fps).step
-        if start <= max_gap:
-            start = 0
-        length = float(span.stop - start)
-        yield Finding(start, "moving_still", span.evidence / min_frames, "stillness", length, "frames", "moving still")
+    for span in find_still_spans(series.get("stillness", {}), fps):
+        length = float(span.stop - span.start)
+        yield Finding(span.start, "moving_still", span.evidence, "stillness", length, "frames", "moving still")
