@@ -15,7 +15,7 @@ UNLABELLED_VIDEOS = Path(__file__).with_name("unlabelled.csv")
 
 @dataclass(frozen=True)
 class Address:
-    """A file in a GitHub repository, or a folder if `path` ends with a slash."""
+    """A file in a GitHub repository, or several if `path` ends with a slash or its file name has a `*`."""
 
     repository: str
     commit: str
@@ -31,7 +31,7 @@ class RemoteVideo:
 
     Attributes:
         path: The destination, relative to the data folder.
-        address: The file, or only its folder if the file name spells out a third party's prompt.
+        address: The file, or its folder or a pattern if its name spells out a third party's prompt.
         sha256: The hash of the file.
     """
 

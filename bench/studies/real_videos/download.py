@@ -7,7 +7,7 @@ import urllib.request
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from http.client import HTTPException
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from urllib.error import HTTPError
 from urllib.parse import quote
 
@@ -49,7 +49,7 @@ class GitHub:
 
     def list_files(self, folder: Address) -> list[Address]:
         """Return the files in a folder. Without a login, GitHub allows 60 such requests per hour."""
-        url = f"{self.api_url}/repos/{folder.repository}/contents/{quote(folder.path.strip('/'))}?ref={folder.commit}"
+        url = f"{self.api_url}/repos/{folder.repository}/contents/{quote(folder.path)}?ref={folder.commit}"
         try:
             entries = msgspec.json.decode(_read_url(url), type=list[FolderEntry])
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
@@ -80,7 +80,7 @@ def download_videos(videos: Sequence[RemoteVideo], folder: Path, github: GitHub)
 
 def _download_address(address: Address, videos: Sequence[RemoteVideo], folder: Path, github: GitHub) -> None:
     """Read the files at an address until all videos are found by their hashes."""
-    candidates = github.list_files(address) if address.path.endswith("/") else [address]
+    candidates = _list_candidates(address, github)
     missing_hashes = {video.sha256 for video in videos}
     for candidate in candidates:
         content = github.read_file(candidate)
@@ -92,6 +92,14 @@ def _download_address(address: Address, videos: Sequence[RemoteVideo], folder: P
         if not missing_hashes:
             return
     raise DownloadError(f"no file at {address} has the expected SHA-256")
+
+
+def _list_candidates(address: Address, github: GitHub) -> list[Address]:
+    folder, _, name = address.path.rpartition("/")
+    if name and "*" not in name:
+        return [address]
+    files = github.list_files(replace(address, path=folder))
+    return [file for file in files if PurePosixPath(file.path).match(name or "*")]
 
 
 def _write_file(path: Path, content: bytes) -> None:

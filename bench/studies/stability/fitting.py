@@ -20,7 +20,7 @@ from metrics.stability.calibration import Calibration, load_calibration
 from metrics.stability.damage import DamageModel
 from metrics.stability.degradation import Degradation
 from metrics.stability.features.sampling import Curve
-from metrics.stability.severity import measure_lasting_level
+from metrics.stability.severity import measure_severity_level
 from metrics.stability.stagnation import MIN_SECONDS, measure_similarity, score_stagnation
 from metrics.stability.subject_drift import score_subject_drift
 from metrics.stability.variants import DINOV2, PIXELS, SIGLIP, TEXTURE, list_simpler_variants
@@ -109,7 +109,7 @@ def _select_rows(video: MeasuredVideo, variant: str) -> tuple[NDArray[np.float64
 def _fit_knots(videos: Sequence[MeasuredVideo], variant: str, folds: dict[str, Calibration]) -> list[float]:
     videos = [video for video in videos if not video.is_camera_move]
     curves = [video.changes.distance(variant, folds[video.label.source]) for video in videos]
-    distances = np.array([measure_lasting_level(c, v.facts.fps).max() for c, v in zip(curves, videos, strict=True)])
+    distances = np.array([measure_severity_level(c, v.facts.fps).max() for c, v in zip(curves, videos, strict=True)])
     severity = np.array([video.label.severity for video in videos])
     clean = _require(distances[severity == 0], "severity 0")
     collapse = np.median(_require(distances[severity == 3], "severity 3"))

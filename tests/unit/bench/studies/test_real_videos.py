@@ -70,6 +70,15 @@ def test_files_in_a_folder_are_found_by_their_hashes(server, tmp_path):
     assert f"{FILES}/demo/z" not in server.requests
 
 
+def test_only_the_files_that_match_a_pattern_are_read(server, tmp_path):
+    server.pages[LISTING] = json.dumps(
+        [{"path": f"demo/{name}", "type": "file"} for name in ("x.png", "y.mp4")]
+    ).encode()
+    server.pages[f"{FILES}/demo/y.mp4"] = b"y"
+    assert download_videos([remote("a.mp4", "demo/*.mp4", b"y")], tmp_path, server.github) == {}
+    assert server.requests == [LISTING, f"{FILES}/demo/y.mp4"]
+
+
 @pytest.mark.parametrize(
     ("source", "reason"), [("gone", "HTTP 404"), ("truncated", "expected SHA-256"), ("demo/", "not a folder listing")]
 )
