@@ -70,6 +70,10 @@ ACCURACY = MappingProxyType(
         (PIXELS, "3"): DetectorAccuracy(12, 46, 12, 236),
         (TEXTURE, "3"): DetectorAccuracy(16, 46, 12, 236),
         (DINOV2, "3"): DetectorAccuracy(7, 46, 10, 236),
+        # Provisional: the counts of version 3, which differs only in the last four seconds of a video.
+        (PIXELS, "4"): DetectorAccuracy(12, 46, 12, 236),
+        (TEXTURE, "4"): DetectorAccuracy(16, 46, 12, 236),
+        (DINOV2, "4"): DetectorAccuracy(7, 46, 10, 236),
     }
 )
 

@@ -1,8 +1,8 @@
 """Degradation: how much worse a video gets compared with its own beginning.
 
-Example: a video that is black for its last two seconds.
+Example: a video that is black for its last three seconds.
     >>> import numpy as np
-    >>> frames = np.random.default_rng(0).integers(0, 256, (1, 16, 16, 3), np.uint8).repeat(32, axis=0)
+    >>> frames = np.random.default_rng(0).integers(0, 256, (1, 16, 16, 3), np.uint8).repeat(40, axis=0)
     >>> frames[16:] = 0
     >>> accumulator = Degradation().begin("", fps=8.0)
     >>> accumulator.update(frames)
@@ -79,21 +79,23 @@ class SeverityReader(EmbeddingReader):
     title="Degradation",
     unit="0 to 3",
     better="lower",
-    version="3",
+    version="4",
     definition="How much worse the video gets than its own beginning: 0 holds up, 1 slight, 2 clear, 3 collapse.",
     reads="fps, switches",
-    same_series=("1", "2"),
+    same_series=("1", "2", "3"),
 )
 @dataclass
 class Degradation(SeverityReader):
     """The highest severity, relative to the beginning of a video, that lasts for four seconds.
+
+    The mean severity of the last three seconds counts too, because the video may end before a failure has lasted.
 
     `parts` contains `variant`; `onset_frame` and `onset_seconds` (None unless the value is 1.5 or more; the seconds are
     also None if the frame rate is unknown); `kinds` (see `metrics.stability.kinds`; empty without an onset); and
     `notes` (see `metrics.stability.notes`).
 
     Series, two samples per second: `frame` (the frame index of each sample), `severity`, and `degraded` (1 from an
-    onset until the video recovers). `fps` has a single value.
+    onset until the video recovers). `fps` and `version` have a single value.
 
     A score also stores the results of the simpler variants; see `metrics.stability.variants.view_variant`.
     """

@@ -1,7 +1,7 @@
 """Summarize a severity curve: its value over a range of frames, and the times at which the video is degraded.
 
-Only damage that lasts counts. A verdict on a moment depends on the next four seconds and on nothing later, so it is the
-same wherever the video ends. These functions read only stored series, so reports can call them without the video.
+Only damage that lasts counts. A verdict on a moment depends on the next four seconds and on nothing later. The last
+three seconds count by their mean. These functions read only stored series, so reports can call them without the video.
 
 Example: a disturbance of one second, and a failure from 5 s on.
     >>> severity = [0, 3, 3, 0, 0, 0, 0, 0, 0.5, 1] + [2] * 10
@@ -35,8 +35,14 @@ BORDERLINE_MARGIN = 0.25
 LASTING_SECONDS = 4
 """Time for which damage must last. With the second that the severity looks ahead, a verdict uses the next 5 s."""
 
-FINAL_SECONDS = 2
-"""Time for which damage must last if it continues to the end of the video, where a recovery cannot be ruled out."""
+FINAL_MEAN_SECONDS = 3
+"""The time at the end of a video over which the severity is averaged. It spans seven samples."""
+
+SERIES_VERSION = 4
+"""Stored in a series as `version`. Series without it keep the rules by which their stored values were computed."""
+
+VERSION_3_FINAL_SECONDS = 2
+"""In versions 2 and 3, damage counted in full if it lasted this long at the end of a video."""
 
 
 def is_borderline(value: float) -> bool:
@@ -44,9 +50,24 @@ def is_borderline(value: float) -> bool:
     return abs(value - CLEAR) < BORDERLINE_MARGIN
 
 
-def measure_lasting_level(
-    values: Curve, fps: float, seconds: float = LASTING_SECONDS, final_seconds: float = FINAL_SECONDS
-) -> Curve:
+def measure_severity_level(severity: Curve, fps: float) -> Curve:
+    """Return, for each sample, the severity that lasts from that sample on.
+
+    In the last `LASTING_SECONDS`, it is unknown whether damage would last. A sample there counts up to the mean of
+    the last `FINAL_MEAN_SECONDS`. One sample more or less therefore moves the highest level by at most a seventh of the
+    curve's range.
+    """
+    rate = min(fps, SAMPLES_PER_SECOND)
+    num_averaged = int(FINAL_MEAN_SECONDS * rate) + 1
+    final_mean = severity[-num_averaged:].mean()
+    first_undecided = max(0, len(severity) - int(LASTING_SECONDS * rate))
+
+    level = measure_lasting_level(severity, fps, LASTING_SECONDS, final_seconds=0)
+    level[first_undecided:] = np.minimum(severity[first_undecided:], final_mean)
+    return level
+
+
+def measure_lasting_level(values: Curve, fps: float, seconds: float, final_seconds: float) -> Curve:
     """Return, for each sample, the level that the values keep from that sample on for `seconds`.
 
     One lower sample is tolerated. Near the end, the level must be kept to the end, and the samples of the last
@@ -64,11 +85,17 @@ def measure_lasting_level(
 
 def build_series(frames: list[int], severity: Curve, fps: float) -> Series:
     """Return the series of a score, with the samples at which the video is degraded."""
-    fails = measure_lasting_level(severity, fps) >= CLEAR
-    recovers = -measure_lasting_level(-severity, fps) < VISIBLE
+    fails = measure_severity_level(severity, fps) >= CLEAR
+    recovers = -measure_severity_level(-severity, fps) < VISIBLE
     last_event = np.maximum.accumulate(np.where(fails | recovers, np.arange(len(severity)), 0))
     degraded = fails[last_event].astype(int).tolist()
-    return {"frame": list(frames), "severity": to_json_list(severity), "degraded": degraded, "fps": [float(fps)]}
+    return {
+        "frame": list(frames),
+        "severity": to_json_list(severity),
+        "degraded": degraded,
+        "fps": [float(fps)],
+        "version": [SERIES_VERSION],
+    }
 
 
 def summarize_severity(series: Series, start: int, stop: int) -> float | None:
@@ -98,4 +125,7 @@ def find_onset(series: Series, start: int = 0, stop: int | None = None) -> int |
 
 def _measure_window(series: Series, start: int, stop: int) -> Curve:
     values = window_values(np.array(series["frame"], float), np.array(series["severity"], float), start, stop)
-    return measure_lasting_level(values, series["fps"][0] or SAMPLES_PER_SECOND)
+    fps = series["fps"][0] or SAMPLES_PER_SECOND
+    if "version" not in series:
+        return measure_lasting_level(values, fps, LASTING_SECONDS, VERSION_3_FINAL_SECONDS)
+    return measure_severity_level(values, fps)

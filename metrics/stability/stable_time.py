@@ -26,10 +26,10 @@ UNKNOWN_RATE = "stable time is measured in seconds, but the video states no fram
     title="Stable time",
     unit="s",
     better="higher",
-    version="3",
+    version="4",
     definition="Seconds until the onset of degradation, or the whole length if the video does not clearly degrade.",
     reads="fps, switches",
-    same_series=("1", "2"),
+    same_series=("1", "2", "3"),
 )
 @dataclass
 class StableTime(SeverityReader):

@@ -39,7 +39,7 @@ CHECKPOINT_SHA256 = MappingProxyType(
 )
 """Hashes of `model.safetensors`. The fitted coefficients are valid for these checkpoints only."""
 
-SHARED_KEYS = ("variant", "frame", "fps", "length_seconds", "notes")
+SHARED_KEYS = ("variant", "frame", "fps", "version", "length_seconds", "notes")
 """Keys of `Score.parts` and `Score.series` that are the same for all variants, and are stored only once."""
 
 Value = TypeVar("Value")

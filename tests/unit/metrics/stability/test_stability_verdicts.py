@@ -7,6 +7,7 @@ from hypothesis import strategies as st
 
 from metrics.api import PromptSchedule
 from metrics.stability.degradation import Degradation
+from metrics.stability.persistence import classify_persistence
 from metrics.stability.severity import build_series, find_onset, summarize_severity
 from metrics.stability.stable_time import StableTime
 from metrics.stability.stagnation import Stagnation
@@ -63,8 +64,30 @@ def test_a_failure_counts_at_any_length_and_its_recovery_is_shown():
 
 
 @pytest.mark.parametrize(("start", "stop", "onset"), [(5, 8, None), (9, 16, 9), (14, 16, 14), (15, 16, None)])
-def test_damage_must_last_four_seconds_or_two_at_the_end(start, stop, onset):
+def test_damage_must_last_four_seconds_or_dominate_the_end(start, stop, onset):
     assert score_frames(Degradation(), black_out(make_still(0, 16), start, stop)).parts["onset_seconds"] == onset
+
+
+@given(st.lists(st.tuples(st.floats(0, 3), st.integers(1, 10)), min_size=9, max_size=12))
+def test_one_more_sample_moves_the_score_by_at_most_a_seventh_of_the_range(segments):
+    severity = np.repeat(*zip(*segments, strict=True))
+    series = build_series(list(range(len(severity))), severity, 2.0)
+    values = [summarize_severity(series, 0, stop) for stop in range(8, len(severity) + 1)]
+    assert np.abs(np.diff(values)).max() <= np.ptp(severity) / 7 + 1e-9
+
+
+def test_a_series_of_version_3_keeps_its_rule_for_the_end():
+    series = build_series(list(range(20)), np.repeat([0.0, 2.0], [16, 4]), 2.0)
+    assert (summarize_severity(series, 0, 20), find_onset(series)) == (8 / 7, None)
+    del series["version"]
+    assert (summarize_severity(series, 0, 20), find_onset(series)) == (2, 16)
+    assert summarize_severity(series, 0, 19) == 0
+    assert classify_persistence(series, 20) == "only_at_end"
+
+
+def test_a_video_that_degrades_again_has_not_recovered():
+    series = build_series(list(range(48)), np.repeat([0.0, 2.0, 0.0, 2.0], 12), 2.0)
+    assert [classify_persistence(series, stop) for stop in (25, 36, 48)] == ["lasting", "recovered", "lasting"]
 
 
 def garble(frames):
