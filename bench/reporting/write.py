@@ -71,7 +71,7 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
 
     sampled_keys, sampling_note = sample_videos(report, every=options.all_videos)
     previewed_keys = sampled_keys if options.all_videos else limit_previews(report, sampled_keys, filmstrip_videos)
-    previews = write_previews(sources, previewed_keys, folder, progress)
+    previews = write_previews(report.results.sources, previewed_keys, folder, progress)
     previews = replace(previews, num_omitted=len(sampled_keys - previewed_keys))
     progress.show_step("filmstrips and the page")
     draw_sheets(for_figures, previews, folder)
@@ -96,11 +96,11 @@ def _write_tables(
     texts = {name: format_csv(table) for name, table in tables.items()}
     texts |= build_text_files(report)
     if options.export:
-        texts |= vbench_files.build_vbench_files(report)
+        texts |= vbench_files.build_vbench_files(report.with_whole_videos)
     for name, text in texts.items():
         folder.write_text(name, text)
     with folder.replacing(parquet.PARQUET_FILE) as temporary:
-        parquet.write_parquet(report, temporary)
+        parquet.write_parquet(report.with_whole_videos, temporary)
     if options.xlsx:
         sheets = {sheet: tables[name] for sheet, name in WORKBOOK_SHEETS.items()}
         with folder.replacing(workbook.WORKBOOK_FILE) as temporary:
@@ -123,18 +123,19 @@ def find_highlighted_model(report: Report, name: str) -> str:
 def build_data_tables(report: Report, sources: Sources) -> dict[str, pd.DataFrame]:
     """Return the DataFrame of each CSV file, by file name. `videos.csv` includes every metric in `sources`."""
     results = report.results
+    whole = report.with_whole_videos
     tables = {
         "table1.csv": data_files.tabulate_results(report),
         "scores.csv": data_files.tabulate_mean_scores(report),
         "videos.csv": data_files.tabulate_video_scores(build_tidy_scores(sources)),
         "comparisons.csv": report.comparisons,
         "drift-tests.csv": data_files.tabulate_drift_tests(report.drift_tests),
-        "segments.csv": data_files.tabulate_segments(report),
+        "segments.csv": data_files.tabulate_segments(whole),
         **{name: data_files.tabulate_summary(report, name) for name in data_files.SUMMARY_FILES},
         TIME_WINDOWS_FILE: summarize_time_windows(results),
-        "breaks.csv": data_files.tabulate_video_breaks(results),
-        "worst.csv": data_files.tabulate_worst_windows(report),
-        "cuts.csv": data_files.tabulate_cuts(results),
+        "breaks.csv": data_files.tabulate_video_breaks(whole.results),
+        "worst.csv": data_files.tabulate_worst_windows(whole),
+        "cuts.csv": data_files.tabulate_cuts(whole.results),
         "chunks.csv": data_files.tabulate_chunks(results),
     }
     if report.info.reference:

@@ -13,7 +13,7 @@ from typing import Any
 
 from bench._system.console import join_words, log_message
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.metric_names import PROMPT_TRUNCATED_KEY, STILLNESS
+from bench.analysis.metric_names import PROMPT_TRUNCATED_KEY
 from bench.analysis.records.sources import Sources
 from bench.analysis.temporal import switch_scores
 from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE_LONG
@@ -206,8 +206,6 @@ def _shorten_score(score: StoredScore, cls: type[Any] | None, record: Record, fr
         prefix = Prefix(frames, fps, value, series, full_score, record.num_frames)
         if isinstance(metric, SupportsPrefix):
             shortened = validate_score(metric.score_prefix(prefix), "score_prefix")
-        elif cls.info.name == STILLNESS:
-            shortened = _score_stillness_prefix(prefix)
         else:
             shortened = Score(value, _keep_earlier_onset(prefix), series)
         if shortened.series and window_value(metric, shortened.series, 0, frames) != shortened.value:
@@ -237,16 +235,3 @@ def _cut_series(series: Series, length: int, frames: int) -> Series:
             kept = sum(frame is not None and frame < frames for frame in series[name])
             kept_by_length.setdefault(len(series[name]), kept)
     return {name: values[: kept_by_length.get(len(values))] for name, values in series.items()}
-
-
-def _score_stillness_prefix(prefix: Prefix) -> Score:
-    """Decide again whether the video is frozen. It still counts as a loop if the period fits twice."""
-    parts: dict[str, Part] = {}
-    flag = ""
-    period = int(prefix.full_score.parts.get("period") or 0)
-    if 0 < 2 * period <= prefix.num_frames:
-        parts = {name: prefix.full_score.parts.get(name) for name in ("period", "repeated_share")}
-        flag = "loop"
-    if prefix.value >= 50:
-        flag = "frozen"
-    return Score(prefix.value, {**parts, "flag": flag}, prefix.series)

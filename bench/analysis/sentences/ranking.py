@@ -12,7 +12,7 @@ from bench.analysis.metric_names import GUARD_METRICS
 from bench.analysis.ranking.flags import (
     FlagKind,
 )
-from bench.analysis.ranking.marks import Ranking, is_same_mean, rank_models
+from bench.analysis.ranking.marks import Ranking, is_better_mean, rank_models
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list, format_model_list
 from bench.analysis.stats.sample_size import describe_prompts_needed
@@ -164,7 +164,7 @@ def _describe_split_lead(rows: Sequence[TableRow], rankings: Mapping[MetricInfo,
     unbeaten = [row for row in rows if row.ok == max_videos]
     columns = []
     for column, ranking in rankings.items():
-        if not ranking.beats:
+        if not ranking.beats or ranking.is_outscored:
             continue
         still_unbeaten = [row for row in unbeaten if row.method in ranking.unbeaten]
         if not still_unbeaten:
@@ -190,6 +190,8 @@ def _describe_wins(rankings: Mapping[MetricInfo, Ranking], titles: Mapping[str, 
         beaten = [titles[method] for method in ranking.beats[leader]]
         others = [titles[method] for method in ranking.methods if method != leader and method not in ranking.best]
         noun = "others" if len(ranking.order) == num_models else "others with a score"
+        if ranking.is_outscored:
+            noun = "comparable models"
         claim = (leader, _format_opponents(beaten, others, noun))
         columns_by_claim.setdefault(claim, []).append(column)
         beaten_fractions[claim] = len(beaten) / len(ranking.order)
@@ -218,7 +220,7 @@ def _describe_guard_failures(rankings: Mapping[MetricInfo, Ranking], titles: Map
 
 def _describe_best_means(rankings: Mapping[MetricInfo, Ranking], titles: Mapping[str, str]) -> str:
     """Name the models with the best means, unless they are many. "" if no model stands out on any metric."""
-    columns = [column for column, ranking in rankings.items() if ranking.stands_out]
+    columns = [column for column, ranking in rankings.items() if ranking.stands_out and not ranking.is_outscored]
     if not columns:
         return ""
     columns_by_leaders: dict[tuple[str, ...], list[MetricInfo]] = {}
@@ -244,7 +246,7 @@ def _describe_ties(rankings: Mapping[MetricInfo, Ranking]) -> str:
     """Name the metrics on which most or all models share the best mean. "" if there are none."""
     ties: dict[str, list[MetricInfo]] = {}
     for column, ranking in rankings.items():
-        if ranking.best:
+        if ranking.best and not ranking.is_outscored:
             quantifier = "all" if len(ranking.best) == len(ranking.order) else "most"
             ties.setdefault(quantifier, []).append(column)
     return " ".join(
@@ -288,7 +290,7 @@ def describe_baseline_wins(rows: Sequence[TableRow], rankings: Mapping[MetricInf
     for column, ranking in rankings.items():
         compared = [row for row in baselines if row.is_compared_on(column.name)]
         titles = [row.title for row in compared if beats_every_model(row, column, ranking)]
-        if titles:
+        if titles and not ranking.is_outscored:
             won_columns.append(column)
             winners += titles
     if won_columns:
@@ -302,6 +304,4 @@ def beats_every_model(row: TableRow, column: MetricInfo, ranking: Ranking) -> bo
     if mean is None or not ranking.order:
         return False
     _, best_mean = ranking.order[0]
-    if is_same_mean(mean, best_mean):
-        return False
-    return mean > best_mean if column.better == "higher" else mean < best_mean
+    return is_better_mean(column, mean, best_mean)

@@ -306,6 +306,8 @@ def _list_caveats(report: Report, layout: _ScoreLayout) -> Iterator[str]:
         sentences.append(report.detector)
     if report.protocol:
         sentences += report.protocol.caveats
+    if report.duration_note:
+        sentences.append(report.duration_note)
     sentences += write_caveats(report.rows, layout.columns, report.results.records, advise=False)
     for sentence in sentences:
         if sentence[:1].islower():  # It starts with a model's name, which must keep its spelling.

@@ -149,7 +149,7 @@ def _write_caption(report: Report, columns: Sequence[MetricInfo], cells: Sequenc
     legend = _list_legend(report.rows, cells)
     if legend:
         sentence += escape_latex(f" ({'; '.join(legend)})")
-    return f"{sentence}."
+    return f"{sentence}. {escape_latex(report.duration_note)}".rstrip()
 
 
 def _count_videos(rows: Sequence[TableRow]) -> str:

@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from bench._system.console import count_noun
-from bench.analysis.leaderboard.report import Report, build_short_report
+from bench.analysis.leaderboard.report import Report, build_run_report
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
-from bench.analysis.results import Results
 from bench.analysis.sentences.detector import advise_on_detector
 from bench.analysis.sentences.outcomes import parenthesize
 from bench.analysis.titles import display_title
@@ -29,7 +28,7 @@ MAX_TERMINAL_COLUMNS = 8
 
 def format_run_summary(store: Store) -> str:
     """Return the table of everything in a results folder."""
-    return format_summary(build_short_report(Results(gather([store]))))
+    return format_summary(build_run_report(gather([store])))
 
 
 def format_summary(report: Report, *, all_columns: bool = False) -> str:
