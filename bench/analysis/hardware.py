@@ -13,11 +13,14 @@ UNKNOWN_HARDWARE = "unknown hardware"
 def includes_loading(record: Record) -> bool:
     """Return whether a video's times include loading the weights.
 
-    This is the case for an external program that starts once per video. Such programs have no recorded peak memory.
+    Only the first video of a process can be affected. An external program does not report its loading time, and early
+    releases did not subtract it.
     """
     cost = record.cost
-    from_early_release = record.release.startswith(LOADING_IN_TIMES) and bool(cost.get("loading_seconds"))
-    return bool(cost.get("cold")) and (from_early_release or cost.get("peak_rss_mb", 0.0) is None)
+    is_first_of_process = bool(cost.get("cold"))
+    is_external_program = "peak_rss_mb" in cost and cost["peak_rss_mb"] is None  # Its memory cannot be measured.
+    was_not_subtracted = record.release.startswith(LOADING_IN_TIMES) and bool(cost.get("loading_seconds"))
+    return is_first_of_process and (is_external_program or was_not_subtracted)
 
 
 def hardware_name(record: Record) -> str:
@@ -36,4 +39,6 @@ def hardware_name(record: Record) -> str:
     if device.startswith("cuda"):
         gpu_name = re.search(r"\((.+)\)", device)
         return gpu_name[1] if gpu_name else f"GPU of {node}"
-    return record.machine.get("processor") or (f"processor of {node}" if node else UNKNOWN_HARDWARE)
+    if processor := record.machine.get("processor"):
+        return processor
+    return f"processor of {node}" if node else UNKNOWN_HARDWARE

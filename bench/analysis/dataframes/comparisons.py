@@ -160,15 +160,16 @@ def paired_values(scores: pd.DataFrame, column: str, methods: Sequence[str]) -> 
     """Return a column's values aligned by prompt and seed, with shape [methods, videos] and NaN where missing."""
     selected = scores[(scores["metric"] == column_metric(column)) & (scores["reading"] == column_reading(column))]
     rows = pd.Index(methods).get_indexer(selected["method"])
-    table = np.full((len(methods), _count_places(scores)), np.nan)
+    table = np.full((len(methods), _count_prompt_seeds(scores)), np.nan)
     is_requested = rows >= 0
-    table[rows[is_requested], selected["place"].to_numpy()[is_requested]] = selected["value"].to_numpy()[is_requested]
+    columns = selected["prompt_seed"].to_numpy()
+    table[rows[is_requested], columns[is_requested]] = selected["value"].to_numpy()[is_requested]
     return table
 
 
-def _count_places(scores: pd.DataFrame) -> int:
+def _count_prompt_seeds(scores: pd.DataFrame) -> int:
     """Return the number of distinct pairs of a prompt and a seed."""
-    return int(scores["place"].max()) + 1 if len(scores) else 0
+    return int(scores["prompt_seed"].max()) + 1 if len(scores) else 0
 
 
 def paired_durations(scores: pd.DataFrame, methods: Sequence[str], durations: Array) -> Array:
@@ -197,8 +198,8 @@ def censor_stable_times(stable_times: Array, durations: Array) -> Array:
 
 def prompt_codes(scores: pd.DataFrame) -> list[int]:
     """Return the prompt index of each column of `paired_values`."""
-    prompts = np.zeros(_count_places(scores), dtype=int)
-    prompts[scores["place"]] = scores["prompt"]
+    prompts = np.zeros(_count_prompt_seeds(scores), dtype=int)
+    prompts[scores["prompt_seed"]] = scores["prompt"]
     numbers: list[int] = prompts.tolist()
     return numbers
 

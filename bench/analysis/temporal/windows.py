@@ -171,16 +171,18 @@ class WindowReader:
     Args:
         metric: The metric, with the settings of the stored scores.
         series: The stored series of each video. They must have the same lengths.
-        together: True if no series has undefined values, so that any metric can read them as a batch.
-        below: Scores at or above this value count as undefined.
+        all_defined: True if no series has undefined values, so that any metric can read them as a batch.
+        upper_limit: Scores at or above this value count as undefined.
     """
 
-    def __init__(self, metric: Metric, series: Sequence[Series], *, together: bool, below: float = math.inf) -> None:
+    def __init__(
+        self, metric: Metric, series: Sequence[Series], *, all_defined: bool, upper_limit: float = math.inf
+    ) -> None:
         self._metric = metric
         self._series = series
-        self._below = below
+        self._upper_limit = upper_limit
         self._columns: dict[str, Array] = {}
-        if (together or isinstance(metric, WindowedMetric)) and _offers_windows(metric):  # `Windowed` handles NaN
+        if (all_defined or isinstance(metric, WindowedMetric)) and _offers_windows(metric):  # `Windowed` handles NaN
             for name in series[0]:
                 self._columns[name] = np.array([video[name] for video in series], dtype=np.float64)
         self._array_cache: dict[tuple[int, int], Array] = {}
@@ -195,7 +197,7 @@ class WindowReader:
             else:
                 one_by_one = [window_value(self._metric, series, start, stop) for series in self._series]
                 scores = np.array(one_by_one, dtype=np.float64)
-            is_defined = np.isfinite(scores) & (scores < self._below)
+            is_defined = np.isfinite(scores) & (scores < self._upper_limit)
             scores = np.where(is_defined, scores, np.nan)
             self._array_cache[start, stop] = scores
         return scores

@@ -54,7 +54,7 @@ def test_undefined_value_affects_only_windows_that_contain_it(metric) -> None:
     names = SERIES[metric.info.name]
     series = {name: np.random.default_rng(1).uniform(0.1, 1, FRAMES).tolist() for name in names}
     series[names[0]][20] = None
-    reader = WindowReader(metric, [series], together=False)
+    reader = WindowReader(metric, [series], all_defined=False)
     for window in ((0, 8), (15, 25), (30, 38)):
         (result,), alone = reader.values(*window), metric.window(series, *window)
         assert np.isnan(result) if alone is None else result == alone
