@@ -1,0 +1,1 @@
+"""Events that recur across the videos of one model, and therefore come from the model and not from a prompt."""
