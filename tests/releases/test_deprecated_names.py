@@ -57,8 +57,8 @@ def test_old_names_work_in_the_modules_that_a_package_imports_itself(package):
 def test_old_members_and_arguments_lead_to_existing_ones():
     for reference, renamed in TABLE.members.items():
         cls = resolve_name(TABLE.current_reference(reference))
-        source = "".join(inspect.getsource(base) for base in cls.__mro__ if base.__module__ != "builtins")
-        assert [new for new in renamed.values() if new not in source and new not in TABLE.adapters] == [], reference
+        members = {*dir(cls), *(field for base in cls.__mro__ for field in inspect.get_annotations(base))}
+        assert {*renamed.values()} <= {*members, *TABLE.adapters}, reference
     for reference in [*TABLE.parameters, *TABLE.positional]:
         renamed = TABLE.parameters.get(reference, {})
         positional = [entry.partition("=")[0] for layout in TABLE.positional.get(reference, ()) for entry in layout]

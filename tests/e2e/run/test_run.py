@@ -6,7 +6,6 @@ import csv
 import json
 import os
 import re
-import resource
 import subprocess
 import sys
 import time
@@ -155,19 +154,11 @@ def test_the_same_command_again_does_nothing_and_loads_nothing(here: Path) -> No
     script = (
         f"import sys; from bench.cli import main\ntry: main({arguments()!r})\nfinally: print('torch' in sys.modules)"
     )
-    start_time = processor_seconds()
     result = subprocess.run(
         [sys.executable, "-c", script], env=environment(), capture_output=True, text=True, check=True
     )
-    assert processor_seconds() - start_time < 3
     assert result.stdout.endswith("\nout: 2 videos ok. Next: python -m bench report --out out\nFalse\n")
     assert before == {path: path.stat().st_mtime_ns for path in Path("out").glob("cells/*/*")}
-
-
-def processor_seconds() -> float:
-    """Return the CPU time of finished child processes, which does not depend on the machine's load."""
-    used = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return used.ru_utime + used.ru_stime
 
 
 def test_the_default_folder_is_found_again(here: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -31,5 +31,5 @@ def test_lower_packages_do_not_reference_bench_in_strings(package: str) -> None:
 
 def test_only_conftest_references_paths_outside_the_repository() -> None:
     outside = re.compile(r"parents\[[3-9]\]|\.\./shared")
-    tests = [path for path in (REPOSITORY / "tests").rglob("*.py") if path.name not in ("conftest.py", "test_house.py")]
+    tests = [path for path in (REPOSITORY / "tests").rglob("*.py") if path.name != "conftest.py"]
     assert [path for path in tests if outside.search(path.read_text("utf-8"))] == []

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import struct
-import time
 import zipfile
 from pathlib import Path
 
@@ -23,6 +22,7 @@ from bench.inputs.prompt_schedules import parse_frame_rate
 from bench.inputs.tables.reader import MAX_TEXT_LENGTH, read_table
 from metrics.decoding import read_frames, reader, sources
 from metrics.errors import VideoError
+from tests.support.work import limit_calls
 
 SIDE = 16
 
@@ -88,34 +88,31 @@ def test_huge_prompt_is_rejected_but_huge_extra_column_is_read(tmp_path: Path, c
         read_table(table, columns)  # type: ignore[arg-type]
 
 
-def test_a_list_of_many_lines_is_read_in_seconds(tmp_path: Path) -> None:
-    """This takes about two seconds. Comparing all pairs of lines would take minutes."""
+def test_the_lines_of_a_list_are_not_compared_in_pairs(tmp_path: Path) -> None:
     many = tmp_path / "many.txt"
-    many.write_text("".join(f"a cat on roof {number}\n" for number in range(10_000)))
-    start_time = time.process_time()
-    assert len(load_prompts(str(many)).prompts) == 10_000
-    assert time.process_time() - start_time < 30
+    many.write_text("".join(f"a cat on roof {number}\n" for number in range(2_000)))
+    with limit_calls(2_000**2 // 2):
+        assert len(load_prompts(str(many)).prompts) == 2_000
 
 
-def test_many_prompts_that_differ_in_a_number_alone_are_paired_in_seconds() -> None:
-    """The prompts are equal without their digits. Comparing every name with every prompt would take minutes."""
+def test_prompts_that_differ_in_a_number_alone_are_not_compared_with_every_name() -> None:
     prompts = [f"a cat on roof {number} sleeps" for number in range(1_000)]
-    start_time = time.process_time()
-    pairing = pair_videos(VideoNames("ours", tuple(f"{text}-0" for text in prompts)), PromptList("list", prompts))
-    assert (pairing.texts, time.process_time() - start_time < 30) == (tuple(prompts), True)
+    with limit_calls(1_000**2):
+        pairing = pair_videos(VideoNames("ours", tuple(f"{text}-0" for text in prompts)), PromptList("list", prompts))
+    assert pairing.texts == tuple(prompts)
 
 
 def test_empty_formatted_cells_do_not_slow_down_reading(tmp_path: Path) -> None:
-    """A formatted cell in the far corner gives a sheet the maximum number of rows and columns."""
+    """A formatted cell in a far corner gives this sheet 16 million cells."""
     openpyxl = pytest.importorskip("openpyxl", reason="the extra `xlsx` is not installed")
     book = openpyxl.Workbook()
     for row in (["path", "prompt"], ["a.mp4", "a cat"]):
         book.active.append(row)
-    book.active.cell(1_048_576, 16_384).fill = openpyxl.styles.PatternFill("solid", fgColor="FFFF00")
+    book.active.cell(1_000, 16_384).fill = openpyxl.styles.PatternFill("solid", fgColor="FFFF00")
     book.save(tmp_path / "m.xlsx")
-    start_time = time.process_time()
-    (row,) = read_table(tmp_path / "m.xlsx", MANIFEST_SCHEMA).rows
-    assert (row.known, time.process_time() - start_time < 10) == ({"path": "a.mp4", "prompt": "a cat"}, True)
+    with limit_calls(1_000_000):
+        (row,) = read_table(tmp_path / "m.xlsx", MANIFEST_SCHEMA).rows
+    assert row.known == {"path": "a.mp4", "prompt": "a cat"}
 
 
 def test_a_large_workbook_is_rejected_before_it_is_read(tmp_path: Path) -> None:

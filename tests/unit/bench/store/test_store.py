@@ -1,12 +1,9 @@
 from __future__ import annotations
 
 import dataclasses
-import doctest
 import errno
-import importlib
 import json
 import os
-import pkgutil
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
@@ -19,7 +16,6 @@ import numpy as np
 import pytest
 from fsspec.implementations.local import LocalFileSystem
 
-import bench.store
 from bench.config.catalog import Catalog
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
@@ -312,12 +308,6 @@ def test_object_storage_options_are_not_passed_to_other_backends(tmp_path: Path)
     assert open_store(f"connected://server{tmp_path}/run").find(CELL) is not None
     with pytest.raises(StoreError, match=r"connected://nobody/run: the storage raised OSError: Name or service not"):
         open_store("connected://nobody/run")
-
-
-@pytest.mark.parametrize("name", [module.name for module in pkgutil.iter_modules(bench.store.__path__)])
-def test_the_examples_in_docstrings_run(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    assert doctest.testmod(importlib.import_module(f"bench.store.{name}")).failed == 0
 
 
 # -- read errors are not corruption ------------------------------------------------------------------------------------

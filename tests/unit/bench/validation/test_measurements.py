@@ -238,10 +238,11 @@ def test_committed_cards_are_up_to_date():
     assert stale == [], "run `python -m bench.validation.rerender docs/metric-cards NAME`"
 
 
-def test_breaks_card_renders_with_the_current_thresholds():
+def test_breaks_card_renders_with_the_current_thresholds(monkeypatch):
+    monkeypatch.setattr(subject_change, "MIN_DISTANCE", 0.4321)
     faults = pd.DataFrame({"fault": "freeze", "strength": [3, 6], "on_time": [False, True], "detected": True})
     alarms = pd.DataFrame([{"videos": "clean toy videos", "minutes": 2.0, **dict.fromkeys(breaks.KINDS, 1)}])
     card = render_card(faults, alarms)
     assert "| freeze (3, 6 frames) | freeze | 0% | 100% | 100% |" in card
     assert "| clean toy videos | 2 | 1 | 1 | 1 | 1 | 1 |" in card
-    assert f"a median distance of {subject_change.MIN_DISTANCE} from" in card
+    assert "0.4321" in card

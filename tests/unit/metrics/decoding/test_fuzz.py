@@ -7,7 +7,6 @@ run also finds damage that no reader can detect: overwritten bytes that still de
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from fractions import Fraction
@@ -25,9 +24,11 @@ from PIL import Image
 
 from metrics.decoding import VideoReader
 from metrics.errors import VideoError
+from tests.support.work import limit_calls
 
 EXAMPLES = int(os.environ.get("LONGVIDEO_FUZZ", "300"))
-SECONDS = 10.0
+
+MAX_CALLS = 2_000_000
 FRAMES, HEIGHT, WIDTH, FPS = 20, 48, 64, 10
 POSITION_STEPS = 10_000
 """Resolution of positions in a file, as a number of steps across its length."""
@@ -176,17 +177,15 @@ def test_broken_files_never_crash_hang_or_pass_as_shorter_videos(case: tuple[str
     data = build_sample_files()[name].data
     for step in steps:
         data = apply_corruption(data, step)
-    start_time = time.process_time()  # CPU time is not affected by other processes
     with TemporaryDirectory() as folder:
         path = Path(folder) / f"broken{Path(name).suffix}"
         path.write_bytes(data)
         try:
-            frames, flags = read(path)
+            with limit_calls(MAX_CALLS):
+                frames, flags = read(path)
         except VideoError as error:
             event(f"refused: {error.reason}")
             return
-        finally:
-            assert time.process_time() - start_time < SECONDS
     kinds = {step[0] for step in steps}
     corrupt = bool(kinds & {"end", "middle", "zeros"}) and "flip" not in kinds
     event(f"read, {'flagged' if flags else 'not flagged'}")
