@@ -45,10 +45,10 @@ STAGNATES = stability_scores(stagnation=0.0) | stillness()
 @pytest.mark.parametrize(
     ("frozen", "expected"),
     [
-        (range(100, 130), {"freeze": 100}),
+        (range(100, 150), {"freeze": 100}),
         (range(900), {"freeze": 0}),
         ([frame for frame in range(100, 900) if frame % 12], {"freeze": 100}),
-        (range(100, 110), {}),
+        (range(100, 130), {}),
         ([frame for frame in range(900) if frame % 4], {}),
     ],
     ids=["lasting", "throughout", "keyframes", "brief", "duplicated frames"],
@@ -62,6 +62,13 @@ def test_only_a_lasting_freeze_is_a_failure(frozen, expected):
 )
 def test_only_recurring_cuts_are_a_failure(cuts, expected):
     assert find(cuts=cuts) == expected
+
+
+@pytest.mark.parametrize(("correlation", "expected"), [(0.99, {}), (0.8, {"cuts": 750})])
+def test_coarse_keyframes_are_not_recurring_cuts(correlation, expected):
+    scores = stillness(900, cuts=(250, 500, 750))
+    scores["stillness"].series["correlation"] = [correlation] * 899
+    assert find_failures(ScoredVideo(scores, 900, fps=25.0)) == expected
 
 
 def test_recurring_cuts_are_dated_alike_wherever_the_video_ends():
@@ -100,7 +107,8 @@ def test_models_are_compared_only_on_the_checks_that_all_of_them_have():
     report = stability_report({"new": [FREEZES] * 2, "old": [stability_scores()] * 2})
     assert [row.scores["time_to_failure"].mean for row in report.rows] == [12.0, 12.0]
     assert "Time to failure counts only broken start and degradation." in report.detector
-    assert "Found but not counted: freeze in 2 videos of New." in report.detector
+    assert report.headline[0] == "Old holds up for all 12 s."
+    assert report.headline[1].startswith("New freezes in 2 of 2 videos. The time to failure leaves that out")
 
 
 def test_a_plugin_keeps_the_name():

@@ -31,8 +31,8 @@ class ModelStability(StabilityStatistics):
 
     @property
     def can_win(self) -> bool:
-        """False if the model may last only because it does not move."""
-        return not self.is_static and not self.moving_rivals
+        """False if the model may last only because it does not move, or because its failures are not counted."""
+        return not self.is_static and not self.moving_rivals and not self.uncounted
 
     @property
     def holds_up(self) -> bool:

@@ -38,7 +38,7 @@ def describe_certainty(
     titles = {model.row.method: model.row.title for model in models}
     titles |= {row.method: row.title for row in rows}  # Videos without a frame rate have degradation, but no onset.
     by_name = {column.name: column for column in columns}
-    stagnant = {model.row.method for model in models if not model.can_win}
+    stagnant = {model.row.method for model in models if model.moving_rivals}
     for metric in HEADLINE_METRICS:
         pairs = comparisons[comparisons["metric"] == metric]
         if len(significant_pairs(pairs)):

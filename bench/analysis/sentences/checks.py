@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable, Sequence
 
-from bench._system.console import count_noun, join_words
-from bench.analysis.inline_code import without_backticks
+from bench._system.console import join_words
 from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.temporal.failures import FAILURE_KINDS, read_checks
 from bench.store.records import Record
@@ -21,18 +19,11 @@ def describe_checks(records: Sequence[Record]) -> str:
     missing = [name for name in FAILURE_KINDS if name not in checks]
     if not missing:
         return ""
-    sentences = [
-        f"Time to failure counts only {_name_kinds(checks, 'and')}.",
-        f"Not every video has the scores to check for {_name_kinds(missing, 'or')}: "
-        "score the videos again with the default metrics.",
-    ]
-    for name in missing:
-        counts = Counter(record.title for record in checked if name in record.scores[TIME_TO_FAILURE.name].parts)
-        videos = [f"{count_noun(count, 'video')} of {without_backticks(title)}" for title, count in counts.items()]
-        if videos:
-            sentences.append(f"Found but not counted: {FAILURE_KINDS[name].noun} in {join_words(videos)}.")
-    return " ".join(sentences)
+    return (
+        f"Time to failure counts only {_name_kinds(checks)}. "
+        f"To check every video for {_name_kinds(missing)}, score the videos again with the default metrics."
+    )
 
 
-def _name_kinds(names: Iterable[str], conjunction: str) -> str:
-    return join_words([FAILURE_KINDS[name].noun for name in names], conjunction)
+def _name_kinds(names: Iterable[str]) -> str:
+    return join_words([FAILURE_KINDS[name].noun for name in names])

@@ -16,6 +16,7 @@ from bench.analysis.sentences.outcomes import (
     describe_broken,
     describe_causes,
     describe_failure,
+    describe_uncounted,
     describe_video,
     format_length,
     format_onsets,
@@ -55,7 +56,7 @@ def write_headline(
     models = [model for model in models if model.row.block == "systems"]
     if len(models) == 1:
         lines = _describe_only_model(models[0])
-        remarks = _describe_forgetting(models)
+        remarks = [*_describe_uncounted(models), *_describe_forgetting(models)]
         for row in rows:
             if row.broken and row.method != models[0].row.method:
                 remarks.append(f"{describe_broken(row)}.")
@@ -112,6 +113,7 @@ def describe_failures(
     sentences = []
     if clauses:
         sentences.append("; ".join(clauses) + ".")
+    sentences += _describe_uncounted(models)
     sentences += describe_false_alarms(failing)
     sentences += describe_courses(models)
     sentences.extend(_describe_forgetting(models))
@@ -135,6 +137,15 @@ def _list_other_failures(models: Sequence[ModelStability]) -> str:
     return f"{join_words(counts)} also {'degrade' if all_degrade else 'fail'}"
 
 
+def _describe_uncounted(models: Sequence[ModelStability]) -> list[str]:
+    """Return a sentence on the failures that the time to failure leaves out, if there are any."""
+    affected = [model for model in models if model.uncounted and model.row.block == "systems"]
+    clauses = [f"{model.row.title} {describe_uncounted(model)}" for model in affected]
+    if not clauses:
+        return []
+    return [f"{'; '.join(clauses)}. The time to failure leaves that out, because not every video was checked for it."]
+
+
 def _describe_forgetting(models: Sequence[ModelStability]) -> list[str]:
     """Return a sentence on the videos that lose their subject without degrading, if there are any."""
     counts = []
@@ -150,7 +161,7 @@ def _describe_forgetting(models: Sequence[ModelStability]) -> list[str]:
 
 def _describe_only_model(model: ModelStability) -> list[str]:
     """Return the findings on a model that has nothing to be compared with."""
-    if len(model.videos) == 1 and model.row.ok == 1:
+    if len(model.videos) == 1 and model.row.ok == 1 and not model.uncounted:
         (video,) = model.videos.values()
         return [describe_video(video, model.row.title)]
     if model.may_hold_up:

@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from bench._system.console import count_noun, pluralize
+from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.sentences.names import format_range
@@ -96,6 +96,9 @@ def summarize_outcome(model: ModelStability) -> OutcomeText:
         details.append(describe_causes(model))
     elif model.holds_up:
         verdict = "holds up"
+    elif model.uncounted:
+        verdict = describe_uncounted(model)
+        details.append("not counted")
     else:
         verdict = "makes no progress"
     plain_details = [Detail(text) for text in details if text]
@@ -172,6 +175,14 @@ def describe_causes(model: ModelStability) -> str:
         return _count_kinds(model.kinds, len(model.degraded), KINDS)
     nouns = {name: kind.noun for name, kind in FAILURE_KINDS.items()}
     return _count_kinds(model.causes, len(model.failed), nouns)
+
+
+def describe_uncounted(model: ModelStability) -> str:
+    """Return a phrase such as "loops in 2 of 4 videos" for the failures that the time to failure leaves out."""
+    phrases = []
+    for kind, count in model.uncounted.items():
+        phrases.append(FAILURE_KINDS[kind].verb + _format_extent(count, len(model.videos), model.row))
+    return join_words(phrases)
 
 
 def name_cause(video: VideoStability) -> str:

@@ -29,8 +29,8 @@ from metrics.stability.variants import ScoreLike
 
 BROKEN = "broken"
 
-FREEZE_SECONDS = 2.0
-"""The shortest freeze that is a failure. A shorter one is only listed among the breaks."""
+FREEZE_SECONDS = 4.0
+"""The shortest freeze that is a failure. Quiet scenes of real videos pause for up to 3 s."""
 
 MIN_FROZEN_FRACTION = 0.9
 """The fraction of frame pairs that are frozen during a freeze. A keyframe changes even a frozen picture slightly."""
@@ -38,6 +38,9 @@ MIN_FROZEN_FRACTION = 0.9
 RECURRING_JUMPS = 3
 RECURRENCE_SECONDS = 30.0
 """Cuts and flashes keep recurring once there have been this many within this time."""
+
+SAME_LAYOUT_CORRELATION = 0.98
+"""A cut does not count if its thumbnails correlate this much. Only detail changes then, as at a coarse keyframe."""
 
 SAME_EVENT_SECONDS = 1.0
 """Findings that are closer than this describe one event, such as the start and the end of a flash."""
@@ -81,8 +84,8 @@ class FailureKind:
     Attributes:
         noun: Its name in tables and lists.
         verb: What a video or model with this failure does.
-        can_check: Whether the stored scores of a video allow the check.
-        find: The rule. It returns the frame at which a video fails, or None.
+        can_check: Whether the stored scores of a video allow the whole check.
+        find: The rule. It returns the frame at which a video fails, or None if its scores show no such failure.
     """
 
     noun: str
@@ -131,6 +134,8 @@ def _find_first_break(kind: Kind, video: ScoredVideo) -> int | None:
 
 def _find_lasting_freeze(video: ScoredVideo) -> int | None:
     """Return the first repeated frame of the first lasting freeze, or 0 if the video never moves before it."""
+    if not _has_frame_differences(video):
+        return None
     first_pair = max(0, video.shared_frames - 1)
     is_frozen = np.array(video.scores[STILLNESS].series["frozen"][first_pair:], dtype=float) == 1
     window = max(2, round(FREEZE_SECONDS * video.fps))
@@ -144,14 +149,23 @@ def _find_lasting_freeze(video: ScoredVideo) -> int | None:
     return pair + 1 if pair else 0
 
 
+def _is_visible_jump(event: Break, video: ScoredVideo) -> bool:
+    if event.kind != "cut":
+        return event.kind == "flash"
+    correlations = video.scores[STILLNESS].series.get("correlation")
+    return not correlations or (correlations[event.frame - 1] or 0.0) < SAME_LAYOUT_CORRELATION
+
+
 def _find_recurring_jumps(kind: Kind, video: ScoredVideo) -> int | None:
     """Return the jump with which cuts and flashes have become recurring, if most of them are of this kind.
 
     The failure is dated to the last of these jumps, so that it does not depend on where the video ends.
     """
+    if not _has_frame_differences(video):
+        return None
     jumps: list[Break] = []
     for event in video.breaks:
-        if event.kind not in ("cut", "flash") or event.frame < video.shared_frames:
+        if not _is_visible_jump(event, video) or event.frame < video.shared_frames:
             continue
         if jumps and event.frame - jumps[-1].frame < SAME_EVENT_SECONDS * video.fps:
             continue
@@ -194,8 +208,9 @@ def list_checks(video: ScoredVideo) -> tuple[str, ...]:
 
 def find_failures(video: ScoredVideo) -> dict[str, int]:
     """Return the first frame of each kind of failure in a video. Nothing else counts in a broken video."""
-    checks = (BROKEN,) if video.is_broken else list_checks(video)
-    frames = {name: FAILURE_KINDS[name].find(video) for name in checks}
+    if video.is_broken:
+        return {BROKEN: 0}
+    frames = {name: kind.find(video) for name, kind in FAILURE_KINDS.items()}
     return {name: frame for name, frame in frames.items() if frame is not None}
 
 
@@ -220,3 +235,9 @@ def read_checks(score: ScoreLike | None) -> tuple[str, ...]:
     if score is None or not {"cause", "checks"} <= score.parts.keys():
         return ()
     return tuple(str(score.parts["checks"]).split(","))
+
+
+def read_uncounted_failures(score: ScoreLike) -> tuple[str, ...]:
+    """Return the kinds of failure that a video shows, but that are not among the checks behind its score."""
+    checks = read_checks(score)
+    return tuple(name for name in FAILURE_KINDS if checks and name in score.parts and name not in checks)

@@ -21,6 +21,7 @@ from bench.analysis.temporal.failures import (
     find_degradation_metric,
     list_checks,
     read_checks,
+    read_uncounted_failures,
     score_time_to_failure,
 )
 from bench.analysis.temporal.onset_breaks import find_declared_onsets
@@ -59,6 +60,7 @@ class VideoStability:
         degradation_onset: Second at which degradation becomes clear, even after another failure, or None.
         persistence: Whether the degradation lasts, passes again or rests on the last seconds. None if it is unknown.
         false_alarm_rate: How often the detector of degradation flags clean videos of this length. None if untested.
+        uncounted: Kinds of failure that it shows, but for which other videos of the table were not fully checked.
     """
 
     length: float
@@ -74,6 +76,7 @@ class VideoStability:
     degradation_onset: float | None = None
     persistence: Persistence | None = None
     false_alarm_rate: float | None = None
+    uncounted: tuple[str, ...] = ()
 
     @property
     def stable_seconds(self) -> float:
@@ -115,9 +118,8 @@ def read_stability(
         stagnation_onset=_read_onset(with_onset.get(STAGNATION), fps),
         has_stagnation_score=STAGNATION in with_onset,
         subject_onset=min((change.frame / fps for change in subject_changes), default=None),
-        persistence=classify_persistence(degradation.series, num_frames)
-        if degradation and degradation.series
-        else None,
+        persistence=_read_persistence(degradation, num_frames),
+        uncounted=read_uncounted_failures(failure),
         false_alarm_rate=_read_false_alarm_rate(degradation, length),
     )
 
@@ -150,6 +152,12 @@ def _read_onset(score: Score | StoredScore | None, fps: float) -> float | None:
         return None
     frame = score.parts.get("onset_frame")
     return None if frame is None else float(frame) / fps
+
+
+def _read_persistence(score: Score | StoredScore | None, num_frames: int) -> Persistence | None:
+    if score is None or not score.series or score.parts["onset_frame"] is None:
+        return None
+    return classify_persistence(score.series, num_frames)
 
 
 def _read_false_alarm_rate(score: Score | StoredScore | None, seconds: float) -> float | None:
@@ -204,6 +212,11 @@ class StabilityStatistics:
     def causes(self) -> dict[str, int]:
         """The number of `failed` videos by the kind of their first failure, the most frequent kind first."""
         return dict(Counter(video.cause for video in self.failed).most_common())
+
+    @property
+    def uncounted(self) -> dict[str, int]:
+        """The number of videos with each kind of failure that the time to failure leaves out."""
+        return Counter(kind for video in self.videos.values() for kind in video.uncounted)
 
     @property
     def median_seconds(self) -> float | None:
