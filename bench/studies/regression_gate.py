@@ -1,4 +1,4 @@
-"""Measure the false alarm rate and the detection rate of `compare --fail-if-worse`.
+r"""Measure the false alarm rate and the detection rate of `compare --fail-if-worse`.
 
 Without arguments, the toy renderer takes the place of a model. Two versions differ either only in their seeds, or by a
 fault of known severity: a freeze, loop, cut, blur or noise. Videos are scored with the `gate` profile. Each comparison
@@ -10,19 +10,22 @@ prompt that newly degrades, the old video is labelled clean and the new one clea
 
 To repeat the manual's table, score the videos under `videos/` and `originals/` in bench/studies/stability/labels.csv
 with the `gate` profile, grouped by source and model. Copy that file beside the two folders, and run the second example.
+It also stores the table with the versions of its metrics, which a test compares with the current ones and the manual.
 The table has 800 comparisons for unchanged versions, and 200 for each other entry.
 
 Example:
     $ python -m bench.studies.regression_gate
-    $ python -m bench.studies.regression_gate --results results/real --labels VIDEOS/labels.csv --comparisons 800
+    $ python -m bench.studies.regression_gate --results results/real --labels VIDEOS/labels.csv --comparisons 800 \
+        --out docs/guides/regression-gate.json
 """
 
 from __future__ import annotations
 
 import argparse
+import json
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from pathlib import Path
 
@@ -30,22 +33,21 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
+from bench.analysis.dataframes.comparisons import pair_values
+from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources, gather
 from bench.analysis.regression.gate import CompareOptions, VersionComparison, compare_versions
+from bench.analysis.regression.new_failures import COUNTED_KINDS, has_failure
 from bench.analysis.regression.runs import SIDES
-from bench.analysis.regression.verdicts import compare_scores
+from bench.analysis.regression.verdicts import compare_scores, is_collapse
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import Array
-from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.temporal.derived_scores import (
-    BLUR,
     BREAKS,
-    NOISE,
-    shared_break_metrics,
-    with_breaks,
-    with_noise_and_blur,
 )
+from bench.analysis.temporal.failures import read_checks
+from bench.analysis.temporal.paired_qualities import QUALITY_METRICS
 from bench.analysis.temporal.windows import VIDEO
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
@@ -99,7 +101,11 @@ DEGRADED_FRACTIONS = {"none": 0.0, "1/4": 1 / 4, "1/2": 1 / 2, "2/3": 2 / 3, "7/
 """The fractions of real videos that newly degrade. Counts are rounded."""
 
 REAL_SECONDS = 30
-"""The real videos differ in length, so their stable times are scaled to this duration."""
+"""The real videos differ in length, so their stable times and times to failure are scaled to this duration."""
+
+
+DERIVED_METRICS = (TIME_TO_FAILURE, BREAKS, *QUALITY_METRICS)
+"""The metrics that `compare` tests besides those of the profile."""
 
 
 @dataclass(frozen=True)
@@ -115,7 +121,7 @@ ScoresByVideo = Mapping[VideoSpec, Mapping[str, StoredScore]]
 
 
 def render_and_score(spec: VideoSpec) -> dict[str, StoredScore]:
-    """Render a video and return its scores, without their series."""
+    """Render a video and return its scores."""
     scene = random_scene(np.random.default_rng([31, spec.scene]))
     kind, strength = spec.fault
     seed = 100 * spec.scene + spec.seed
@@ -126,10 +132,7 @@ def render_and_score(spec: VideoSpec) -> dict[str, StoredScore]:
     scorer = VideoScorer({}, caption(scene), FPS)
     scorer.add_all(build_profile_metrics(PROFILE, ()))
     scorer.update(frames)
-    scores = {name: StoredScore(score.value, score.parts, score.series) for name, score in scorer.compute().items()}
-    video = Record("", "", "", Prompt("", ""), 0, "ok", num_frames=FRAMES, fps=FPS, scores=scores)
-    all_scores = with_breaks(with_noise_and_blur(video), shared_break_metrics([video])).scores
-    return {name: replace(score, series={}) for name, score in all_scores.items()}
+    return {name: StoredScore(score.value, score.parts, score.series) for name, score in scorer.compute().items()}
 
 
 def compare_videos(old: Sequence[VideoSpec], new: Sequence[VideoSpec], scores: ScoresByVideo) -> VersionComparison:
@@ -197,6 +200,8 @@ class RealVideos:
         same_model_pairs: [pairs, 2] All ordered pairs of two videos of one model.
         clean: The videos with the labelled severity 0.
         degraded: The videos with a labelled severity of 2 or more.
+        failures: [videos] For each kind of failure that the gate counts, whether a video has it.
+        versions: The version of every scored and derived metric.
     """
 
     metrics: Sequence[MetricInfo]
@@ -204,6 +209,8 @@ class RealVideos:
     same_model_pairs: NDArray[np.int64]
     clean: NDArray[np.int64]
     degraded: NDArray[np.int64]
+    failures: Mapping[str, NDArray[np.bool_]] = field(default_factory=dict)
+    versions: Mapping[str, str] = field(default_factory=dict)
 
 
 def load_real_videos(folder: str, label_file: Path) -> RealVideos:
@@ -213,14 +220,17 @@ def load_real_videos(folder: str, label_file: Path) -> RealVideos:
         ConfigError: A metric of the `gate` profile is missing, or the videos cannot form both kinds of pairs.
     """
     results = Results(add_derived_metrics(gather([open_records(folder)])))
-    names = [*build_profile_metrics(PROFILE, ()), NOISE.name, BLUR.name, BREAKS.name]
+    names = [*build_profile_metrics(PROFILE, ()), *(metric.name for metric in DERIVED_METRICS)]
     known = {metric.name: metric for metric in results.info.metrics}
     if missing := [name for name in names if name not in known]:
         raise ConfigError(f"{folder} has no scores for {', '.join(missing)}. Score it with `--profile {PROFILE}`.")
     metrics = [known[name] for name in names if known[name].better != "neither"]
     whole_videos = results.scores[results.scores["reading"] == VIDEO]
     table = whole_videos.pivot(index="video", columns="metric", values="value").reindex(range(len(results.records)))
-    table[STABLE_TIME] *= REAL_SECONDS / results.durations
+    for name in (STABLE_TIME, TIME_TO_FAILURE.name):
+        table[name] = REAL_SECONDS * (table[name] / results.durations).round(9)
+    checks = read_checks(results.records[0].scores.get(TIME_TO_FAILURE.name))
+    kinds = [kind for kind in COUNTED_KINDS if kind in checks]
 
     labels = {(label_file.parent / label.path).resolve(): label.severity for label in read_labels(label_file)}
     severities = np.array([labels.get(Path(record.source).resolve(), np.nan) for record in results.records])
@@ -233,6 +243,8 @@ def load_real_videos(folder: str, label_file: Path) -> RealVideos:
         same_model_pairs=np.argwhere(is_same_model),
         clean=np.flatnonzero(severities == 0),
         degraded=np.flatnonzero(severities >= 2),
+        failures={kind: np.array([has_failure(record, kind) for record in results.records]) for kind in kinds},
+        versions={name: known[name].version for name in names},
     )
     if not (len(videos.same_model_pairs) and len(videos.clean) and len(videos.degraded)):
         raise ConfigError(
@@ -246,12 +258,12 @@ def resample_outcome(videos: RealVideos, prompts: int, degraded: int, rng: np.ra
     """Compare two random versions in which `degraded` videos newly degrade: "fails", "inconclusive" or "passes"."""
     unchanged = rng.choice(videos.same_model_pairs, prompts - degraded)
     changed = np.column_stack([rng.choice(videos.clean, degraded), rng.choice(videos.degraded, degraded)])
-    pairs = np.concatenate([unchanged, changed])
-    scores = []
-    for metric, values in zip(videos.metrics, videos.scores, strict=True):
-        paired = values[pairs.T]
-        old, new = np.where(np.isfinite(paired).all(axis=0), paired, np.nan)
-        scores.append(PairedScores(metric, old, new))
+    pairs = np.concatenate([unchanged, changed]).T
+    for is_failed in videos.failures.values():
+        old_failed, new_failed = is_failed[pairs]
+        if is_collapse(int(np.sum(new_failed & ~old_failed)), prompts):
+            return "fails"
+    scores = [pair_values(metric, values[pairs]) for metric, values in zip(videos.metrics, videos.scores, strict=True)]
     comparisons = compare_scores(scores, range(prompts))
     if any(comparison.verdict == "worse" for comparison in comparisons):
         return "fails"
@@ -287,6 +299,7 @@ def main() -> None:
     parser.add_argument("--workers", type=int, default=0, help="processes that score toy videos (0: one per core)")
     parser.add_argument("--results", help="a results folder of real videos, with the metrics of the gate profile")
     parser.add_argument("--labels", type=Path, help="their labels, in the format of bench/studies/stability/labels.csv")
+    parser.add_argument("--out", type=Path, help="a JSON file for their table and the versions of its metrics")
     options = parser.parse_args()
     if (options.results is None) != (options.labels is None):
         parser.error("pass both --results and --labels, or neither")
@@ -297,7 +310,11 @@ def main() -> None:
         videos = load_real_videos(options.results, options.labels)
     except BenchError as error:
         parser.error(str(error))
-    print(measure_real_videos(videos, options.comparisons))
+    table = measure_real_videos(videos, options.comparisons)
+    print(table)
+    if options.out:
+        figures = {"versions": videos.versions, "failure_kinds": [*videos.failures], "table": table.splitlines()}
+        options.out.write_text(json.dumps(figures, indent=2) + "\n", encoding="utf-8")
 
 
 if __name__ == "__main__":

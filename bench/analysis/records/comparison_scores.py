@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from bench.analysis.metric_names import EXPOSURE
@@ -59,6 +59,11 @@ def list_versions(records: Sequence[Record], metric: str) -> list[str]:
     return sorted({score.version for score in scores if score is not None and score.status == "ok"})
 
 
+def without_scores(record: Record, metrics: Collection[str]) -> Record:
+    """Return a record without the scores of these metrics."""
+    return replace(record, scores={name: score for name, score in record.scores.items() if name not in metrics})
+
+
 def _add_noise_and_blur(records: Sequence[Record]) -> list[Record]:
     return [with_noise_and_blur(record) for record in records]
 
@@ -66,9 +71,5 @@ def _add_noise_and_blur(records: Sequence[Record]) -> list[Record]:
 def _add_breaks(records: Sequence[Record]) -> list[Record]:
     """Count the breaks without the metrics whose versions differ, so that all videos follow the same rules."""
     mixed = {name for name in metrics_with_trait("added_default") if len(list_versions(records, name)) > 1}
-    comparable = []
-    for record in records:
-        scores = {name: score for name, score in record.scores.items() if name not in mixed}
-        comparable.append(replace(record, scores=scores))
-    count_breaks = create_break_counter(comparable)
+    count_breaks = create_break_counter([without_scores(record, mixed) for record in records])
     return [count_breaks(record) for record in records]

@@ -22,7 +22,7 @@ from bench.analysis.dataframes.comparisons import (
     paired_durations,
     prompt_codes,
 )
-from bench.analysis.metric_names import is_stable_time
+from bench.analysis.metric_names import TIME_TO_FAILURE, is_stable_time, is_time_to_failure
 from bench.analysis.ranking.flags import find_static_flag
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources
@@ -30,6 +30,7 @@ from bench.analysis.regression import runs
 from bench.analysis.regression.added_metrics import drop_unusable
 from bench.analysis.regression.broken_videos import compare_broken_videos
 from bench.analysis.regression.metric_comparison import Change, Margin, MarginTest, MetricComparison, Verdict
+from bench.analysis.regression.new_failures import compare_failure_counts, describe_causes, describe_omitted_checks
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
@@ -102,7 +103,8 @@ class VersionComparison:
     Attributes:
         old: The name of the old version.
         new: The name of the new version.
-        table: One `Change` per metric. If any video is broken, the first row is `broken_videos`.
+        table: One `Change` per metric. If any video is broken, the first row is `broken_videos`. A failure that
+            most videos newly show also gets a row, such as `freeze_videos`.
         pairs: Number of videos that both versions have.
         prompts: Number of distinct prompts among these videos.
         only_old: Number of videos that only the old version has.
@@ -151,13 +153,18 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     Raises:
         ConfigError: No videos can be paired, or a requested metric is unknown or diagnostic.
     """
-    results = Results(add_derived_metrics(runs.cut_to_common_duration(versions)))
+    versions = runs.cut_to_common_duration(versions)
+    versions = runs.add_comparable_time_to_failure(versions)
+    results = Results(add_derived_metrics(versions))
     runs.pair_videos(results)  # raises if the versions have no video in common
     selected, notes = drop_unusable(results, choose_metrics(results, options), options.named)
     if not selected:
         raise ConfigError(" ".join(("The two versions have no ranking metric in common.", *notes)))
     no_gain_note = _explain_no_gain(results)
     comparisons = _compare_metrics(results, selected, options, gains_count=not no_gain_note)
+    if not options.metrics or TIME_TO_FAILURE.name in options.named:
+        comparisons = [*_compare_failure_kinds(results, options), *comparisons]
+        notes += describe_omitted_checks(results)
     notes += describe_broken_videos(results.records)
     notes += describe_suspect_videos(results.records)
     if no_gain_note:
@@ -184,9 +191,21 @@ def _compare_metrics(
     for comparison, paired, obstacle in zip(judged, scores, obstacles, strict=True):
         name = paired.metric.name
         missing = () if obstacle else runs.describe_missing_scores(results, name)
-        described = replace(comparison, obstacle=obstacle, missing=missing, lower_bounds=_find_bounds(results, paired))
+        described = replace(
+            comparison,
+            obstacle=obstacle,
+            missing=missing,
+            lower_bounds=_find_bounds(results, paired),
+            cause=describe_causes(results) if is_time_to_failure(paired.metric) and paired.num_pairs else "",
+        )
         comparisons.append(_apply_options(described, can_fail=options.decides(name), allow_missing=allow_missing))
     return comparisons
+
+
+def _compare_failure_kinds(results: Results, options: CompareOptions) -> list[MetricComparison]:
+    """Return a row for each way in which most videos newly fail. A margin on the time to failure decides instead."""
+    can_fail = options.decides(TIME_TO_FAILURE.name) and TIME_TO_FAILURE.name not in options.margins
+    return [_apply_options(row, can_fail=can_fail, allow_missing=True) for row in compare_failure_counts(results)]
 
 
 def _apply_options(comparison: MetricComparison, *, can_fail: bool, allow_missing: bool) -> MetricComparison:

@@ -79,6 +79,7 @@ class Change(NamedTuple):
         p_adjusted: The p-value that decides the verdict, with Westfall and Young's correction over the metrics.
         p_holm: The p-value with Holm's correction. It decides nothing.
         inconclusive: Whether the loss is large, but not significant.
+        cause: For the time to failure, why new videos fail earlier than the old ones.
         smallest: The minimum detectable difference at 80 % power.
         margin: The largest accepted loss, in the metric's unit.
         unseen_failure_rate: See `MarginTest`.
@@ -119,6 +120,7 @@ class Change(NamedTuple):
     p_adjusted: float | None = None
     inconclusive: bool = False
     unseen_failure_rate: float | None = None
+    cause: str = ""
 
 
 @dataclass(frozen=True)
@@ -141,6 +143,7 @@ class MetricComparison:
         prompts_needed: The prompts that would detect the difference with 80 % power, if it is not significant.
         lower_bounds: Whether the old and the new mean are only lower bounds.
         inconclusive: Whether the loss is large, but not significant.
+        cause: For the time to failure, why new videos fail earlier than the old ones.
     """
 
     metric: MetricInfo
@@ -158,6 +161,7 @@ class MetricComparison:
     prompts_needed: PromptEstimate | None = None
     lower_bounds: tuple[bool, bool] = (False, False)
     inconclusive: bool = False
+    cause: str = ""
 
     @property
     def loss(self) -> float | None:
@@ -215,5 +219,6 @@ class MetricComparison:
             new_is_lower_bound=self.lower_bounds[1],
             p_adjusted=test.p_adjusted,
             inconclusive=self.inconclusive,
+            cause=self.cause,
             unseen_failure_rate=self.margin.unseen_failure_rate if self.margin else None,
         )

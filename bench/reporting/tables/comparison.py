@@ -100,7 +100,7 @@ def format_comparison_junit(comparison: VersionComparison) -> str:
     for row in comparison.rows:
         case = ElementTree.SubElement(suite, "testcase", classname="bench.compare", name=row.metric)
         if row.failures:
-            reason = "; ".join(row.failures)
+            reason = "; ".join(filter(None, (*row.failures, row.cause)))
             ElementTree.SubElement(case, "failure", message=reason).text = reason  # GitLab shows the text only
         cells = zip(COLUMN_HEADERS[1:], format_comparison_row(row)[1:], strict=True)
         ElementTree.SubElement(case, "system-out").text = "; ".join(f"{name}: {cell}" for name, cell in cells)
@@ -214,7 +214,7 @@ def _describe_verdicts(comparison: VersionComparison) -> list[str]:
     rows = comparison.rows
     clauses = []
     for verdict, phrase in VERDICT_PHRASES.items():
-        titles = [row.title for row in rows if row.verdict == verdict]
+        titles = [_format_title_with_cause(row) for row in rows if row.verdict == verdict]
         if titles:
             clauses.append(f"{phrase} {join_words(titles)}")
     sentences = []
@@ -226,6 +226,10 @@ def _describe_verdicts(comparison: VersionComparison) -> list[str]:
         subject = "It" if sentences else comparison.new
         sentences.append(f"{subject} shows no significant difference on {join_words(titles)}.")
     return sentences
+
+
+def _format_title_with_cause(row: Any) -> str:
+    return f"{row.title} ({row.cause})" if row.cause and row.verdict == "worse" else str(row.title)
 
 
 def _has_too_few_prompts(row: Any) -> bool:
@@ -247,7 +251,10 @@ def _describe_large_losses(comparison: VersionComparison) -> list[str]:
     rows = [row for row in comparison.rows if row.inconclusive]
     if not rows:
         return []
-    losses = [f"{row.title} ({format_value(row.old, row.unit)} to {format_value(row.new, row.unit)})" for row in rows]
+    losses = []
+    for row in rows:
+        change = f"{format_value(row.old, row.unit)} to {format_value(row.new, row.unit)}"
+        losses.append(f"{row.title} ({change}; {row.cause})" if row.cause else f"{row.title} ({change})")
     prompts = count_noun(comparison.prompts, "prompt")
     sentences = [f"{comparison.new} has a large loss on {join_words(losses)} that is not significant with {prompts}."]
     estimates = [

@@ -1,0 +1,101 @@
+"""Name the ways in which the videos of the new version fail, and fail the gate if most of them fail in a new way.
+
+The time to failure alone would miss a version that loops after the time at which the old one degrades.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+
+from bench._system.console import join_words
+from bench.analysis.metric_names import TIME_TO_FAILURE
+from bench.analysis.regression import runs
+from bench.analysis.regression.metric_comparison import MetricComparison
+from bench.analysis.regression.verdicts import is_collapse
+from bench.analysis.results import Results
+from bench.analysis.stats.significance import PairedTest
+from bench.analysis.temporal.failures import BROKEN, FAILURE_KINDS, read_checks
+from bench.store.records import Record
+from metrics.api import MetricInfo
+from metrics.stability import DEGRADATION
+
+COUNTED_KINDS = tuple(kind for kind in FAILURE_KINDS if kind not in (BROKEN, DEGRADATION))
+"""Broken and degraded videos have rules of their own."""
+
+VideoPair = tuple[Record, Record]
+
+
+def compare_failure_counts(results: Results) -> list[MetricComparison]:
+    """Return a row with the numbers of affected videos for each kind of failure that amounts to a collapse."""
+    pairs = _list_checked_pairs(results)
+    comparisons = []
+    for kind in _list_shared_checks(pairs):
+        newly_failed = sum(has_failure(new, kind) and not has_failure(old, kind) for old, new in pairs)
+        if kind in COUNTED_KINDS and is_collapse(newly_failed, len(pairs)):
+            comparisons.append(_count_failures(pairs, kind, newly_failed))
+    return comparisons
+
+
+def describe_causes(results: Results) -> str:
+    """Return why new videos fail earlier than the old ones, such as "loop in 7 and freeze in 1 of 12 videos", or ""."""
+    pairs = _list_checked_pairs(results)
+    causes = Counter[str]()
+    for old, new in pairs:
+        old_score = old.scores[TIME_TO_FAILURE.name]
+        new_score = new.scores[TIME_TO_FAILURE.name]
+        cause = str(new_score.parts["cause"])
+        if cause and (new_score.value or 0.0) < (old_score.value or 0.0):
+            causes[FAILURE_KINDS[cause].noun] += 1
+    if not causes:
+        return ""
+    counts = join_words([f"{noun} in {count}" for noun, count in causes.most_common()])
+    return f"{counts} of {len(pairs)} videos"
+
+
+def describe_omitted_checks(results: Results) -> list[str]:
+    """Return a note on the kinds of failure that the stored scores of some videos cannot show."""
+    checks = _list_shared_checks(_list_checked_pairs(results))
+    omitted = [kind.noun for name, kind in FAILURE_KINDS.items() if name not in checks]
+    if not checks or not omitted:
+        return []
+    return [
+        f"Some stored scores are too old or too few to check for these failures: {join_words(omitted)}. "
+        "Score both versions into new folders, with `--profile gate`."
+    ]
+
+
+def _list_checked_pairs(results: Results) -> list[VideoPair]:
+    pairs = runs.pair_videos(results)
+    return [pair for pair in pairs if all(read_checks(video.scores.get(TIME_TO_FAILURE.name)) for video in pair)]
+
+
+def _list_shared_checks(pairs: Sequence[VideoPair]) -> tuple[str, ...]:
+    if not pairs:
+        return ()
+    any_video, _ = pairs[0]  # All videos of a table are scored on the same checks.
+    return read_checks(any_video.scores[TIME_TO_FAILURE.name])
+
+
+def has_failure(video: Record, kind: str) -> bool:
+    """Return whether a video has this kind of failure at any time, even after another one."""
+    score = video.scores.get(TIME_TO_FAILURE.name)
+    return score is not None and kind in score.parts
+
+
+def _count_failures(pairs: Sequence[VideoPair], kind: str, newly_failed: int) -> MetricComparison:
+    failure = FAILURE_KINDS[kind]
+    old_count = sum(has_failure(old, kind) for old, _ in pairs)
+    new_count = sum(has_failure(new, kind) for _, new in pairs)
+    prompts = len({old.prompt_key for old, _ in pairs})
+    return MetricComparison(
+        MetricInfo(f"{kind}_videos", failure.noun.capitalize(), "videos", "lower", "1"),
+        old=old_count,
+        new=new_count,
+        videos=len(pairs),
+        test=PairedTest(new_count - old_count, None, None, None, prompts, exact=True),
+        p=None,
+        smallest=None,
+        failures=(f"in {newly_failed} of {len(pairs)} pairs, only the new video {failure.verb}",),
+        verdict="worse",
+    )
