@@ -25,6 +25,8 @@ from bench.analysis.leaderboard.plugins import load_report_catalog
 from bench.analysis.leaderboard.protocol_table import ProtocolTable, find_protocol, protocol_table
 from bench.analysis.leaderboard.summary import split_headline, write_summary
 from bench.analysis.metric_names import TIME_TO_FAILURE, is_time_to_failure
+from bench.analysis.model_events.pooling import ModelEvent, pool_events
+from bench.analysis.model_events.videos import collect_video_events
 from bench.analysis.ranking.columns import table_columns
 from bench.analysis.ranking.marks import mark_best, sort_rows
 from bench.analysis.ranking.model_tests import compare_models
@@ -40,6 +42,7 @@ from bench.analysis.sentences.caveats import write_caveats
 from bench.analysis.sentences.checks import describe_checks
 from bench.analysis.sentences.detector import describe_accuracy_by_length, describe_detector, find_detector_accuracies
 from bench.analysis.sentences.footnotes import Note, NoteKind, write_footnotes
+from bench.analysis.sentences.model_events import MAX_SUMMARY_SENTENCES, describe_model_events
 from bench.analysis.sentences.names import format_metric_list
 from bench.analysis.sentences.outcomes import OutcomeText, summarize_outcome
 from bench.analysis.sentences.outdated_scores import describe_outdated_scores
@@ -157,6 +160,22 @@ class Report:
     def outcomes(self) -> dict[str, OutcomeText]:
         """The outcome of every model in `stability` in words, by method."""
         return {model.row.method: summarize_outcome(model) for model in self.stability}
+
+    @cached_property
+    def model_events(self) -> list[ModelEvent]:
+        """The events that a model shows at the same time, or with the same period, under different prompts."""
+        methods = {row.method for row in self.rows if row.block == "systems"}
+        return pool_events(collect_video_events(self.results, methods))
+
+    @property
+    def event_sentences(self) -> tuple[str, ...]:
+        """`model_events` in words, the most widespread first."""
+        return tuple(describe_model_events(self.model_events, {row.method: row.title for row in self.rows}))
+
+    @property
+    def event_summary(self) -> tuple[str, ...]:
+        """The `event_sentences` that follow the headline."""
+        return self.event_sentences[:MAX_SUMMARY_SENTENCES]
 
     @property
     def unscored_notes(self) -> list[str]:

@@ -14,6 +14,7 @@ from bench._system.console import count_noun, join_words
 from bench.analysis.model_events.pooling import ModelEvent
 
 MAX_EVENTS_PER_SENTENCE = 3
+MAX_SUMMARY_SENTENCES = 4
 
 
 def describe_model_events(events: Sequence[ModelEvent], titles: Mapping[str, str]) -> list[str]:

@@ -37,6 +37,9 @@ FIRST_CHUNK_STYLE: dict[str, Any] = {
 }
 """Style of the shared first chunk in a timeline."""
 
+EVENT_STYLE: dict[str, Any] = {"marker": "v", "s": 34, "facecolor": "white", "edgecolor": "#0f172a", "linewidth": 0.9}
+"""Style of an event that a model shows under different prompts. It is visible on light and on dark strips."""
+
 
 def draw_timelines(report: Report, timelines: Mapping[str, ModelCurves]) -> Figure:
     """Draw a panel for each metric. `timelines` has the scores of the sliding windows by metric."""
@@ -70,6 +73,8 @@ def _write_x_label(report: Report, methods: Collection[str]) -> str:
         legend.append("ticks: seams")
     if any(_count_shared_frames(report, method) for method in methods):
         legend.append("hatched: the shared first chunk")
+    if any(_list_event_frames(report, method) for method in methods):
+        legend.append("triangles: the same event under different prompts")
     if not legend:
         return "frame"
     return f"frame ({'; '.join(legend)})"
@@ -85,6 +90,8 @@ def _draw_panel(figure: Figure, axes: Axes, report: Report, column: MetricInfo, 
         strip = windows[["mean"]].to_numpy().T
         mesh = axes.pcolormesh(x_edges, y_edges, strip, cmap=choose_colormap(column), norm=norm, rasterized=True)
         _mark_seams_and_first_chunk(axes, report, method, position)
+        if frames := _list_event_frames(report, method):
+            axes.scatter(frames, [position] * len(frames), **EVENT_STYLE)
         labels.append(format_legend_label(find_row(report, method), windows["n"]))
     last_start = max(windows["start"].max() for windows in curves.values())
     axes.set_xlim(0, last_start + SLIDING_FRAMES)
@@ -127,6 +134,11 @@ def _mark_seams_and_first_chunk(axes: Axes, report: Report, method: str, positio
     if shared_frames:
         top, bottom = STRIP_EXTENT
         axes.broken_barh([(0, shared_frames)], (position + top, bottom - top), **FIRST_CHUNK_STYLE)
+
+
+def _list_event_frames(report: Report, method: str) -> list[int]:
+    events = [event for event in report.model_events if event.method == method]
+    return [frame for event in events for frame in event.frames]
 
 
 def _get_seams(report: Report, method: str) -> Sequence[int]:

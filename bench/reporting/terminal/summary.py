@@ -53,7 +53,7 @@ def format_summary(report: Report, *, all_columns: bool = False) -> str:
         lines.append(report.detector)
     if advice := advise_on_detector(report.results.records):
         lines.append(advice)
-    paragraphs = ["\n".join(lines), _format_segments(report), "\n".join(report.headline)]
+    paragraphs = ["\n".join(lines), _format_segments(report), "\n".join(report.headline + report.event_summary)]
     return "\n\n".join(paragraph for paragraph in paragraphs if paragraph)
 
 
