@@ -21,8 +21,11 @@ from bench.analysis.temporal.switches import CUT_TOLERANCE_SECONDS, TRANSITION_F
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 
-MIN_LAYOUT_CHANGE = 0.015
-"""A cut lowers the correlation of adjacent thumbnails by this much. A keyframe restores only finer detail."""
+MIN_LAYOUT_CHANGE = 0.1
+"""A cut lowers the correlation of adjacent thumbnails by this much. A keyframe restores only finer detail.
+
+Even at the strongest compression of H.264, nine keyframes in ten stay below 0.07.
+"""
 
 MAX_HOLD_SECONDS = 1.0
 """The longest time for which a rate conversion repeats a frame."""

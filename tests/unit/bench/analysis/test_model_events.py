@@ -11,11 +11,16 @@ from bench.analysis.model_events.pooling import pool_events
 from bench.analysis.model_events.videos import VideoEvents, collect_video_events
 from bench.analysis.results import Results
 from bench.analysis.sentences.model_events import describe_model_events
+from bench.reporting.figures.curves import select_curves
+from bench.reporting.figures.timelines import draw_timelines
+from bench.reporting.templates import format_results_markdown
+from bench.reporting.terminal.summary import format_summary
 from bench.store.records import StoredScore
 from bench.studies.model_events import RELATED, UNRELATED, measure_finding_rate
 from generators.api import MethodInfo, TextChange
+from metrics.stability.stagnation import Stagnation
 from tests.report.stable_runs import stability_run, stability_scores
-from tests.support.reports import make_sources
+from tests.support.reports import make_report, make_sources
 
 FPS, LENGTH = 16.0, 960
 
@@ -86,9 +91,18 @@ def describe_run(info, records):
     return describe(collect_video_events(results, ["a"]))
 
 
+@pytest.mark.slow
+def test_a_report_states_the_event_and_marks_it_in_the_timeline():
+    report = make_report(*make_jumping_run([400]), {"stagnation": Stagnation})
+    for text in (format_summary(report), format_results_markdown(report)):
+        assert "A jumps at 25.0 s in 8 of 8 videos." in text
+    panel = draw_timelines(report, select_curves(report, "sliding")).axes[0]
+    assert panel.collections[-1].get_offsets().tolist() == [[400, 0]]
+
+
 def test_keyframes_are_no_finding():
     assert describe_run(*make_jumping_run([250, 500, 750])) == ["A jumps every 15.62 s (250 frames) in 8 of 8 videos."]
-    assert describe_run(*make_jumping_run([250, 500, 750], correlation=0.99)) == []
+    assert describe_run(*make_jumping_run([250, 500, 750], correlation=0.93)) == []
 
 
 def test_duplicated_frames_are_no_finding():
