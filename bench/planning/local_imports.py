@@ -11,16 +11,14 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from bench.config.discovery import list_user_modules
-from bench.config.environment import PACKAGE_ROOT
-
-OWN_PACKAGES = ("bench", "baselines", "generators", "metrics", "prompts")
+from bench.config.environment import OUR_PACKAGES, PACKAGE_ROOT
 
 
 def is_local(path: Path) -> bool:
     """Return whether an absolute path belongs neither to Python, nor to an installed package, nor to the benchmark."""
     if path.is_relative_to(PACKAGE_ROOT / "baselines"):
         return any(map(path.is_relative_to, list_user_modules()))
-    folders = [Path(sysconfig.get_path("stdlib")), *(PACKAGE_ROOT / package for package in OWN_PACKAGES)]
+    folders = [Path(sysconfig.get_path("stdlib")), *(PACKAGE_ROOT / package for package in ("bench", *OUR_PACKAGES))]
     return {"site-packages", "dist-packages"}.isdisjoint(path.parts) and not any(map(path.is_relative_to, folders))
 
 

@@ -270,7 +270,7 @@ def _match_videos(results: ResultsFile, records: Sequence[Record]) -> dict[str, 
     by_name: dict[str, list[Record]] = {}
     for record in records:
         by_name.setdefault(_reversed_path_parts(_get_path(record))[0], []).append(record)
-    matched = {}
+    matched: dict[str, Record] = {}
     for values in results.videos.values():
         paths_by_name: dict[str, list[str]] = {}
         for path in values:

@@ -2,6 +2,7 @@
 
 import os
 import shlex
+import shutil
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -14,6 +15,7 @@ from bench.analysis.records.sources import gather
 from bench.cli import cli
 from bench.planning import fingerprints, local_imports
 from bench.store.store import Store
+from generators.weights import resolve_weights
 
 PLUGIN = """
 import importlib
@@ -135,3 +137,17 @@ def test_a_users_helper_in_baselines_is_local_but_built_in_code_is_not(tmp_path,
     monkeypatch.setattr("baselines.__path__", [str(folder)])
     monkeypatch.setattr(local_imports, "PACKAGE_ROOT", tmp_path)
     assert list(local_imports.find_local_imports(folder / "mine.py", tmp_path)) == ["baselines/_util.py"]
+
+
+@pytest.mark.slow
+def test_changed_weights_of_the_first_chunk_need_another_folder():
+    shutil.copytree(resolve_weights("mini:text_to_video"), "first")
+    command = (
+        COMMAND.replace("mine", "still") + " --set first_chunk.weights=first --set first_chunk.num_inference_steps=1"
+    )
+    assert "changed after" not in run(command)
+    with Path("first/unet/config.json").open("a") as file:
+        file.write("\n")
+    output = run(command)
+    assert "first/unet/config.json changed after the shared first chunks" in output
+    assert "--redo" not in output

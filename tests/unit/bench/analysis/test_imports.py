@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.analysis.records.common_duration import keep_common_duration
 from bench.analysis.records.sources import gather, save_imports
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
@@ -188,3 +189,13 @@ def test_an_export_that_is_imported_gives_the_same_table(tmp_path, profile, dyna
     assert not warnings(imported)
     (again,) = build_vbench_files(imported).values()
     assert json.loads(again.replace("/bare/", "/run/")) == json.loads(text)
+
+
+def test_imported_scores_survive_the_cut_to_a_common_duration(tmp_path):
+    store = write_run(tmp_path / "run", {"a": {}, "b": {}})
+    for video in store.records():
+        store.save(replace(video, num_frames=477 if video.method == "a" else 480))
+    file = write_long(tmp_path / "a.json", dict.fromkeys(NAMES, (1, 0)))
+    sources = gather([store], imports=[f"a={file}", f"b={file}"])
+    common = keep_common_duration(sources, {}).sources
+    assert {video.scores["dynamic_degree"].value for video in common.records} == {0.5}
