@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.records.sources import Sources
-from bench.analysis.temporal.breaks import CUT_DETECTORS
+from bench.analysis.temporal.breaks import CUT_DETECTORS, checkable_kinds, drop_newer_series
 from bench.analysis.temporal.failures import (
     FAILURE_KINDS,
     ScoredVideo,
@@ -63,13 +63,17 @@ def add_time_to_failure(
 
 
 def _read_videos(records: Sequence[Record]) -> dict[int, ScoredVideo]:
-    """Return the finished videos that have a frame rate, by index, without the cut detectors that only some have."""
+    """Return the finished videos that have a frame rate, by index, with scores that the same rules can judge."""
     finished = {index: record for index, record in enumerate(records) if record.status == "ok" and stated_rate(record)}
     unshared = {name for name in CUT_DETECTORS if any(name not in record.scores for record in finished.values())}
+    mixes_releases = len({checkable_kinds(record.scores) for record in finished.values()}) > 1
     videos = {}
     for index, record in finished.items():
+        scores = {name: score for name, score in record.scores.items() if name not in unshared}
+        if mixes_releases and "collapse" in scores:  # Newer series find more resets, which would favor older results.
+            scores["collapse"] = drop_newer_series(scores)["collapse"]
         videos[index] = ScoredVideo(
-            scores={name: score for name, score in record.scores.items() if name not in unshared},
+            scores=scores,
             num_frames=record.num_frames,
             fps=stated_rate(record),
             is_broken=bool(record.broken),
