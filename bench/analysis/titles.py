@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 from bench.analysis.temporal.windows import column_metric
-from bench.config.catalog import is_from_plugin_file
 from metrics.api import MetricInfo
 from metrics.cards import load_cards
 from metrics.stability.variants import LABELS
@@ -63,7 +62,7 @@ def display_unit(column: MetricInfo) -> str:
         >>> display_unit(MetricInfo("seams", "Seams", "× inside of chunks", "lower", "2"))
         'ratio; 1 = invisible'
     """
-    if is_from_plugin_file(column):
+    if not column.is_built_in:
         return column.unit
     unit = DISPLAY_UNITS.get(column.unit, column.unit)
     if column_metric(column.name) != column.name:  # A drift does not have the reference value of its metric.

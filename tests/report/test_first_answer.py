@@ -7,9 +7,11 @@ from dataclasses import replace
 from bench.analysis.leaderboard.preview_selection import limit_previews
 from bench.analysis.leaderboard.report import ReportOptions
 from bench.reporting import write_report
+from bench.reporting.folder import ReportFolder
+from bench.reporting.html.previews import Previews, write_previews
 from bench.reporting.progress import ReportProgress
 from tests.report.stable_runs import stability_run, stability_scores
-from tests.support.reports import make_report
+from tests.support.reports import make_report, make_sources
 
 
 def test_the_summary_precedes_every_file(store, tmp_path, blank_figures):
@@ -47,3 +49,9 @@ def test_the_page_lists_videos_without_a_preview_and_all_videos_adds_them(store,
     page = write_report(store, folder=tmp_path, options=ReportOptions(all_videos=True)).read_text()
     assert page.count(">preview</a>") == 9
     assert 'id="preview-limit"' not in page
+
+
+def test_a_bundle_without_frames_reports_no_missing_files(tmp_path):
+    info, (record,) = stability_run({"a": [stability_scores()]})
+    sources = make_sources(info, [replace(record, source="0.mp4")], tmp_path)
+    assert write_previews(sources, [record.key], ReportFolder(tmp_path)) == Previews({}, (), num_unbundled=1)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.sentences.leaders import describe_leaders
+from bench.analysis.sentences.ranking import describe_ranking
 from bench.config.prompt import Prompt
 from bench.reporting.export.data_files import tabulate_mean_scores
 from bench.reporting.figures.model_plot import ModelPlot
@@ -63,7 +63,7 @@ def build_report(means, num_prompts=12, **changes):
 )
 def test_the_headline_names_each_leader_and_its_significance(means, num_prompts, line):
     report = build_report(means, num_prompts)
-    assert next(describe_leaders(report.rows, report.columns[:3], report.comparisons)).startswith(line)
+    assert report.headline[0].startswith(line)
 
 
 def test_the_terminal_shows_three_columns_unless_the_user_chooses_others():
@@ -102,3 +102,9 @@ def test_seven_models_get_a_panel_each_with_the_others_in_gray(tmp_path, blank_f
         assert axes.get_title("left") == f"M{level}"
         assert {line[0, 1] for line in others.get_segments()} == set(range(7)) - {level}
         assert axes.get_ylim() == pytest.approx((-0.6, 6.6))
+
+
+def test_two_models_with_one_title_are_compared():
+    report = build_report(TWO_MODELS, source="external.mp4")
+    rows = [replace(row, title="Same") for row in report.rows]
+    assert "significantly better" in next(describe_ranking(rows, report.columns, report.comparisons))

@@ -35,7 +35,7 @@ def describe_ranking(
     titles = {row.method: row.title for row in rows}
     rankings = {column: rank_models(rows, column, comparisons) for column in ranked_columns}
     contests = _select_contests(rankings)
-    ranked_titles = list(dict.fromkeys(titles[method] for method in _list_ranked_methods(rankings)))
+    ranked_titles = [titles[method] for method in _list_ranked_methods(rankings)]
     if len(ranked_titles) > 1:
         yield from _describe_lead(rows, contests, titles)
         yield from _describe_lack_of_significance(rows, columns, comparisons)

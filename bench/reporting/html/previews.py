@@ -82,11 +82,13 @@ class Previews:
         by_key: The previews by record key.
         notes: A note for each video that could not be previewed or has changed on disk.
         num_omitted: The number of listed videos that got no preview, to save time.
+        num_unbundled: The number of listed videos of which a bundle has only the scores.
     """
 
     by_key: Mapping[str, Preview]
     notes: tuple[str, ...]
     num_omitted: int = 0
+    num_unbundled: int = 0
 
 
 def compute_preview_size(height: int, width: int) -> tuple[int, int]:
@@ -125,14 +127,18 @@ def write_previews(
     # Identical videos share a preview. It is written once, because two concurrent writers would corrupt it.
     missing: dict[str, Record] = {}
     reused = []
+    viewable = sources.viewable_keys
     for record in records:
         preview = previews[record.key]
         has_video = folder.keep_existing(preview.file)
         has_strip = folder.keep_existing(preview.strip)
         if has_video and has_strip:
             reused.append(record)
+        elif record.key not in viewable and _is_from_bundle(record):
+            del previews[record.key]
         else:
             missing[preview.file] = record
+    num_unbundled = len(records) - len(previews)
     notes = list(sources.changed(reused))
     with ThreadPoolExecutor(max_workers=count_usable_cores()) as pool:
         jobs = {}
@@ -145,7 +151,12 @@ def write_previews(
             except BenchError as error:
                 notes.append(str(error))
                 previews = {key: preview for key, preview in previews.items() if preview.file != file}
-    return Previews(previews, tuple(notes))
+    return Previews(previews, tuple(notes), num_unbundled=num_unbundled)
+
+
+def _is_from_bundle(record: Record) -> bool:
+    """Return whether an external video is known only by its file name."""
+    return bool(record.source) and not Path(record.source).is_absolute()
 
 
 def _plan_preview(record: Record) -> Preview:

@@ -17,6 +17,10 @@ from bench.analysis.temporal.stability import Outcome
 from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
 from metrics.cards import apply_card
+from metrics.registry import BUILT_IN
+
+MAX_MAIN_COLUMNS = 8
+"""Number of metrics that fit side by side on a laptop screen."""
 
 
 def arrange_for_display(report: Report) -> Report:
@@ -74,10 +78,20 @@ def opens_with_table_1(report: Report) -> bool:
 def split_columns(report: Report) -> tuple[Sequence[MetricInfo], Sequence[MetricInfo]]:
     """Return the scored columns of the main table, and the others. Columns that the user chose stay together."""
     scored = select_scored_columns(report)
-    if report.has_column_order or not opens_with_table_1(report):
-        return scored, ()
-    main = [column for column in scored if column.name in TABLE_1]
+    main = list(scored)
+    if report.has_column_order:
+        return main, ()
+    if opens_with_table_1(report):
+        main = [column for column in scored if column.name in TABLE_1]
+    elif len(scored) > MAX_MAIN_COLUMNS:
+        main = omit_diagnostics(scored)
     return main, [column for column in scored if column not in main]
+
+
+def omit_diagnostics(columns: Sequence[MetricInfo]) -> list[MetricInfo]:
+    """Return the ranking metrics and the plugin metrics. Built-in diagnostics stay only if there are no others."""
+    chosen = [column for column in columns if column.better != "neither" or column.name not in BUILT_IN]
+    return chosen or list(columns)
 
 
 def has_any_mean(rows: Iterable[TableRow], column: MetricInfo) -> bool:

@@ -12,18 +12,20 @@ from bench.analysis.records.sources import gather
 from bench.analysis.sentences.detector import advise_on_detector
 from bench.analysis.sentences.outcomes import parenthesize
 from bench.analysis.titles import display_title
-from bench.reporting.tables.display import arrange_for_display, split_columns
+from bench.reporting.tables.display import arrange_for_display, omit_diagnostics, split_columns
 from bench.reporting.tables.formatting import REFERENCE_TITLES, format_header, format_score, format_value
 from bench.reporting.terminal.text_table import format_text_table
 from bench.store.store import Store
 from metrics.api import MetricInfo
-from metrics.registry import BUILT_IN
 
 TERMINAL_TABLE_FILE = "table1.txt"
 """File name of the table in the folder of a report."""
 
 MAX_TERMINAL_COLUMNS = 8
 """Number of metrics that fit side by side in a terminal. The page shows all metrics."""
+
+MAX_TERMINAL_WIDTH = 160
+"""If the notes on the models would make the table wider than this, they form a second table."""
 
 
 def format_run_summary(store: Store) -> str:
@@ -40,7 +42,7 @@ def format_summary(report: Report, *, all_columns: bool = False) -> str:
     main_columns, other_columns = split_columns(report)
     if all_columns:
         main_columns, other_columns = (*main_columns, *other_columns), ()
-    metrics = _choose_columns(main_columns)
+    metrics = omit_diagnostics(main_columns)
     if not metrics or not any(row.ok for row in report.rows):
         return ""
     lines = [*report.caveats, _format_table(report, metrics[:MAX_TERMINAL_COLUMNS])]
@@ -53,7 +55,11 @@ def format_summary(report: Report, *, all_columns: bool = False) -> str:
         lines.append(report.detector)
     if advice := advise_on_detector(report.results.records):
         lines.append(advice)
-    paragraphs = ["\n".join(lines), _format_segments(report), "\n".join(report.headline + report.event_summary)]
+    paragraphs = [
+        "\n".join(lines).rstrip(),
+        _format_segments(report),
+        "\n".join(report.headline + report.event_summary),
+    ]
     return "\n\n".join(paragraph for paragraph in paragraphs if paragraph)
 
 
@@ -65,9 +71,11 @@ def _format_table(report: Report, metrics: Sequence[MetricInfo]) -> str:
         columns.append((format_header(metric), *scores))
     columns += _count_videos(report.rows)
     notes = [_write_note(report, row, metrics) for row in report.rows]
-    if any(notes):
-        columns.append(("", *notes))
-    return format_text_table(list(zip(*columns, strict=True)))
+    with_notes = format_text_table(list(zip(*columns, ("", *notes), strict=True)))
+    if not any(notes) or max(map(len, with_notes.splitlines())) <= MAX_TERMINAL_WIDTH:
+        return with_notes
+    noted = [(row.title, note) for row, note in zip(report.rows, notes, strict=True) if note]
+    return format_text_table(list(zip(*columns, strict=True))) + "\n\n" + format_text_table(noted) + "\n"
 
 
 def _format_segments(report: Report) -> str:
@@ -82,12 +90,6 @@ def _format_segments(report: Report) -> str:
             means = [format_value(summary.mean, table.metric.unit) for summary in table.means[row.method]]
             rows.append((row.title, *means))
     return format_text_table(rows)
-
-
-def _choose_columns(columns: Sequence[MetricInfo]) -> list[MetricInfo]:
-    """Return the ranking metrics and the plugin metrics. Built-in diagnostics appear only if there are no others."""
-    chosen = [column for column in columns if column.better != "neither" or column.name not in BUILT_IN]
-    return chosen or list(columns)
 
 
 def _format_score(row: TableRow, column: MetricInfo) -> str:
