@@ -89,7 +89,7 @@ def _misalign(video: VideoEvents, rng: Generator) -> VideoEvents:
 
 @click.command(help=__doc__)
 @click.argument("folder", default="")
-@click.option("--trials", default=200, type=click.IntRange(min=1), help="The number of reports per figure.")
+@click.option("--trials", default=100, type=click.IntRange(min=1), help="The number of reports per figure.")
 def main(folder: str, trials: int) -> None:
     """Print the fraction of reports with a finding."""
     print_output(f"Reports with a finding, for {PROMPT_COUNTS} prompts")
