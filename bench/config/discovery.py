@@ -116,6 +116,8 @@ class UserModule:
         Raises:
             PluginError: A file cannot be imported.
         """
+        if self.sources and "." in self.path.name.removesuffix(".py"):
+            raise PluginError(f"{self.origin}: Python cannot import a name with a dot; use an underscore instead")
         classes = []
         with contextlib.chdir(Path.cwd()), wrap_errors(PluginError, f"{self.origin}: import"):
             for file, source in self.sources.items():

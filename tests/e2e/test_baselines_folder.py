@@ -151,6 +151,11 @@ def test_selecting_a_broken_method_gives_the_reason(folder):
         prepare("zoom")
 
 
+def test_a_dot_in_the_name_is_explained(folder):
+    (folder / "zoom.v2.py").write_text(EXAMPLE)
+    assert "a name with a dot" in find_plugins().broken["method zoom"]
+
+
 def test_helpers_and_hidden_files_are_not_reported(folder):
     (folder / "zoom.py").write_text("from baselines import zoom_sizes\n" + EXAMPLE)
     (folder / "zoom_sizes.py").write_text("WIDTH = 256\n")
