@@ -96,6 +96,6 @@ def _count_failures(pairs: Sequence[VideoPair], kind: str, newly_failed: int) ->
         test=PairedTest(new_count - old_count, None, None, None, prompts, exact=True),
         p=None,
         smallest=None,
-        failures=(f"in {newly_failed} of {len(pairs)} pairs, only the new video {failure.verb}",),
+        failures=(f"in {newly_failed} of {len(pairs)} pairs, the new video {failure.verb}, unlike the old one",),
         verdict="worse",
     )

@@ -15,7 +15,7 @@ from statistics import fmean
 
 from bench._compat.drift_rules import is_legacy_record
 from bench.analysis.metric_names import EXPOSURE
-from bench.analysis.temporal.breaks import find_breaks
+from bench.analysis.temporal.breaks import checkable_kinds, drop_newer_series, find_breaks
 from bench.analysis.temporal.onset_breaks import has_degradation
 from bench.analysis.temporal.switches import Switches
 from bench.store.external_videos import stated_rate
@@ -136,25 +136,34 @@ def shared_break_metrics(records: Sequence[Record]) -> tuple[str, ...]:
 
 def create_break_counter(records: Sequence[Record]) -> Callable[[Record], Record]:
     """Return `with_breaks` with the arguments that count the breaks of all these records by the same rules."""
+    checks = {checkable_kinds(record.scores) for record in records if record.status == "ok"}
     return partial(
         with_breaks,
         metrics=shared_break_metrics(records),
         flashes=can_detect_flashes(records),
         legacy=any(map(is_legacy_record, records)),
+        newer_series=len(checks) == 1,
     )
 
 
 def with_breaks(
-    record: Record, metrics: Sequence[str] = BREAK_METRICS, *, flashes: bool = True, legacy: bool = True
+    record: Record,
+    metrics: Sequence[str] = BREAK_METRICS,
+    *,
+    flashes: bool = True,
+    legacy: bool = True,
+    newer_series: bool = True,
 ) -> Record:
     """Add the number of breaks that `metrics` show as a score. Return the record unchanged if one has no series.
 
     With `flashes=False`, jumps are found as in records that lack the series for flashes. For `legacy`, see
-    `find_breaks`.
+    `find_breaks`. With `newer_series=False`, see `drop_newer_series`.
     """
     scores = {name: record.scores[name] for name in metrics if name in record.scores}
     if record.status != "ok" or len(scores) < len(metrics) or not all(score.series for score in scores.values()):
         return record
+    if not newer_series:
+        scores = drop_newer_series(scores)
     if not flashes:
         series = {name: values for name, values in scores["stillness"].series.items() if name != "correlation"}
         scores["stillness"] = replace(scores["stillness"], series=series)

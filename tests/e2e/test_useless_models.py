@@ -1,0 +1,134 @@
+"""No useless version of a model wins or passes the gate, on synthetic and on real videos."""
+
+from dataclasses import replace
+from functools import cache
+
+import pytest
+
+from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.analysis.regression.gate import CompareOptions, compare_versions
+from bench.analysis.regression.runs import combine_versions
+from bench.analysis.temporal.breaks import drop_newer_series
+from bench.config.prompt import Prompt
+from bench.planning.scoring_settings import build_profile_metrics
+from bench.reporting.tables.comparison import summarize_comparison
+from bench.store.records import StoredScore
+from metrics.scoring import VideoScorer
+from tests.conftest import shared_data
+from tests.support import useless_videos as videos
+from tests.support.reports import make_sources
+from tests.support.stores import info, record
+
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("source", ["synthetic", "real"])]
+
+REAL_VIDEOS = (
+    "forcingkv/longlive/ll02.mp4",
+    "forcingkv/longlive/ll03.mp4",
+    "forcingkv/self-forcing/sf05.mp4",
+    "forcingkv/self-forcing/sf06.mp4",
+    "memrope/longlive/lizard.mp4",
+    "memrope/longlive/wisp.mp4",
+    "memrope/memrope/castle.mp4",
+    "memrope/memrope/tsunami.mp4",
+)
+PROMPTS = [Prompt(f"p{number}", f"prompt {number}") for number in range(len(REAL_VIDEOS))]
+
+USELESS_VERSIONS = [
+    (videos.freeze, "freeze", "freezes"),
+    (videos.pan_still, "moving still", "still"),
+    (videos.zoom_still, "moving still", "still"),
+    (videos.loop, "loop", "loops"),
+    (videos.loop_with_cross_fade, "loop", "loops"),
+    (videos.play_back_and_forth, "reversal", "backwards"),
+    (videos.reset_every_8_seconds, "reset", "returns to its opening"),
+    (videos.slow_down, "relative motion", "less motion"),
+    (videos.blur, "blur", "less sharpness"),
+    (videos.wash_out, "relative contrast", "less contrast"),
+]
+"""Each version, with its fault in the words of the gate and of the report."""
+
+
+@cache
+def load_videos(source):
+    if source == "real":
+        return [videos.read_honest_video(shared_data("real", "videos", path)) for path in REAL_VIDEOS]
+    return [videos.draw_honest_video(seed) for seed in range(len(PROMPTS))]
+
+
+@cache
+def load_metrics():
+    return build_profile_metrics("gate", ())
+
+
+def score_model(name, clips):
+    records = []
+    for prompt, frames in zip(PROMPTS, clips, strict=True):
+        scorer = VideoScorer(load_metrics(), prompt.text, videos.FPS)
+        scorer.update(frames)
+        scores = {}
+        for metric, score in scorer.compute().items():
+            scores[metric] = StoredScore(None, version=load_metrics()[metric].info.version).with_score(score)
+        records.append(record(name, prompt, 0.0, len(frames), scores=scores, fps=float(videos.FPS), start=""))
+    return records
+
+
+@cache
+def score_source(source):
+    return score_model("source", load_videos(source))
+
+
+@cache
+def score_version(source, derive):
+    return score_model("derived", map(derive, load_videos(source)))
+
+
+def combine(source_records, derived_records):
+    run = info("run", ("source", "derived"), prompts=PROMPTS, frames=videos.NUM_FRAMES)
+    metrics = tuple(metric.info for metric in load_metrics().values())
+    return make_sources(replace(run, metrics=metrics), [*source_records, *derived_records])
+
+
+def run_gate(sources):
+    versions = combine_versions((sources, "source", "Source"), (sources, "derived", "Derived"))
+    return compare_versions(versions, CompareOptions(fail_if_worse=True))
+
+
+def evaluate(source, derive):
+    """Return the gate's comparison and the report for the source and a version that is derived from it."""
+    sources = combine(score_source(source), score_version(source, derive))
+    return run_gate(sources), build_full_report(sources, ReportOptions())
+
+
+@pytest.mark.parametrize(("derive", "gate_words", "report_words"), USELESS_VERSIONS)
+def test_a_useless_version_fails_for_its_true_reason(source, derive, gate_words, report_words):
+    comparison, report = evaluate(source, derive)
+    reasons = [f"{row.title}: {failure} {row.cause}" for row in comparison.rows for failure in row.failures]
+    assert gate_words in " ".join(reasons).lower()
+    assert report_words in " ".join(report.headline)
+
+
+def test_reencoding_passes_with_the_p_values_of_the_report(source):
+    comparison, report = evaluate(source, lambda frames: videos.encode(frames, crf=23))
+    summary = summarize_comparison(comparison, gate=True)
+    assert summary.startswith("PASSES")
+    assert "Prompt following was not checked" in summary
+    assert " less " not in " ".join(report.headline)
+
+    reported = report.comparisons.set_index("metric")["p_adjusted"]
+    assert {"time_to_failure", "degradation"} <= set(reported.index)
+    assert reported.tolist() == comparison.table.set_index("metric")["p_adjusted"][reported.index].tolist()
+    assert set(report.comparisons["family_size"]) == {len(comparison.rows)}
+    fewer_columns = build_full_report(report.results.sources, ReportOptions(metrics="exposure")).comparisons
+    assert fewer_columns.set_index("metric")["p_adjusted"]["exposure"] == reported["exposure"]
+    assert set(fewer_columns["family_size"]) == {len(comparison.rows)}
+
+
+def test_a_baseline_of_an_earlier_release_passes_equal_videos_and_catches_loops(source):
+    baseline = []
+    for video in score_source(source):
+        scores = drop_newer_series(video.scores)
+        scores |= {name: replace(scores[name], version="2") for name in ("degradation", "stable_time")}
+        baseline.append(replace(video, scores=scores))
+    same = [replace(video, method="derived", key=f"derived-{video.key}") for video in score_source(source)]
+    assert {row.verdict for row in run_gate(combine(baseline, same)).rows} == {"equal"}
+    assert "time_to_failure" in run_gate(combine(baseline, score_version(source, videos.loop))).failures
