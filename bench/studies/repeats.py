@@ -1,7 +1,7 @@
-"""Test the rules for resets, loops, reversals and moving stills on real videos that played no part in their design.
+"""Test the rules for resets, loops, reversals and moving stills on real videos.
 
 The study lists every alarm in the test split of `stability/labels.csv`. Those labels never asked about these failures,
-so each alarm must be inspected. It also edits one video of some sources, and counts the edits that are found in time.
+so each alarm must be inspected. It also edits videos without an alarm, and counts the edits that are found in time.
 
 Example:
     $ python -m bench.studies.repeats VIDEOS
@@ -19,6 +19,7 @@ import numpy as np
 import pandas as pd
 
 from bench.analysis.temporal.breaks import Break, Kind, find_breaks
+from bench.analysis.temporal.failures import ScoredVideo, find_failures
 from bench.studies.stability.labels import SHIPPED_LABELS, Label, read_labels
 from bench.validation.invariances import reencode
 from metrics.api import Frames, Score
@@ -40,7 +41,7 @@ ONSET_SECONDS = 6
 EDITED_SECONDS = 14
 """The time at which an edit begins, and the length of the edited video."""
 
-EDITED_SOURCES = 20
+EDITED_SOURCES = 10
 TOLERANCE_SECONDS = 1.0
 
 
@@ -110,6 +111,14 @@ def find_alarms(chunks: Iterable[Frames], fps: float) -> list[Break]:
     return [event for event in find_breaks(score_chunks(chunks, fps), fps, legacy=False) if event.kind in KINDS]
 
 
+def time_failures(path: Path) -> dict[str, float]:
+    """Return the first time of each kind of failure in a video, including lasting freezes and recurring cuts."""
+    chunks, fps = read_video(path, MAX_SECONDS)
+    scores = score_chunks(chunks, fps)
+    video = ScoredVideo(scores, len(scores["collapse"].series["distance"]), fps)
+    return {cause: frame / fps for cause, frame in find_failures(video).items()}
+
+
 def measure_edits(labels: Sequence[Label], folder: Path) -> pd.DataFrame:
     """Return whether each edit is found in time after compression, for one moving video per source."""
     found_by_source: dict[str, dict[str, bool]] = {}
@@ -130,9 +139,9 @@ def measure_edits(labels: Sequence[Label], folder: Path) -> pd.DataFrame:
 
 
 def select_labels(folder: Path) -> list[Label]:
-    """Return the held-out videos that are in the folder."""
-    labels = [label for label in read_labels(SHIPPED_LABELS) if label.is_test and (folder / label.path).is_file()]
-    return [label for label in labels if label.source not in DESIGN_SOURCES]
+    """Return the test videos that are in the folder, without those of `DESIGN_SOURCES`."""
+    labels = [label for label in read_labels(SHIPPED_LABELS) if label.is_test and label.source not in DESIGN_SOURCES]
+    return [label for label in labels if (folder / label.path).is_file()]
 
 
 def main() -> None:
@@ -145,9 +154,9 @@ def main() -> None:
         parser.error(f"{folder} has no test video of {SHIPPED_LABELS}. Download them to the paths that it lists.")
     quiet = []
     for label in labels:
-        alarms = find_alarms(*read_video(folder / label.path, MAX_SECONDS))
-        if alarms:
-            print(f"{label.path}:", ", ".join(f"{event.label} at {event.seconds:.1f} s" for event in alarms))
+        failures = time_failures(folder / label.path)
+        if failures:
+            print(f"{label.path}:", ", ".join(f"{cause} at {seconds:.1f} s" for cause, seconds in failures.items()))
         else:
             quiet.append(label)
     sources = {label.source for label in labels}

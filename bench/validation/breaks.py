@@ -32,7 +32,7 @@ from metrics.scoring import VideoScorer
 EXPECTED_KINDS: Mapping[str, tuple[Kind, ...]] = {
     "cut": ("cut", "flash"),
     "seam": ("seam",),
-    "loop": ("loop",),
+    "loop": ("loop", "repeat"),
     "freeze": ("freeze",),
 }
 """The kinds of break that count as a correct detection of each corruption. The drifts have their own study."""

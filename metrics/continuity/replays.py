@@ -68,6 +68,12 @@ SEAM_RATIO = 1.5
 MAX_DISTANCE = 0.4
 """The largest `replay_distance` of a replayed frame."""
 
+MAX_REVERSED_DISTANCE = 0.18
+"""The same for a reversed frame. A camera that retraces its path through a static scene comes nearly as close."""
+
+CALM_SPEED = 10.0
+"""Below this change of the thumbnails, in gray levels per second, noise dominates and `MAX_DISTANCE` applies."""
+
 NATURAL_CORRELATION = 0.6
 """The `replay_correlation` that natural repeated motion reaches. Only the excess is evidence of a replay."""
 
@@ -105,7 +111,9 @@ def find_replays(series: Series, fps: float) -> Iterator[Replay]:
     if not has_replay_series(series):
         return
     lags, distances, correlations = (np.array(series[name], np.float64) for name in REPLAY_SERIES)
-    evidence = np.where(distances <= MAX_DISTANCE, np.abs(correlations) - NATURAL_CORRELATION, 0.0)
+    is_strict = (correlations < 0) & (_read_speeds(series, fps) >= CALM_SPEED)
+    limits = np.where(is_strict, MAX_REVERSED_DISTANCE, MAX_DISTANCE)
+    evidence = np.where(distances <= limits, np.abs(correlations) - NATURAL_CORRELATION, 0.0)
     threshold = MIN_EVIDENCE_SECONDS * fps
     clip_frames = CLIP_STEPS * _frames_per_step(fps)
     for span in find_spans(evidence, threshold, GAP_SECONDS * fps, MERGE_SECONDS * fps):
@@ -119,6 +127,15 @@ def find_replays(series: Series, fps: float) -> Iterator[Replay]:
         if abs(start - earliest) <= 2 * clip_frames:
             start = min(earliest, span.start)
         yield Replay(start, span.stop, lag, is_reversed, span.evidence / threshold)
+
+
+def _read_speeds(series: Series, fps: float) -> NDArray[np.float64]:
+    """Return how much the thumbnails changed in the second before each frame, or zeros if that is not stored."""
+    differences = series.get("thumbnail_difference")
+    if not differences:
+        return np.zeros(len(series["replay_lag"]))
+    per_frame = np.array([0.0, *differences], np.float64)
+    return np.convolve(per_frame, np.ones(max(1, round(fps))))[: len(per_frame)]
 
 
 def match_earlier_frames(thumbnails: NDArray[np.uint8], fps: float) -> dict[str, list[float | None]]:

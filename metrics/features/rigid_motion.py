@@ -196,7 +196,7 @@ def _band_pass(image: NDArray[np.float32], mask: Gray) -> NDArray[np.float32]:
         return np.asarray(cv2.GaussianBlur(image * weights, (0, 0), sigma) / total_weights, np.float32)
 
     fine, coarse = map(blur, BAND_SIGMAS)
-    band = (fine - coarse) * weights
+    band: NDArray[np.float32] = (fine - coarse) * weights
     band /= max(float(np.linalg.norm(band)), 1e-6)
     return band
 

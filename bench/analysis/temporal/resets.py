@@ -48,6 +48,13 @@ FULL_DROP = 0.75
 MAX_CLOSER_FRACTION = 0.15
 """After a partial return, at most this fraction of the earlier frames were closer to the opening."""
 
+MIN_PIXEL_DROP = 0.25
+MIN_PIXEL_DEPARTURE = 20.0
+"""A partial return also undoes this fraction of `distance`, or of this many gray levels. A similar layout does not."""
+
+MIN_SLOWDOWN = 1.2
+"""A reset that does not stand out is still this much faster than the motion a second later. A camera keeps moving."""
+
 NEW_VIEW_FRACTION = 0.8
 """If this fraction of the image has changed, the video has left its opening view, and not only moved its subject."""
 
@@ -72,11 +79,13 @@ def find_resets(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
         return
     distance = read_series(series, "collapse", scale.name)
     difference = read_differences(series)
-    if distance is None or difference is None or len(distance) != len(difference) + 1:
+    pixel_distance = read_series(series, "collapse", "distance")
+    if distance is None or pixel_distance is None or difference is None or len(distance) != len(difference) + 1:
         return
     search = _ResetSearch(
         scale=scale,
         distance=distance,
+        pixel_distance=pixel_distance,
         speed=np.concatenate([difference[:1], difference]) + NOISE_FLOOR,
         changed=read_series(series, "collapse", "changed_fraction"),
         return_frames=max(1, round(RETURN_SECONDS * fps)),
@@ -98,6 +107,7 @@ class _ResetSearch:
 
     scale: DistanceScale
     distance: Array
+    pixel_distance: Array
     speed: Array
     changed: Array | None
     return_frames: int
@@ -110,10 +120,8 @@ class _ResetSearch:
         for frame in np.flatnonzero(drops >= self.scale.min_drop).tolist():
             start = frame - self.return_frames + 1
             peak = start + int(self.speed[start : frame + 1].argmax())
-            is_unusually_close = (
-                np.mean(self.distance[self.return_frames : start] < self.distance[frame]) <= MAX_CLOSER_FRACTION
-            )
-            if (is_unusually_close or drops[frame] >= FULL_DROP) and self._is_sudden(start, peak):
+            is_return = drops[frame] >= FULL_DROP or self._is_partial_return(start, frame)
+            if is_return and self._is_sudden(start, peak):
                 yield peak, float(drops[frame])
 
     def find_jumps_back(self) -> Iterator[tuple[int, float]]:
@@ -132,13 +140,24 @@ class _ResetSearch:
         drops: Array = (before - self.distance) / np.maximum(before, self.scale.min_departure)
         return drops
 
+    def _is_partial_return(self, start: int, end: int) -> bool:
+        """Return whether an incomplete drop from `start` to `end` is more than a chance resemblance to the opening."""
+        closer_fraction = np.mean(self.distance[self.return_frames : start] < self.distance[end])
+        departure = self.pixel_distance[start - self.away_frames : start].min()
+        pixel_drop = (departure - self.pixel_distance[end]) / max(departure, MIN_PIXEL_DEPARTURE)
+        return bool(pixel_drop >= MIN_PIXEL_DROP and closer_fraction <= MAX_CLOSER_FRACTION)
+
     def _is_sudden(self, start: int, peak: int) -> bool:
         """Return whether a return that begins at `start` and is fastest at `peak` is too fast for natural motion."""
         before = slice(start - self.away_frames, start)
         if self.speed[peak] < MIN_SPEEDUP * np.median(self.speed[before]):
             return False
         peak_ratio = float(self.speed[peak] / self.speed[before].max())
+        if peak_ratio >= ISOLATED_JUMP_RATIO:
+            return True
+        later = self.speed[peak + self.return_frames : peak + 3 * self.return_frames]
+        if len(later) and self.speed[peak] < MIN_SLOWDOWN * np.quantile(later, 0.75):
+            return False
         if self.changed is None:
             return peak_ratio >= MIN_PEAK_RATIO
-        has_left_view = float(np.median(self.changed[before])) >= NEW_VIEW_FRACTION
-        return has_left_view or peak_ratio >= ISOLATED_JUMP_RATIO
+        return float(np.median(self.changed[before])) >= NEW_VIEW_FRACTION

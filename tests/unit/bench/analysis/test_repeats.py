@@ -1,5 +1,6 @@
 """Resets, loops, reversals and moving stills are found at their time, and natural motion is spared."""
 
+from dataclasses import replace
 from functools import cache
 
 import cv2
@@ -9,10 +10,15 @@ import pytest
 from bench.analysis.temporal.breaks import checkable_kinds, drop_newer_series, find_breaks
 from bench.analysis.temporal.failures import FAILURE_KINDS, ScoredVideo, score_time_to_failure
 from bench.analysis.temporal.switches import Switches
+from bench.store.store import Store
 from bench.studies.repeats import KINDS, ONSET_SECONDS, edit_video, find_alarms, move, score_chunks
+from bench.validation.invariances import write_h264
+from generators.api import TextChange
 from generators.mini.grammar import parse
 from generators.mini.renderer import Clip
 from metrics.continuity import replays
+from tests.support.stores import PROMPTS, record
+from tests.support.tiny_grid import call
 
 FPS = 10.0
 
@@ -126,3 +132,23 @@ def test_a_noisy_still_is_found_unless_something_in_it_moves():
 def test_noise_and_blank_videos_of_any_size_have_no_alarm(shape, fps):
     frames = np.random.default_rng(0).integers(0, 256, (50, *shape, 3), dtype=np.uint8)
     assert list_alarms(frames, fps) == list_alarms(0 * frames, fps) == []
+
+
+def test_a_record_tells_which_switches_return_to_the_first_prompt():
+    changes = (TextChange(10, "a fox"), TextChange(20, "a dog"), TextChange(30, "A fox "))
+    video = record("ours", replace(PROMPTS[0], text="a fox", changes=changes), 0.0, 60)
+    assert Switches.of(video).returns == (30,)
+
+
+@pytest.mark.slow
+def test_scoring_again_adds_the_series_that_an_earlier_release_lacked(tmp_path):
+    write_h264(tmp_path / "clip.mp4", make_video()[:30])
+    command = ["score", str(tmp_path / "clip.mp4"), "--profile", "gate", "--metrics", "stillness,collapse"]
+    command += ["--executor", "serial", "--out", str(tmp_path / "run")]
+    assert call(*command) == 0
+    (video,) = Store(tmp_path / "run").records()
+    earlier = {name: replace(score, parts={}) for name, score in drop_newer_series(video.scores).items()}
+    Store(tmp_path / "run").save(replace(video, scores=earlier))
+    assert call(*command) == 0
+    (video,) = Store(tmp_path / "run").records()
+    assert checkable_kinds(video.scores) == set(KINDS)
