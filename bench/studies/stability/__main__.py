@@ -27,8 +27,10 @@ from bench.studies.stability.fitting import fit_calibration, predict
 from bench.studies.stability.labels import SHIPPED_LABELS, Label, read_labels
 from bench.studies.stability.measuring import MeasuredVideo, Measurer, select_embedded_images
 from bench.studies.stability.samples import load_samples
+from bench.studies.stability.trimming import measure_trimming, summarize_trimming
 from bench.validation.markdown import markdown_table
 from metrics.errors import SettingError, VideoError, WeightsError
+from metrics.stability.accuracy import SHORT, find_length_band
 from metrics.stability.calibration import COEFFICIENTS_FILE, load_calibration
 from metrics.stability.features.texture import NETWORK_FILE
 from metrics.stability.siglip_changes import EMBEDDINGS_FILE
@@ -78,6 +80,21 @@ def run_evaluate(options: argparse.Namespace) -> None:
     _print_accuracy(tables)
     if options.out:
         pd.concat(tables, names=["variant"]).to_csv(options.out)
+
+
+def run_trimming(options: argparse.Namespace) -> None:
+    """Print how far the score moves if frames are cut from either end, on every second test video of 8 to 20 s."""
+    short = []
+    for label in _select_labels(options, "test"):
+        facts = load_samples(options.videos / label.path, options.work).facts
+        if find_length_band(facts.num_frames / facts.fps) == SHORT:
+            short.append(label)
+    if not short:
+        raise ConfigError(f"{options.labels} has no test video of {SHORT.label}. Add such videos.")
+    measurer = Measurer(options.videos, options.work, options.model, options.device)
+    variant = variant_of(options.model)
+    changes = measure_trimming(measurer, short[::2], (variant, *list_simpler_variants(variant)))
+    print(markdown_table(summarize_trimming(changes)))
 
 
 def run_baselines(options: argparse.Namespace) -> None:
@@ -139,9 +156,10 @@ def build_parser() -> argparse.ArgumentParser:
     train = commands.add_parser("train", help=run_train.__doc__)
     fit = commands.add_parser("fit", help=run_fit.__doc__)
     evaluate = commands.add_parser("evaluate", help=run_evaluate.__doc__)
+    trimming = commands.add_parser("trimming", help=run_trimming.__doc__)
     baselines = commands.add_parser("baselines", help=run_baselines.__doc__)
     descriptions = commands.add_parser("descriptions", help=run_descriptions.__doc__)
-    for command in (train, fit, evaluate, baselines):
+    for command in (train, fit, evaluate, trimming, baselines):
         command.add_argument("videos", type=Path, help="folder that the paths in the label file are relative to")
         command.add_argument(
             "--labels", type=Path, default=SHIPPED_LABELS, help="label file (default: the shipped one)"
@@ -150,7 +168,7 @@ def build_parser() -> argparse.ArgumentParser:
             "--work", "--cache", type=Path, default=Path("results/stability"), help="folder for samples and features"
         )
         command.add_argument("--device", default="cpu", help="device for DINOv2 and SigLIP")
-    for command in (fit, evaluate, descriptions):
+    for command in (fit, evaluate, trimming, descriptions):
         command.add_argument("--model", help="variant of degradation, or a model's folder (default: %(default)s)")
     train.add_argument("--steps", type=int, default=TRAINING_STEPS, help="training steps (default: %(default)s)")
     train.add_argument("--out", type=Path, default=PACKAGE_FOLDER / "features" / NETWORK_FILE, help="file to write")
@@ -162,6 +180,7 @@ def build_parser() -> argparse.ArgumentParser:
     train.set_defaults(run=run_train)
     fit.set_defaults(run=run_fit, model=DINOV2)
     evaluate.set_defaults(run=run_evaluate, model=TEXTURE)
+    trimming.set_defaults(run=run_trimming, model=TEXTURE)
     descriptions.set_defaults(run=run_descriptions, model=SIGLIP)
     return parser
 

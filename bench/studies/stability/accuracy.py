@@ -21,6 +21,7 @@ from numpy.typing import NDArray
 
 from bench.analysis.stats.survival import wilson_interval
 from bench.validation.correlation import spearman_correlation
+from metrics.stability.accuracy import LENGTH_BANDS
 from metrics.stability.features.sampling import Curve
 
 RESAMPLES = 2000
@@ -102,7 +103,19 @@ def summarize_degradation(table: pd.DataFrame) -> dict[str, str]:
         "rank correlation of the models' means": correlate_model_means(table),
         "median onset error / length, severity ≥ 2": format_bootstrap(np.median, onset_error[degraded]),
         "mean absolute error of the severity": format_bootstrap(np.mean, np.abs(values - table.severity.to_numpy())),
+        **_summarize_by_length(table),
     }
+
+
+def _summarize_by_length(table: pd.DataFrame) -> dict[str, str]:
+    """Return the failures found and the false alarms in each band of lengths."""
+    summary = {}
+    for band in LENGTH_BANDS:
+        videos = table[table.seconds.between(band.start, band.stop, inclusive="left")]
+        reported = videos.degradation_onset.notna().to_numpy()
+        summary[f"{band.label}: onset reported for severity ≥ 2"] = format_rate(reported[videos.severity >= 2])
+        summary[f"{band.label}: onset reported for severity 0"] = format_rate(reported[videos.severity == 0])
+    return summary
 
 
 def summarize_stagnation(table: pd.DataFrame) -> dict[str, str]:

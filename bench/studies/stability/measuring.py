@@ -55,9 +55,9 @@ class Measurer:
     model: str
     device: str = "cpu"
 
-    def measure(self, label: Label) -> MeasuredVideo:
-        """Return the features that the variant reads."""
-        video = load_samples(self.folder / label.path, self.work)
+    def measure(self, label: Label, first_frame: int = 0) -> MeasuredVideo:
+        """Return the features that the variant reads, for the video from `first_frame` on."""
+        video = load_samples(self.folder / label.path, self.work, first_frame)
         return MeasuredVideo(label, video.facts, self._measure_changes(video))
 
     def measure_camera_move(self, label: Label, seed: int) -> MeasuredVideo:

@@ -32,33 +32,38 @@ class SampledVideo:
     images: Frames
 
 
-def load_samples(path: Path, work: Path) -> SampledVideo:
-    """Return the samples of a video, decoding it unless the work folder has them.
+def load_samples(path: Path, work: Path, first_frame: int = 0) -> SampledVideo:
+    """Return the samples of a video from `first_frame` on, decoding it unless the work folder has them.
 
     Raises:
         ConfigError: The file is a single image or has no frame rate.
     """
     key = content_hash(path)
+    if first_frame:
+        key += f".from{first_frame}"
     images_file, facts_file = work / f"{key}.samples.npy", work / f"{key}.facts.npz"
     if not facts_file.exists():
         work.mkdir(parents=True, exist_ok=True)
-        _decode(path, images_file, facts_file)
+        _decode(path, first_frame, images_file, facts_file)
     with np.load(facts_file) as stored:
         facts = VideoFacts("", float(stored["fps"]), int(stored["num_frames"]))
         return SampledVideo(key, facts, stored["frames"].tolist(), np.load(images_file, mmap_mode="r"))
 
 
-def _decode(path: Path, images_file: Path, facts_file: Path) -> None:
+def _decode(path: Path, first_frame: int, images_file: Path, facts_file: Path) -> None:
     reader = VideoReader(path)
     probe = reader.probe()
     if not probe.fps_known:
         raise ConfigError(f"{path} has no frame rate, so its onset cannot be compared with a label. Use a video file.")
     sampler = FrameSampler(probe.fps, SAMPLE_SIZE)
     images = []
-    num_frames = 0
+    num_read = 0
     for frames in reader.frames():
-        images += sampler.push(frames)
-        num_frames += len(frames)
+        kept = frames[max(0, first_frame - num_read) :]
+        if len(kept):
+            images += sampler.push(kept)
+        num_read += len(frames)
+    num_frames = num_read - first_frame
     if num_frames < 2:
         raise ConfigError(f"{path} is a single image. Remove it from the label file.")
     np.save(images_file, np.array(images + sampler.finish()))

@@ -11,6 +11,7 @@ from bench.studies.stability.__main__ import main
 from bench.studies.stability.fitting import fit_calibration, fit_damage_model, predict
 from bench.studies.stability.labels import SHIPPED_LABELS, Label, read_labels
 from bench.studies.stability.measuring import MeasuredVideo
+from bench.studies.stability.samples import load_samples
 from bench.validation.invariances import write_h264
 from metrics.features.base import VideoFacts
 from metrics.stability.assessment import VideoChanges
@@ -103,7 +104,7 @@ def test_the_numpy_network_computes_what_was_trained():
 
 
 def test_evaluate_scores_any_label_file(tmp_path, capsys):
-    write_h264(tmp_path / "clean.mp4", make_pan(0, 8))
+    write_h264(tmp_path / "clean.mp4", make_pan(0, 10))
     write_h264(tmp_path / "dark.mp4", degrade(make_still(0, 8), "darkening", 2, 3))
     labels = tmp_path / "labels.csv"
     labels.write_text("path,source,severity,onset_seconds,static,static_seen\nclean.mp4,a,0,,0,\ndark.mp4,a,3,2.5,1,1")
@@ -111,6 +112,8 @@ def test_evaluate_scores_any_label_file(tmp_path, capsys):
     main([*command, "--out", str(tmp_path / "out.csv")])
     output = capsys.readouterr().out
     assert "| AUC, severity ≥ 2 against 0 | 1.00 [1.00, 1.00] |" in output
+    assert "| 8 to 20 s: onset reported for severity 0 | 0% [0%, 79%], 0 of 1 |" in output
+    assert "| 20 to 45 s: onset reported for severity 0 | no videos |" in output
     assert "| onset reported for moving videos | 0% [0%, 79%], 0 of 1 |" in output
     assert "| onset reported for static videos | no videos |" in output
     assert pd.read_csv(tmp_path / "out.csv").kinds[1].startswith("darkening")
@@ -121,6 +124,20 @@ def test_evaluate_scores_any_label_file(tmp_path, capsys):
     with pytest.raises(SystemExit):
         main(command)
     assert "1 of the 2 videos" in capsys.readouterr().err
+
+
+@pytest.mark.slow
+def test_trimming_tells_which_end_a_score_depends_on(tmp_path, capsys):
+    frames = make_still(0, 13).copy()
+    frames[-12:] = 0
+    write_h264(tmp_path / "a.mp4", frames)
+    (tmp_path / "labels.csv").write_text("path,source,severity\na.mp4,a,1")
+    main(["trimming", str(tmp_path), "--labels", str(tmp_path / "labels.csv"), "--work", str(tmp_path)])
+    output = capsys.readouterr().out
+    assert "| start | 100% " in output
+    assert "| end | 0% " in output
+    whole, cut = (load_samples(tmp_path / "a.mp4", tmp_path, first_frame) for first_frame in (0, 5))
+    np.testing.assert_array_equal(cut.images, whole.images[1:])
 
 
 @pytest.mark.parametrize(
