@@ -171,6 +171,7 @@ def test_tables_use_and_name_the_variant_that_all_videos_have(score_into):
     assert [(row.title, row.verdict) for row in mixed.rows if row.metric != "stagnation"] == [
         ("Degradation (texture)", "equal"),
         ("Stable time (texture)", "equal"),
+        ("Time to failure", "equal"),
     ]
     assert MIXED_VARIANTS.format("texture") in mixed.notes
     same = compare(fetched, fetched)

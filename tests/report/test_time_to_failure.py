@@ -151,7 +151,9 @@ def _known_accuracy(monkeypatch):
 @pytest.mark.usefixtures("_known_accuracy")
 def test_false_alarms_are_told_apart_from_a_model_that_degrades():
     report = stability_report({"a": [BLURS] * 2 + [CLEAN] * 48, "b": [BLURS] * 9 + [CLEAN] * 41})
-    assert report.headline[0].startswith("A (2 of 50 flagged as degraded) may hold up: ")
+    assert report.headline[0].startswith(
+        "A lasts longest, ≥ 11.8 s on average. A (2 of 50 flagged as degraded) may hold up: "
+    )
     assert report.headline[1] == "B blurs in 9 of 50 videos after 7.0 s."
 
 

@@ -74,11 +74,18 @@ def write_headline(
 def _describe_best(models: Sequence[ModelStability], total: int) -> list[str]:
     """Return sentences on the models that hold up or may do so, or else on the one that lasts longest."""
     flawless = [model for model in models if model.holds_up]
-    sentences = [_describe_flawless(flawless, total)] if flawless else []
-    sentences += describe_possibly_flawless(models)
-    if not sentences and (longest := _describe_longest(models)):
-        return [longest]
-    return sentences
+    possibly_flawless = describe_possibly_flawless(models)
+    if flawless:
+        return [_describe_flawless(flawless, total), *possibly_flawless]
+    if not any(model.onsets for model in models):
+        return []
+    longest = _describe_longest(models)
+    if possibly_flawless:
+        return [f"{longest}.", *possibly_flawless] if longest else possibly_flawless
+    opening = "No model holds up"
+    if any(model.outcome is Outcome.MOSTLY_HOLDS for model in models):
+        opening += " in every video"
+    return [f"{opening}; {longest}." if longest else f"{opening}."]
 
 
 def _describe_stagnant_models(models: Sequence[ModelStability]) -> list[str]:
@@ -256,22 +263,16 @@ def _describe_stagnation(models: Sequence[ModelStability]) -> str:
 
 
 def _describe_longest(models: Sequence[ModelStability]) -> str:
-    """Return a sentence stating that no model holds up. It names a longest-lasting model only if no row beats it."""
-    failing = [model for model in models if model.onsets]
-    if not failing:
-        return ""
-    opening = "No model holds up"
-    if any(model.outcome is Outcome.MOSTLY_HOLDS for model in failing):
-        opening += " in every video"
+    """Return a clause on the longest-lasting model, or "" if any other row of the table has a claim to that."""
     ranked = [model for model in models if model.row.ranked and is_comparable(model.row)]
     if len(ranked) < 2:
-        return f"{opening}."
+        return ""
     best = ranked[0]
     leads_ranking = all(best.outlasts(other) for other in ranked[1:])
     leads_table = all(best.restricted_mean.seconds >= other.restricted_mean.seconds for other in models)
     if not (best.can_win and leads_ranking and leads_table):
-        return f"{opening}."
+        return ""
     mean = format_time_range([best.restricted_mean.seconds])
     if best.is_censored:
         mean = f"{LOWER_BOUND} {mean}"
-    return f"{opening}; {best.row.title} lasts longest, {mean} on average."
+    return f"{best.row.title} lasts longest, {mean} on average"

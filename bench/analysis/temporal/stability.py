@@ -130,7 +130,7 @@ def read_file_stability(scored: ScoredFile) -> VideoStability | None:
         return None
     video = ScoredVideo(scored.scores, scored.num_frames, scored.probe.fps, bool(scored.broken))
     scores = {**scored.scores, TIME_TO_FAILURE.name: score_time_to_failure(video, list_checks(video))}
-    return read_stability(scores, video.num_frames, video.fps, scored.broken)
+    return read_stability(scores, video.num_frames, video.fps, scored.broken or "")
 
 
 def read_record_stability(record: Record, *, degradation_only: bool = False) -> VideoStability | None:
