@@ -26,7 +26,6 @@ DISPLAY_UNITS = {
     "cosine": "cosine similarity",
     "cosine, fused": "cosine similarity",
     "share of clips": "fraction of clips",
-    "cuts": "cuts per video",
     "a video": "per video",
     "0..1": "0 to 1",
     "0..100": "0 to 100",

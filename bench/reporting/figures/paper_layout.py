@@ -139,7 +139,8 @@ def highlight_panel(figure: Figure, highlight: str) -> None:
     for axes in figure.axes:
         if axes in chosen:
             for line in axes.lines:
-                line.set(color=HIGHLIGHT_COLOR, linewidth=HIGHLIGHT_WIDTH)
+                if line.get_transform() is axes.transData:  # Reference lines span the axes, and keep their style.
+                    line.set(color=HIGHLIGHT_COLOR, linewidth=HIGHLIGHT_WIDTH)
             for band in axes.findobj(PolyCollection):
                 band.set_facecolor(HIGHLIGHT_COLOR)
         else:

@@ -16,7 +16,6 @@ from bench.analysis.dataframes.costs import timed_records_by_hardware
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.protocols.table_1 import TABLE_1
-from bench.analysis.temporal.windows import PREFIX_LENGTHS
 from bench.analysis.titles import display_unit, with_display_title
 from bench.reporting.figures.curves import (
     ModelCurves,
@@ -44,6 +43,7 @@ from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.display import has_any_mean, opens_with_table_1
 from bench.reporting.tables.formatting import format_header
 from bench.store.records import Record
+from metrics.aggregation.drift import PREFIX_LENGTHS
 from metrics.api import MetricInfo
 
 if TYPE_CHECKING:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from bench._system.console import count_noun
 from bench.analysis.leaderboard.report import Report, build_run_report
 from bench.analysis.leaderboard.segments import build_segment_tables
+from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
 from bench.analysis.sentences.detector import advise_on_detector
@@ -51,7 +52,8 @@ def format_summary(report: Report, *, all_columns: bool = False) -> str:
         hidden = count_noun(num_hidden, "more metric is", "more metrics are")
         lines.append(f"{hidden} in the report. `report --metrics` chooses the columns.")
     lines += report.unscored_notes
-    if report.detector:
+    shows_failures = bool(report.stability) or any(map(is_time_to_failure, metrics))
+    if report.detector and shows_failures:
         lines.append(report.detector)
     if advice := advise_on_detector(report.results.records):
         lines.append(advice)
