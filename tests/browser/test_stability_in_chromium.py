@@ -51,7 +51,7 @@ def test_the_first_screen_names_the_best_and_the_worst_model_and_when_it_fails(b
     page = open_page(browser, index, width=width)
     assert texts(page, ".lane[data-method] .who b") == ["Steady", "Garish", "Blurry"]
     assert texts(page, ".lane .outcome b") == [
-        "Holds up for 12 s",
+        "Makes no progress",  # Half of its videos stagnate, and the other models move.
         "Degrades after 8.0 s",
         "2 of 2 degrade after 3.0 to 6.0 s",
     ]
@@ -97,7 +97,7 @@ def test_the_filmstrips_follow_the_prompt_selector(browser, index):
     assert texts(page, "#prompt option") == ["Prompt number 0", "Prompt number 1"]
     assert texts(page, ".filmstrip .more") == ["holds up", "oversaturation after 8.0 s", "blur after 3.0 s"]
     page.find_element("css selector", "#prompt option[value='1/0']").click()
-    assert texts(page, ".filmstrip .more")[1::2] == ["stagnates after 4.0 s", "blur after 6.0 s"]
+    assert texts(page, ".filmstrip .more")[::2] == ["stagnates after 4.0 s", "blur after 6.0 s"]
 
 
 def test_a_typical_video_in_the_chart_leads_to_its_filmstrip(browser, index):
@@ -108,12 +108,12 @@ def test_a_typical_video_in_the_chart_leads_to_its_filmstrip(browser, index):
     )
 
 
-def test_the_table_is_sorted_by_stable_time_and_explains_its_columns(browser, index):
+def test_the_table_is_sorted_by_time_to_failure_and_explains_its_columns(browser, index):
     page = open_page(browser, index)
     assert texts(page, "#table-1 tbody th") == ["Steady", "Garish", "Blurry"]
     heads = page.find_elements("css selector", "#table-1 th[data-better]")
     assert heads[0].get_attribute("title").startswith("Seconds until")
-    page.execute_script("arguments[0].querySelector('button').click()", heads[2])
+    page.execute_script("arguments[0].querySelector('button').click()", heads[3])
     assert texts(page, "#table-1 tbody th")[-1] == "Steady"
 
 

@@ -13,7 +13,7 @@ from generators.api import TextChange
 from tests.browser.conftest import open_page
 from tests.browser.test_report_in_chromium import wait_for_videos
 from tests.browser.test_stability_in_chromium import center, texts
-from tests.report.sample import write_video
+from tests.report.sample import FPS, write_video
 from tests.report.stable_runs import stability_run, stability_scores
 
 pytestmark = pytest.mark.slow
@@ -30,6 +30,7 @@ def change_degradation(scores, **changes):
 def index(tmp_path_factory):
     failing = stability_scores(2.0)
     series = {**failing["degradation"].series, "degraded": [float(4 <= frame < 14) for frame in range(24)]}
+    series["fps"] = [FPS]
     clean = stability_scores()
     videos = {
         "recovers": [change_degradation(failing, series=series)],
