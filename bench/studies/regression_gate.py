@@ -11,11 +11,11 @@ prompt that newly degrades, the old video is labelled clean and the new one clea
 To repeat the manual's table, score the videos under `videos/` and `originals/` in bench/studies/stability/labels.csv
 with the `gate` profile, grouped by source and model. Copy that file beside the two folders, and run the second example.
 It also stores the table with the versions of its metrics, which a test compares with the current ones and the manual.
-The table has 800 comparisons for unchanged versions, and 200 for each other entry.
+The table has 400 comparisons for unchanged versions, and 100 for each other entry.
 
 Example:
     $ python -m bench.studies.regression_gate
-    $ python -m bench.studies.regression_gate --results results/real --labels VIDEOS/labels.csv --comparisons 800 \
+    $ python -m bench.studies.regression_gate --results results/real --labels VIDEOS/labels.csv --comparisons 400 \
         --out docs/guides/regression-gate.json
 """
 

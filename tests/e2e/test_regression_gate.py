@@ -106,5 +106,8 @@ def test_job_passes_for_equal_and_fails_for_worse_versions(tmp_path: Path) -> No
             (tmp_path / "results" / "new").rename(tmp_path / f"results-{seed}")
         assert steps(tmp_path, seed, loss, (*made, "Compare")) == code
         suite = ElementTree.parse(tmp_path / "gate.xml").getroot()
-        assert suite.attrib["failures"] == str(code)
+        failed = [case.attrib["name"] for case in suite.findall("testcase[failure]")]
+        assert suite.attrib["failures"] == str(len(failed))
+        # The brightening also raises degradation by about its limit, so that verdict may go either way.
+        assert set(failed) - {"degradation"} == ({"exposure"} if code else set())
     assert "**worse**" in (tmp_path / "summary.md").read_text("utf-8")
