@@ -170,9 +170,10 @@ def compare_aligned(earlier: Gray, image: Gray, guess: Transform) -> tuple[float
 def _warp(image: NDArray[Any], transform: Transform) -> NDArray[Any]:
     import cv2
 
-    return cv2.warpAffine(
+    warped = cv2.warpAffine(
         image, transform[:2], image.shape[::-1], flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REPLICATE
     )
+    return np.asarray(warped)
 
 
 def _find_overlap(image: Gray, transform: Transform) -> Gray:
