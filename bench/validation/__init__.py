@@ -9,24 +9,21 @@ Example:
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Sequence
-from functools import partial
 from pathlib import Path
 
 import pandas as pd
 
 from bench.config.provenance import installed_version
 from bench.errors import StoreError
-from bench.validation.cuts import PAN_SPEEDS, measure_cuts, summarize_cuts
+from bench.validation.cuts import summarize_cuts
 from bench.validation.figures import save_severity_figures
-from bench.validation.flow_error import measure_flow_error, summarize_flow_errors
-from bench.validation.invariances import measure_invariance, summarize_invariance
+from bench.validation.flow_error import summarize_flow_errors
+from bench.validation.invariances import summarize_invariance
 from bench.validation.measuring import Rows, collect_rows
-from bench.validation.metrics_under_test import create_metrics, find_flow_estimators
 from bench.validation.pages import RECORDED_PACKAGES, Tables, write_pages
 from bench.validation.results import FULL, QUICK, Counts, ValidationResults, summary
-from bench.validation.severity_sweep import sweep_severities
+from bench.validation.tasks import list_corruption_tasks, list_cut_tasks, list_flow_tasks, list_invariance_tasks
 from bench.validation.verdicts import classify_responses
 
 __all__ = ["FULL", "QUICK", "Counts", "ValidationResults", "run_validation", "summary"]
@@ -63,29 +60,12 @@ def run_validation(
             say(f"Measuring {title}")
         return collect_rows(title, tasks, workers)
 
-    scenes = [
-        partial(sweep_severities, create_metrics(network=scene < counts.network_scenes), scene)
-        for scene in range(counts.scenes)
-    ]
-    clips = [
-        partial(measure_flow_error, name, weights, clip)
-        for name, weights in find_flow_estimators().items()
-        for clip in range(counts.flow_clips)
-    ]
-    cuts = [partial(measure_cuts, "place", video) for video in range(counts.cut_videos)]
-    cuts += [partial(measure_cuts, "any", video) for video in range(math.ceil(counts.cut_videos / 4))]
-    for kind in ("pan", "whip"):
-        cuts += [
-            partial(measure_cuts, kind, video, speed) for speed in PAN_SPEEDS for video in range(counts.pan_videos)
-        ]
-    changes = [partial(measure_invariance, create_metrics(), video) for video in range(counts.invariance_videos)]
-
-    sweep = measure("corruptions", scenes)
+    sweep = measure("corruptions", list_corruption_tasks(counts))
     tables = Tables(
         answers=classify_responses(sweep),
-        flow=summarize_flow_errors(measure("optical flow", clips)),
-        cuts=summarize_cuts(measure("cuts and pans", cuts)),
-        changes=summarize_invariance(measure("harmless changes", changes)),
+        flow=summarize_flow_errors(measure("optical flow", list_flow_tasks(counts))),
+        cuts=summarize_cuts(measure("cuts and pans", list_cut_tasks(counts))),
+        changes=summarize_invariance(measure("harmless changes", list_invariance_tasks(counts))),
     )
     save_severity_figures(sweep, tables.answers, out)
     write_pages(tables, out, quick=counts.scenes < FULL.scenes)

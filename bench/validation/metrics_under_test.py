@@ -10,7 +10,7 @@ Example:
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from pkgutil import resolve_name
 from typing import Literal
@@ -105,13 +105,20 @@ def _compute_luma_drift(score: Score, name: str) -> float | None:
     return None if drift is None else abs(drift)
 
 
-def create_metrics(network: bool = False) -> dict[str, Metric]:
+def find_metric_versions(measurements: Collection[str]) -> dict[str, str]:
+    """Return the current version of each metric behind the named measurements."""
+    names = [measurement.metric for measurement in MEASUREMENTS if measurement.name in measurements]
+    return {name: resolve_name(load_cards()[name].class_path).info.version for name in names}
+
+
+def create_metrics(network: bool = False, names: Collection[str] | None = None) -> dict[str, Metric]:
     """Create the metrics under validation, by `Measurement.tool`. Toy models replace the pretrained ones.
 
     A metric whose optional package is not installed is skipped.
 
     Args:
         network: Whether to include the metrics that run a slow model, such as RAFT or TransNetV2.
+        names: The metrics to create, or None for all.
     """
     placeholders = {
         "$flow_size": FLOW_SIZE,
@@ -120,7 +127,9 @@ def create_metrics(network: bool = False) -> dict[str, Metric]:
         "$encoder": str(resolve_weights(ENCODER)),
     }
     metrics: dict[str, Metric] = {}
-    for card in load_cards().values():
+    for name, card in load_cards().items():
+        if names is not None and name not in names:
+            continue
         for spec in card.validation:
             if spec.score_from or (spec.slow and not network):
                 continue

@@ -17,7 +17,7 @@ from bench.validation.cuts import CUT_FRAMES, MAX_CUTS, VIDEO_KINDS
 from bench.validation.figures import select_plotted_measurements
 from bench.validation.flow_error import PAIRS_PER_CLIP, WARP_COLUMNS
 from bench.validation.markdown import render_page
-from bench.validation.metrics_under_test import FLOW_SIZE, MEASUREMENTS_BY_NAME
+from bench.validation.metrics_under_test import FLOW_SIZE, MEASUREMENTS_BY_NAME, find_metric_versions
 from bench.validation.results import FULL
 from bench.validation.severity_sweep import STRENGTHS, SWEEP_FRAMES
 from generators.mini.faults import STRENGTH_UNITS
@@ -80,9 +80,20 @@ class Tables(NamedTuple):
 def write_pages(tables: Tables, out: Path, *, quick: bool = False) -> None:
     """Write the pages and `numbers.json` into an existing folder. `quick` adds a warning about the small sample."""
     versions = {name: installed_version(name) or "missing" for name in RECORDED_PACKAGES}
-    numbers = {"versions": versions} | {name: _to_records(table) for name, table in tables._asdict().items()}
-    (out / "numbers.json").write_text(json.dumps(numbers, indent=0, ensure_ascii=False) + "\n", encoding="utf-8")
+    metric_versions = find_metric_versions(set(tables.answers.reading))
+    records = {name: to_records(table) for name, table in tables._asdict().items()}
+    write_numbers({"versions": versions, "metric_versions": metric_versions, **records}, out)
     write_markdown(tables, versions, out, quick=quick)
+
+
+def read_numbers(folder: Path) -> dict[str, Any]:
+    """Return the content of `numbers.json`: the versions of the packages and metrics, and the records of `Tables`."""
+    return dict(json.loads((folder / "numbers.json").read_text(encoding="utf-8")))
+
+
+def write_numbers(numbers: dict[str, Any], folder: Path) -> None:
+    """Write `numbers.json` into an existing folder."""
+    (folder / "numbers.json").write_text(json.dumps(numbers, indent=0, ensure_ascii=False) + "\n", encoding="utf-8")
 
 
 def write_markdown(tables: Tables, versions: dict[str, str], out: Path, *, quick: bool) -> None:
@@ -93,7 +104,7 @@ def write_markdown(tables: Tables, versions: dict[str, str], out: Path, *, quick
 
 def render_stored_pages(folder: Path) -> dict[str, str]:
     """Return the pages for the results in a folder's `numbers.json`, by file name."""
-    numbers = json.loads((folder / "numbers.json").read_text(encoding="utf-8"))
+    numbers = read_numbers(folder)
     tables = Tables(*(pd.DataFrame(numbers[name]) for name in Tables._fields))
     return render_pages(tables, numbers["versions"], quick=tables.answers.scenes.max() < FULL.scenes)
 
@@ -124,7 +135,7 @@ def render_pages(tables: Tables, versions: dict[str, str], *, quick: bool) -> di
     return pages
 
 
-def _to_records(table: pd.DataFrame) -> list[dict[str, Any]]:
+def to_records(table: pd.DataFrame) -> list[dict[str, Any]]:
     """Convert a table to JSON records with five significant digits. Further digits differ between machines."""
     rounded = table.map(lambda value: float(f"{value:.5g}") if isinstance(value, float) else value)
     return list(json.loads(rounded.to_json(orient="records", double_precision=15)))
