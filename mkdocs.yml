@@ -102,6 +102,7 @@ nav:
       - background/video-decoding.md
       - background/reliability.md
   - Studies:
+      - studies/five-models.md
       - studies/table-1.md
       - studies/streaming-t2v.md
       - studies/toy-benchmark.md

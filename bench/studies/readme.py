@@ -1,4 +1,4 @@
-"""Update the table of toy results in README.md from the report of a run.
+"""Update the table of toy results in the manual from the report of a run.
 
 Usage:
     python -m bench report results/published/mini-50.zip --out page
@@ -15,18 +15,20 @@ from pathlib import Path
 from bench.errors import ConfigError
 from bench.reporting.tables.formatting import BLOCK_TITLES
 
+PAGE = Path("docs/studies/toy-benchmark.md")
+
 BEGIN_MARK = "<!-- table: begin -->\n"
 END_MARK = "<!-- end -->\n"
 
 COLUMNS = ("MAWE ↓", "SCuts ↓", "CLIP ↑", "Seams ↓")
-"""The metric columns that the README shows."""
+"""The metric columns that the page shows."""
 
 INTERVAL = re.compile(r" \[[^][]*, [^][]*\]")
 """A confidence interval after a mean."""
 
 
 def short_table(markdown: str) -> str:
-    """Return the README's table: four metric columns without intervals, and "(toy)" in the name of every model.
+    """Return the page's table: four metric columns without intervals, and "(toy)" in the name of every model.
 
     Args:
         markdown: The content of a report's `table1.md`.
@@ -53,7 +55,7 @@ def _mark_as_toy(name: str) -> str:
 
 
 def replace_table(readme: Path, table: str) -> None:
-    """Replace the text between the two marks in a README with `table`.
+    """Replace the text between the two marks in a Markdown file with `table`.
 
     Raises:
         ConfigError: A mark is missing.
@@ -73,7 +75,7 @@ def main() -> None:
     parser.add_argument("run", type=Path, help="a report directory, or a results folder that contains report/")
     options = parser.parse_args()
     report = options.run / "report" if (options.run / "report").is_dir() else options.run
-    replace_table(Path("README.md"), short_table((report / "table1.md").read_text(encoding="utf-8")))
+    replace_table(PAGE, short_table((report / "table1.md").read_text(encoding="utf-8")))
 
 
 if __name__ == "__main__":

@@ -26,8 +26,8 @@ PAGES = [
 CODE = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 COMMAND = re.compile(r"python -m ((?:bench|baselines|generators|metrics)[\w.]*)((?:'[^'\n]*'|[^`'\n|;&#…])*)")
 FILE = re.compile(r"`((?:bench|baselines|generators|metrics|prompts|tests)/[\w/.-]+)")
-BUILT = "generators/mini/cache"
-"""Output locations of the training scripts."""
+BUILT = ("generators/mini/cache", "baselines/slide.py")
+"""Files that the training scripts or the reader create."""
 
 
 def anchors(page: Path) -> set[str]:
@@ -105,4 +105,4 @@ def test_changelog_and_citation_state_the_current_version() -> None:
     assert (
         re.findall(r"^## (\S+)", (REPOSITORY / "CHANGELOG.md").read_text(encoding="utf-8"), re.MULTILINE)[0] == version
     )
-    assert f"version = {{{version}}}" in (REPOSITORY / "README.md").read_text(encoding="utf-8")
+    assert f"\nversion: {version}\n" in (REPOSITORY / "CITATION.cff").read_text(encoding="utf-8")

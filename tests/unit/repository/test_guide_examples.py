@@ -80,6 +80,7 @@ def follow(page: str, *, skip: str = "", fails: str = "") -> str:
     outputs = []
     for file, language, code in BLOCK.findall((REPOSITORY / page).read_text(encoding="utf-8")):
         if file:
+            Path(file).parent.mkdir(exist_ok=True)
             Path(file).write_text(code, encoding="utf-8")
         elif language == "python" and not (skip and re.search(skip, code)):
             exec(compile(code, page, "exec"), {})
@@ -103,7 +104,7 @@ def shown_output(page: str) -> list[str]:
 def test_readme_quick_start_and_troubleshooting() -> None:
     write_models("videos/ours", "videos/baseline")
     write_videos("video.mp4")
-    assert "6 of 6 checks passed" in follow("README.md", skip="clip,mawe_fast|--manifest")
+    assert "6 of 6 checks passed" in follow("README.md", skip="# Table 1")
     assert Path("results/scores/report/scores.tex").is_file()
     follow("docs/getting-started/quick-start.md", skip="bench report")
     assert "all intact" in follow("docs/guides/troubleshooting.md")

@@ -1,0 +1,77 @@
+"""The published scores of five real models are current, hold only our numbers, and match the README."""
+
+import zipfile
+
+import pytest
+
+from bench.analysis.dataframes.comparisons import significant_pairs
+from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.analysis.records.sources import gather
+from bench.config.catalog import find_plugins
+from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.terminal.summary import format_summary
+from bench.store.bundles import unpack
+from bench.studies.five_models.__main__ import COMMIT, main
+from tests.conftest import REPOSITORY
+
+pytestmark = pytest.mark.slow
+
+BUNDLE = REPOSITORY / "results/published/five-models.zip"
+TITLES = {
+    "reward_forcing": "Reward Forcing",
+    "longlive": "LongLive",
+    "self_forcing": "Self-Forcing",
+    "skyreels": "SkyReels",
+    "causvid": "CausVid",
+}
+
+
+@pytest.fixture(scope="module")
+def sources(tmp_path_factory):
+    return gather([unpack(BUNDLE, tmp_path_factory.mktemp("five"))])
+
+
+@pytest.fixture(scope="module")
+def report(sources):
+    return arrange_for_display(build_full_report(sources, ReportOptions()))
+
+
+def test_the_bundle_is_small_and_has_no_frame_and_no_prompt_text(sources):
+    assert BUNDLE.stat().st_size <= 8e6
+    with zipfile.ZipFile(BUNDLE) as bundle:
+        assert all(name.endswith(".json") for name in bundle.namelist())
+    assert {record.prompt.text for record in sources.records} == {f"Prompt {number}" for number in range(1, 14)}
+
+
+def test_the_scores_come_from_the_current_metrics(sources):
+    metrics = find_plugins().metrics
+    stored = {(name, score.version) for record in sources.records for name, score in record.scores.items()}
+    assert stored == {(name, metrics[name].info.version) for name, _ in stored}
+
+
+def test_all_models_are_ranked_and_their_typical_failures_are_named(report):
+    assert [(row.method, row.ok) for row in report.rows if row.ranked] == [(method, 13) for method in TITLES]
+    summary = format_summary(report)
+    assert "reward_forcing lasts longest" in summary
+    assert "longlive returns to its opening at 50.1 s in 12 of 13 videos" in summary
+    assert "causvid flashes every 3.75 s (60 frames)" in summary
+
+
+def test_only_the_first_and_the_last_model_differ_significantly_from_the_others(report):
+    tests = report.comparisons.query("metric == 'time_to_failure'")
+    has_an_extreme = tests[["first", "second"]].isin(["reward_forcing", "causvid"]).any(axis=1)
+    assert significant_pairs(tests).equals(tests[has_an_extreme])
+
+
+@pytest.mark.parametrize("page", ["README.md", "docs/studies/five-models.md"])
+def test_the_manual_gives_the_times_of_the_report(report, page):
+    text = (REPOSITORY / page).read_text(encoding="utf-8")
+    for row in report.rows:
+        bound = "≥ " if "time_to_failure" in row.lower_bounds else ""
+        assert f"| {TITLES[row.method]} | {bound}{row.scores['time_to_failure'].mean:.1f} " in text
+
+
+def test_a_clone_without_the_videos_is_refused(tmp_path, capsys):
+    with pytest.raises(SystemExit, match="2"):
+        main([str(tmp_path), str(tmp_path / "five.zip"), "--out", str(tmp_path / "scores")])
+    assert f"Check out commit {COMMIT}" in capsys.readouterr().err
