@@ -52,6 +52,6 @@ def is_time_to_failure(column: MetricInfo) -> bool:
     return column.name == TIME_TO_FAILURE.name and column.is_built_in
 
 
-def is_stable_time(column: MetricInfo) -> bool:
+def is_survival_time(column: MetricInfo) -> bool:
     """Return whether a column is a time that the end of a video caps: the stable time or the time to failure."""
     return column.name in (STABLE_TIME, TIME_TO_FAILURE.name) and column.is_built_in

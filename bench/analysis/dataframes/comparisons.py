@@ -25,7 +25,7 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
-from bench.analysis.metric_names import is_stable_time
+from bench.analysis.metric_names import is_survival_time
 from bench.analysis.stats.intervals import DECIBELS, Array
 from bench.analysis.stats.joint_test import MIN_PROMPTS, PairedScores, run_joint_test
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, PairedTest, fewest_prompts, paired_tests
@@ -117,7 +117,7 @@ def _test_column(
         return []
     pair_indices = np.array(pairs).T
     values = paired_values(scores, column.name, methods)[pair_indices]  # [2, pairs, videos]
-    if durations is not None and is_stable_time(column):
+    if durations is not None and is_survival_time(column):
         values = censor_stable_times(values, paired_durations(scores, methods, durations)[pair_indices])
     tests = paired_tests(values[0], values[1], prompt_codes(scores), [column.unit == DECIBELS] * len(pairs))
     family_size = sum(test.n > 0 for test in tests)
@@ -143,7 +143,7 @@ def pair_scores(
 ) -> PairedScores:
     """Return the scores of two methods as they are tested, for the pairs in which both videos have one."""
     values = paired_values(scores, metric.name, old_and_new)
-    if durations is not None and is_stable_time(metric):
+    if durations is not None and is_survival_time(metric):
         values = censor_stable_times(values, paired_durations(scores, old_and_new, durations))
     return pair_values(metric, values)
 

@@ -21,7 +21,7 @@ from numpy.typing import NDArray
 
 from bench.analysis.broken import fail_if_broken
 from bench.analysis.dataframes.scores import build_scores_table
-from bench.analysis.metric_names import is_stable_time
+from bench.analysis.metric_names import is_survival_time
 from bench.analysis.stats.intervals import DECIBELS, Array, Summary, summarize_decibels, summarize_rows
 from bench.analysis.temporal.stability import StabilityStatistics, read_model_stability
 from bench.analysis.temporal.windows import DIFFERENCES, READINGS, VIDEO, column_name
@@ -47,7 +47,7 @@ def build_summary_table(
     `records` are the videos of `scores`, after `fail_if_broken`.
     """
     summary = summarize_scores(scores, metrics, intervals=intervals)
-    for metric in filter(is_stable_time, metrics):
+    for metric in filter(is_survival_time, metrics):
         times = summary[(summary["metric"] == metric.name) & (summary["reading"] == VIDEO)]
         for row, method, count in times[["method", "n"]].itertuples():
             model = _read_survival(metric, [record for record in records if record.method == method])
@@ -89,7 +89,7 @@ def summarize_records(records: Sequence[Record], metrics: Sequence[MetricInfo]) 
 
 def is_lower_bound(metric: MetricInfo, records: Sequence[Record]) -> bool:
     """Return whether the mean of one model's videos is only a lower bound, because some end before they fail."""
-    model = _read_survival(metric, records) if is_stable_time(metric) else None
+    model = _read_survival(metric, records) if is_survival_time(metric) else None
     return model is not None and model.is_censored
 
 

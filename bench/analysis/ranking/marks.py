@@ -16,7 +16,7 @@ from itertools import product
 import pandas as pd
 
 from bench.analysis.dataframes.comparisons import significant_pairs
-from bench.analysis.metric_names import GUARD_METRICS, is_stable_time
+from bench.analysis.metric_names import GUARD_METRICS, is_survival_time
 from bench.analysis.ranking.rows import BLOCKS, TableRow
 from metrics.api import MetricInfo
 
@@ -129,7 +129,7 @@ def _leads_on_shared_prompts(
         leads[first, second] = lead
         leads[second, first] = -lead
     margins = [leads.get(pair, math.nan) for pair in product(best, others)]
-    if is_stable_time(column):  # A higher mean may only reflect longer videos, so a tie is not enough.
+    if is_survival_time(column):  # A higher mean may only reflect longer videos, so a tie is not enough.
         return all(margin > 0 for margin in margins)
     return all(margin >= 0 for margin in margins)
 

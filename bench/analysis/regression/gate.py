@@ -22,7 +22,7 @@ from bench.analysis.dataframes.comparisons import (
     paired_durations,
     prompt_codes,
 )
-from bench.analysis.metric_names import TIME_TO_FAILURE, is_stable_time, is_time_to_failure
+from bench.analysis.metric_names import TIME_TO_FAILURE, is_survival_time, is_time_to_failure
 from bench.analysis.ranking.flags import find_static_flag
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources
@@ -231,7 +231,7 @@ def _checks_prompt_following(comparisons: Sequence[MetricComparison], options: C
 
 def _find_bounds(results: Results, paired: PairedScores) -> tuple[bool, bool]:
     """Return whether the old and the new mean are lower bounds: stable times of videos that never degrade."""
-    if not is_stable_time(paired.metric):
+    if not is_survival_time(paired.metric):
         return False, False
     horizon = paired_durations(results.scores, runs.SIDES, results.durations).min(axis=0)
     return bool(np.any(paired.old >= horizon)), bool(np.any(paired.new >= horizon))

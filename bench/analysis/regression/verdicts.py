@@ -18,7 +18,7 @@ from types import MappingProxyType
 import numpy as np
 
 from bench._system.console import count_noun
-from bench.analysis.metric_names import is_stable_time
+from bench.analysis.metric_names import is_survival_time
 from bench.analysis.regression.margins import check_margin
 from bench.analysis.regression.measurements import Measurement, measure_differences
 from bench.analysis.regression.metric_comparison import Margin, MetricComparison, Verdict, format_loss
@@ -93,7 +93,7 @@ def _is_large_loss(measured: Measurement) -> bool:
         return False
     if metric.large_loss:
         return measured.loss >= metric.large_loss
-    if is_stable_time(metric):
+    if is_survival_time(metric):
         return measured.loss >= LARGE_TIME_LOSS.of(measured.old_mean or 0.0)
     is_likely = measured.test.p is not None and measured.test.p < LARGE_EFFECT_LEVEL
     return is_likely and measured.loss >= LARGE_EFFECT * measured.std_between_prompts

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from bench.analysis.leaderboard.main_columns import find_table_1_columns
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.metric_names import is_stable_time
+from bench.analysis.metric_names import is_survival_time
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.flags import Flag
 from bench.analysis.ranking.rows import BLOCKS, TableRow
@@ -30,7 +30,7 @@ def arrange_for_display(report: Report) -> Report:
     if report.leads_with_stability:
         if not report.has_column_order:
             columns.sort(key=_get_column_position)
-        if any(map(is_stable_time, columns)) and not report.has_row_order:
+        if any(map(is_survival_time, columns)) and not report.has_row_order:
             by_stability = [model.row.method for model in report.stability]
             rows.sort(key=lambda row: (BLOCKS.index(row.block), _find_position(row.method, by_stability)))
     return replace(report, columns=tuple(columns), rows=tuple(rows))

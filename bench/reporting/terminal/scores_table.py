@@ -17,7 +17,7 @@ from typing import Any
 from bench._system.console import join_words
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, fail_if_broken
 from bench.analysis.dataframes.summary import summarize_records
-from bench.analysis.metric_names import is_stable_time, is_time_to_failure
+from bench.analysis.metric_names import is_survival_time, is_time_to_failure
 from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
 from bench.analysis.titles import display_title
@@ -266,6 +266,6 @@ def _format_score(value: float | None, metric: MetricInfo, records: Sequence[Rec
     if is_identical(value, metric.unit):
         return "identical"
     scores = [record.scores[metric.name] for record in records if metric.name in record.scores]
-    if is_stable_time(metric) and any(score.parts.get("capped") for score in scores):
+    if is_survival_time(metric) and any(score.parts.get("capped") for score in scores):
         return f"{LOWER_BOUND}{value:.4g}"
     return f"{value:.4g}"
