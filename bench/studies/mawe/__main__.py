@@ -3,9 +3,13 @@
 Without options, they are computed from the stored values of single frame pairs. With `--videos`, missing pairs are
 measured first, which takes about 40 minutes on one core. The videos are those of bench/studies/stability/labels.csv.
 
+With `--originals`, 70 original files are downloaded, and four pairs of each are measured at 720 x 720. That takes about
+an hour, and resumes from the file of `--original-pairs`.
+
 Example:
     $ python -m bench.studies.mawe
     $ python -m bench.studies.mawe --videos FOLDER --flow-weights raft-sintel.pth --pairs my-pairs.csv
+    $ python -m bench.studies.mawe --originals FOLDER --flow-weights raft-sintel.pth --original-pairs my-720.csv
 """
 
 from __future__ import annotations
@@ -16,21 +20,26 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 
-from bench.analysis.protocols.table_1 import find_published_row
+from bench.errors import BenchError
+from bench.studies.mawe import scales
 from bench.studies.mawe.measuring import (
     COMPARED_VARIANTS,
     DENSE_PAIRS,
     DENSE_VIDEOS,
     SHIPPED_PAIRS,
     SPARSE_POSITIONS,
+    load_meter,
     load_meters,
     measure_missing_pairs,
     select_compared_videos,
     select_pairs,
     shorten_path,
 )
+from bench.studies.mawe.originals import SHIPPED_ORIGINAL_PAIRS, download_originals, measure_originals, select_originals
 from bench.studies.stability.labels import SHIPPED_LABELS
+from bench.validation.correlation import spearman_correlation
 from bench.validation.markdown import markdown_table
+from metrics.features.flow_statistics import FlowSettings
 from metrics.flow.pair_sampling import PairSampler
 from metrics.motion.mawe_fast import MaweFast
 
@@ -39,13 +48,6 @@ SIMULATED_PAIRS = 480
 
 REPETITIONS = 1000
 """The number of simulated samples, and of bootstrap resamples."""
-
-PUBLISHED_MODELS = {
-    "FreeNoise": "fifo/freenoise/",
-    "SEINE": "fifo/lavie-seine/",
-    "StreamingT2V": "streamingt2v/streamingt2v-modelscope/",
-}
-"""The models of StreamingT2V's Table 1 for which there are videos, and the folders of these videos."""
 
 
 def read_pairs(file: Path) -> pd.DataFrame:
@@ -57,17 +59,23 @@ def read_pairs(file: Path) -> pd.DataFrame:
     return pairs.assign(ratio=pairs.warp_error / (MaweFast.coeff * pairs.motion), sparse=sparse)
 
 
+def select_dense_pairs(pairs: pd.DataFrame) -> pd.DataFrame:
+    """Return the consecutive pairs at the start of `DENSE_VIDEOS`."""
+    return pairs[pairs.video.isin(DENSE_VIDEOS) & (pairs.variant == "coarse") & (pairs.pair < DENSE_PAIRS)]
+
+
 def compare_estimators(pairs: pd.DataFrame) -> pd.DataFrame:
     """Compare the cheaper variants with the full flow on the same frame pairs."""
     scores = pairs[pairs.variant.isin(COMPARED_VARIANTS)].groupby(["video", "variant"]).ratio.mean().unstack()
-    resamples = [scores.sample(frac=1, replace=True, random_state=seed).rank().corr() for seed in range(REPETITIONS)]
+    resamples = [scores.sample(frac=1, replace=True, random_state=seed) for seed in range(REPETITIONS)]
     rows = {}
     for variant in ("fast", "dis"):
-        low, high = np.nanquantile([table.full[variant] for table in resamples], [0.025, 0.975])
+        correlations = [spearman_correlation(table.full, table[variant]) for table in resamples]
+        low, high = np.nanquantile(correlations, [0.025, 0.975])
         factors = scores[variant] / scores.full
         rows[variant] = {
             "videos": len(scores),
-            "Spearman": scores.rank().corr().full[variant],
+            "Spearman": spearman_correlation(scores.full, scores[variant]),
             "95% low": low,
             "95% high": high,
             "median factor": factors.median(),
@@ -79,7 +87,7 @@ def compare_estimators(pairs: pd.DataFrame) -> pd.DataFrame:
 
 def simulate_sampling(pairs: pd.DataFrame) -> pd.DataFrame:
     """Compare the sampled score with the score of all pairs, both with the coarse flow."""
-    dense = pairs[pairs.video.isin(DENSE_VIDEOS) & (pairs.variant == "coarse") & (pairs.pair < DENSE_PAIRS)]
+    dense = select_dense_pairs(pairs)
     ratios = np.stack([np.resize(video.ratio, SIMULATED_PAIRS) for _, video in dense.groupby("video")])
     estimates = np.empty((REPETITIONS, len(ratios)))
     for seed in range(REPETITIONS):
@@ -103,8 +111,6 @@ def relate_to_labels(pairs: pd.DataFrame, labels: pd.DataFrame) -> pd.DataFrame:
     videos = labels.join(pd.DataFrame({"score": ratios.mean(), "change": ratios.last() / ratios.first()}), how="inner")
     degraded = videos.severity >= 2
     groups = {
-        "moving": videos.static == 0,
-        "static": videos.static == 1,
         "holds up": videos.severity == 0,
         "degraded": degraded,
         "degraded with blur": degraded & videos.kinds.str.contains("blur", na=False),
@@ -120,24 +126,8 @@ def relate_to_labels(pairs: pd.DataFrame, labels: pd.DataFrame) -> pd.DataFrame:
         }
         for name, is_member in groups.items()
     }
-    correlation = videos[["score", "severity"]].rank().corr().score.severity
+    correlation = spearman_correlation(videos.score, videos.severity)
     return pd.DataFrame(rows).T.rename_axis(f"label (Spearman with severity: {correlation:.2f}, {len(videos)} videos)")
-
-
-def compare_with_table_1(pairs: pd.DataFrame) -> pd.DataFrame:
-    """Return the means of both formulas over the densely measured videos of each model, and the published value."""
-    dense = pairs[pairs.video.isin(DENSE_VIDEOS) & (pairs.variant == "coarse")]
-    means = dense.groupby("video")[["ratio", "warp_error", "motion_squared"]].mean()
-    rows = {}
-    for model, folder in PUBLISHED_MODELS.items():
-        videos = means[means.index.str.startswith(folder)]
-        rows[model] = {
-            "videos": len(videos),
-            "official": videos.ratio.mean(),
-            "paper": (videos.warp_error / videos.motion_squared).mean(),
-            "Table 1": find_published_row(model).values["mawe"],
-        }
-    return pd.DataFrame(rows).T.rename_axis("model")
 
 
 def main() -> None:
@@ -146,19 +136,41 @@ def main() -> None:
     parser.add_argument("--videos", type=Path, help="the folder to which the paths of the label file are relative")
     parser.add_argument("--flow-weights", default="", help="a RAFT checkpoint (default: torchvision's)")
     parser.add_argument("--pairs", type=Path, help="the CSV file of measured pairs; use one file per checkpoint")
+    parser.add_argument("--originals", type=Path, help="the folder into which the original files are downloaded")
+    parser.add_argument("--original-pairs", type=Path, help="like --pairs, for the original files")
     options = parser.parse_args()
+    if options.videos and options.pairs is None:
+        parser.error("--videos needs --pairs, the file to which the measurements are written")
+    if options.originals and options.original_pairs is None:
+        parser.error("--originals needs --original-pairs, the file to which the measurements are written")
     labels = pd.read_csv(SHIPPED_LABELS)
+    originals = select_originals(labels)
     compared = select_compared_videos(labels)
     labels = labels[labels.path.str.startswith("videos/")]
     labels = labels.set_index(labels.path.map(shorten_path))
     if options.videos:
-        if options.pairs is None:
-            parser.error("--videos needs --pairs, the file to which the measurements are written")
         meters = load_meters(options.flow_weights)
         measure_missing_pairs(options.videos, [*compared, *labels.path], meters, options.pairs)
+    if options.originals:
+        try:
+            files = download_originals(originals, options.originals)
+        except BenchError as error:
+            parser.error(str(error))
+        measure_originals(files, load_meter(FlowSettings(flow_weights=options.flow_weights)), options.original_pairs)
+
     pairs = read_pairs(options.pairs or SHIPPED_PAIRS)
-    tables = compare_estimators(pairs), simulate_sampling(pairs), relate_to_labels(pairs, labels)
-    print(*(markdown_table(table, ".4g") for table in (*tables, compare_with_table_1(pairs))), sep="\n\n")
+    original_pairs = pd.read_csv(options.original_pairs or SHIPPED_ORIGINAL_PAIRS)
+    scored = originals.join(scales.score_videos(original_pairs, "sha256"), how="inner")
+    tables = (
+        scales.compare_with_published(scored),
+        scales.summarize_groups(scored, "motion_group"),
+        scales.compare_static_with_moving(scored),
+        scales.estimate_sampling_bias(select_dense_pairs(pairs)),
+        relate_to_labels(pairs, labels),
+        compare_estimators(pairs),
+        simulate_sampling(pairs),
+    )
+    print(*(markdown_table(table, ".4g") for table in tables), sep="\n\n")
 
 
 if __name__ == "__main__":

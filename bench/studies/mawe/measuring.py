@@ -76,25 +76,26 @@ def select_compared_videos(labels: pd.DataFrame) -> list[str]:
     return list(labels[labels.split == "fit"].sort_values("original_sha256").groupby("source").path.first())
 
 
+def load_meter(settings: FlowSettings) -> PairMeter:
+    """Return the function that measures a frame pair with some optical flow."""
+    feature = settings.flow_feature().load()
+
+    def measure(frames: Frames) -> list[float]:
+        running = feature.begin("")
+        running.update(frames)
+        arrays = running.arrays()
+        return [float(arrays[name][0]) for name in STATISTICS]
+
+    return measure
+
+
 def load_meters(weights: str) -> dict[str, PairMeter]:
     """Return the function that measures a frame pair, for each variant."""
-
-    def load(settings: FlowSettings) -> PairMeter:
-        feature = settings.flow_feature().load()
-
-        def measure(frames: Frames) -> list[float]:
-            running = feature.begin("")
-            running.update(frames)
-            arrays = running.arrays()
-            return [float(arrays[name][0]) for name in STATISTICS]
-
-        return measure
-
     return {
-        "full": load(FlowSettings(flow_weights=weights)),
-        "fast": load(SampledFlowSettings(flow_weights=weights)),
-        "coarse": load(SampledFlowSettings(flow_weights=weights, flow_size=192, refinements=0)),
-        "dis": load(FlowSettings(flow="dis")),
+        "full": load_meter(FlowSettings(flow_weights=weights)),
+        "fast": load_meter(SampledFlowSettings(flow_weights=weights)),
+        "coarse": load_meter(SampledFlowSettings(flow_weights=weights, flow_size=192, refinements=0)),
+        "dis": load_meter(FlowSettings(flow="dis")),
     }
 
 
@@ -114,7 +115,7 @@ def measure_missing_pairs(videos: Path, paths: Sequence[str], meters: Mapping[st
             missing -= set(zip(stored.pair, stored.variant, strict=True))
         rows = [
             (name, num_pairs, pair, variant, *meters[variant](frames))
-            for pair, frames in _read_pairs(path, {pair for pair, _ in missing})
+            for pair, frames in decode_pairs(path, {pair for pair, _ in missing})
             for variant in meters
             if (pair, variant) in missing
         ]
@@ -122,7 +123,8 @@ def measure_missing_pairs(videos: Path, paths: Sequence[str], meters: Mapping[st
         table.to_csv(file, mode="a", header=not file.exists(), index=False, float_format="%.5g")
 
 
-def _read_pairs(path: Path, pairs: Collection[int]) -> Iterator[tuple[int, Frames]]:
+def decode_pairs(path: Path, pairs: Collection[int]) -> Iterator[tuple[int, Frames]]:
+    """Yield the index and the two frames of each of `pairs`, in the order of the video."""
     if not pairs:
         return
     frames = (frame for chunk in read_frames(path, num_frames=max(pairs) + 2) for frame in chunk)
