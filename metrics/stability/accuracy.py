@@ -8,7 +8,7 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from types import MappingProxyType
 
@@ -57,8 +57,51 @@ LONG = LengthBand("45 to 180 s", 45, 180.5)
 LENGTH_BANDS = (SHORT, MEDIUM, LONG)
 """The lengths of the test videos. The outer limits include the lengths that round to 8 s and to 180 s."""
 
-ACCURACY_BY_LENGTH: Mapping[tuple[str, str], Mapping[LengthBand, DetectorAccuracy]] = MappingProxyType({})
-"""By variant and metric version."""
+ACCURACY_BY_LENGTH: Mapping[tuple[str, str], Mapping[LengthBand, DetectorAccuracy]] = MappingProxyType(
+    {
+        (PIXELS, "3"): {
+            SHORT: DetectorAccuracy(5, 12, 5, 160),
+            MEDIUM: DetectorAccuracy(4, 13, 4, 61),
+            LONG: DetectorAccuracy(3, 21, 3, 15),
+        },
+        (TEXTURE, "3"): {
+            SHORT: DetectorAccuracy(8, 12, 4, 160),
+            MEDIUM: DetectorAccuracy(7, 13, 5, 61),
+            LONG: DetectorAccuracy(1, 21, 3, 15),
+        },
+        (DINOV2, "3"): {
+            SHORT: DetectorAccuracy(6, 12, 3, 160),
+            MEDIUM: DetectorAccuracy(1, 13, 4, 61),
+            LONG: DetectorAccuracy(0, 21, 3, 15),
+        },
+        (PIXELS, "4"): {
+            SHORT: DetectorAccuracy(5, 12, 5, 160),
+            MEDIUM: DetectorAccuracy(4, 13, 4, 61),
+            LONG: DetectorAccuracy(3, 21, 3, 15),
+        },
+        (TEXTURE, "4"): {
+            SHORT: DetectorAccuracy(7, 12, 4, 160),
+            MEDIUM: DetectorAccuracy(7, 13, 5, 61),
+            LONG: DetectorAccuracy(1, 21, 3, 15),
+        },
+        (DINOV2, "4"): {
+            SHORT: DetectorAccuracy(6, 12, 3, 160),
+            MEDIUM: DetectorAccuracy(2, 13, 3, 61),
+            LONG: DetectorAccuracy(0, 21, 3, 15),
+        },
+    }
+)
+"""By variant and metric version, from `python -m bench.studies.stability evaluate`."""
+
+
+def _sum_counts(bands: Collection[DetectorAccuracy]) -> DetectorAccuracy:
+    return DetectorAccuracy(
+        missed=sum(band.missed for band in bands),
+        failures=sum(band.failures for band in bands),
+        false_alarms=sum(band.false_alarms for band in bands),
+        clean=sum(band.clean for band in bands),
+    )
+
 
 ACCURACY = MappingProxyType(
     {
@@ -67,15 +110,10 @@ ACCURACY = MappingProxyType(
         (PIXELS, "2"): DetectorAccuracy(13, 46, 12, 236),
         (TEXTURE, "2"): DetectorAccuracy(15, 46, 11, 236),
         (DINOV2, "2"): DetectorAccuracy(8, 46, 8, 236),
-        (PIXELS, "3"): DetectorAccuracy(12, 46, 12, 236),
-        (TEXTURE, "3"): DetectorAccuracy(16, 46, 12, 236),
-        (DINOV2, "3"): DetectorAccuracy(7, 46, 10, 236),
-        # Provisional: the counts of version 3, which differs only in the last four seconds of a video.
-        (PIXELS, "4"): DetectorAccuracy(12, 46, 12, 236),
-        (TEXTURE, "4"): DetectorAccuracy(16, 46, 12, 236),
-        (DINOV2, "4"): DetectorAccuracy(7, 46, 10, 236),
+        **{detector: _sum_counts(bands.values()) for detector, bands in ACCURACY_BY_LENGTH.items()},
     }
 )
+"""Over all lengths. Versions 1 and 2 were not measured by length."""
 
 
 def detector_accuracy(variant: str, version: str) -> DetectorAccuracy | None:

@@ -5,6 +5,10 @@ a prompt, only its folder is given, and the hash identifies the file. The videos
 in two passes over 12 frames, or in one pass over 8 or 12 frames (`label_passes`). `bench.studies.real_videos` downloads
 the originals. For the shipped weights, those under `videos/`, except `resampling/`, were first scaled to 240 lines.
 
+The bundled network learns to imitate DINOv2-small and to find synthetic damage on the split `train`. The coefficients
+are fitted on `train` and `fit`, with simulated camera moves over clean frames as further negative examples for DINOv2.
+The shipped ones were fitted with the rules of version 3 and DINOv2 in bfloat16, which moves scores by about 0.01.
+
 Any other label file with the same columns works too; see `bench.studies.stability.labels`.
 
 Example:
@@ -12,5 +16,6 @@ Example:
     $ python -m bench.studies.stability train DATA/real
     $ python -m bench.studies.stability fit DATA/real
     $ python -m bench.studies.stability evaluate DATA/real --model hub:facebook/dinov2-small
+    $ python -m bench.studies.stability trimming DATA/real
     $ python -m bench.studies.stability evaluate FOLDER --labels mine.csv
 """

@@ -37,8 +37,11 @@ CARDS = REPOSITORY / "docs" / "metric-cards"
 
 
 def find_dead_links(page):
+    """Pages that `validate` does not write are looked up in the manual."""
     targets = (target.split(")")[0] for target in page.read_text(encoding="utf-8").split("](")[1:])
-    return [target for target in targets if not (page.parent / target).is_file()]
+    files = [target.partition("#")[0] for target in targets]
+    folders = {file: CARDS if file.startswith("../") or file == "breaks.md" else page.parent for file in files}
+    return [file for file, folder in folders.items() if not (folder / file).is_file()]
 
 
 def test_measurements_and_corruptions_are_consistent():
