@@ -260,6 +260,8 @@ def _note_format_differences(cells: Sequence[Cell], store: Store) -> str:
     if not all(exact for _, exact in formats):
         shortest = min(spec.frames for spec, _ in formats)
         note += f"\n  (lengths are estimated from the headers; the shortest video has about {shortest} frames)"
+    if "--frames" not in options:
+        note += "\n  (only metrics on optical flow or adjacent frames need this; `report` ranks all others without it)"
     return note
 
 

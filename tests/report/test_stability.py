@@ -57,11 +57,8 @@ def test_the_headline_names_videos_that_lose_their_subject_without_degrading():
 
 def test_the_headline_gives_the_finding_first_and_its_certainty_last():
     holds, fails, certainty = stability_report(VIDEOS).headline
-    assert holds == (
-        "Steady holds up for all 12 s. Shaky (1 of 4 flagged as degraded) may hold up: the detector's false alarms "
-        "alone could flag that many videos."
-    )
-    assert fails == "Blurry blurs after 3.0 s (median); Garish oversaturates after 7.0 s (median; 3 of 4 videos)."
+    assert holds == "Steady holds up for all 12 s."
+    assert fails == ("Blurry blurs after 3.0 s (median); Garish (3 of 4) and Shaky (1 of 4) also degrade.")
     assert certainty.startswith(
         "With 4 prompts, these differences are not statistically significant. "
         "For Steady and Shaky on Time to failure, 80% power takes about "

@@ -136,7 +136,8 @@ def test_the_summary_of_stability_matches_the_data(run):
     first_sentence = report.headline[0].split(". ")[0]
     before_verb, verb, _ = first_sentence.partition(" hold")
     said_to_hold_up = before_verb if verb and not before_verb.endswith(" may") else ""
-    table = {line.split()[0]: line for line in format_summary(report).splitlines() if "  " in line}
+    score_lines = format_summary(report).partition("\n\n")[0].splitlines()
+    table = {line.split()[0]: line for line in score_lines if "  " in line}
     for model in report.stability:
         name = model.row.title
         videos = run[name]

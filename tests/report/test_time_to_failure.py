@@ -93,7 +93,7 @@ def test_the_order_and_the_summary_follow_the_first_failure_and_the_stable_time_
 
 def test_mixed_causes_are_counted():
     report = stability_report({"a": [FREEZES, FREEZES, BLURS], "b": [CLEAN] * 3})
-    assert report.headline[1] == "A fails after 4.0 s (median; freeze in 2, degradation in 1)."
+    assert report.headline[1] == "A fails after 4.0 s (median; first failure: freeze in 2, degradation in 1)."
 
 
 def test_hiding_the_column_does_not_hide_a_failure():
@@ -150,11 +150,16 @@ def _known_accuracy(monkeypatch):
 
 @pytest.mark.usefixtures("_known_accuracy")
 def test_false_alarms_are_told_apart_from_a_model_that_degrades():
-    report = stability_report({"a": [BLURS] * 2 + [CLEAN] * 48, "b": [BLURS] * 9 + [CLEAN] * 41})
-    assert report.headline[0].startswith(
-        "A lasts longest, ≥ 11.8 s on average. A (2 of 50 flagged as degraded) may hold up: "
-    )
-    assert report.headline[1] == "B blurs in 9 of 50 videos after 7.0 s."
+    flagged = BLURS | {"degradation": replace(BLURS["degradation"], value=1.9)}
+    report = stability_report({"a": [flagged] * 2 + [CLEAN] * 48, "b": [flagged] * 9 + [CLEAN] * 41})
+    assert report.headline[0] == "A lasts longest, ≥ 11.8 s on average."
+    assert report.headline[1].startswith("A (2 of 50 flagged as degraded) may hold up: ")
+    assert report.headline[1].endswith("B blurs in 9 of 50 videos after 7.0 s.")
+
+
+@pytest.mark.usefixtures("_known_accuracy")
+def test_a_collapse_is_not_put_down_to_a_false_alarm():
+    assert stability_report({"a": [BLURS] * 2 + [CLEAN] * 48}).headline == ("A blurs in 2 of 50 videos after 7.0 s.",)
 
 
 @pytest.mark.usefixtures("_known_accuracy")
@@ -168,7 +173,7 @@ def test_the_accuracy_is_quoted_for_the_length_of_the_videos(seconds, expected):
 
 
 @pytest.mark.parametrize(
-    ("start", "stop", "expected"), [(2, 12, "passes again"), (17, 24, "rests on the last seconds")]
+    ("start", "stop", "expected"), [(2, 12, "is only temporary"), (17, 24, "rests on the last seconds")]
 )
 def test_a_degradation_that_does_not_last_is_qualified(start, stop, expected):
     severity = np.zeros(NUM_FRAMES)

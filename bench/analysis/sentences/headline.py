@@ -50,7 +50,7 @@ def write_headline(
         models: The stability of every model, longest-lasting first. Trivial baselines and upper bounds are ignored.
         columns: The columns of the table.
         comparisons: The paired tests on these columns.
-        losses: Sentences on what the leading models lack. They qualify the first line.
+        losses: Sentences on what the leading models lack.
     """
     rows = [row for row in rows if row.block == "systems"]
     models = [model for model in models if model.row.block == "systems"]
@@ -63,11 +63,13 @@ def write_headline(
         remarks.extend(describe_unranked(rows))
         lines.append(" ".join(remarks))
     else:
-        lines = [
-            " ".join([*_describe_best(models, total=len(rows)), *_describe_stagnant_models(models), *losses]),
-            describe_failures(rows, models, skip_possibly_flawless=True),
-            describe_certainty(rows, models, columns, comparisons),
+        best = _describe_best(models, total=len(rows))
+        paragraphs = [
+            [*best[:1], *_describe_stagnant_models(models)],
+            [*best[1:], describe_failures(rows, models, skip_possibly_flawless=True)],
+            [describe_certainty(rows, models, columns, comparisons), *losses],
         ]
+        lines = [" ".join(filter(None, sentences)) for sentences in paragraphs]
     return tuple(line for line in lines if line)
 
 
@@ -140,7 +142,7 @@ def _list_other_failures(models: Sequence[ModelStability]) -> str:
         elif videos == len(model.failed):
             counts.append(f"{model.row.title} ({count}; {FAILURE_KINDS[cause].noun})")
         else:
-            counts.append(f"{model.row.title} ({count}; {FAILURE_KINDS[cause].noun} in {videos})")
+            counts.append(f"{model.row.title} ({count}; {FAILURE_KINDS[cause].noun} comes first in {videos})")
     return f"{join_words(counts)} also {'degrade' if all_degrade else 'fail'}"
 
 

@@ -32,7 +32,7 @@ VERBS = {
 }
 """The verb phrase for each kind of degradation."""
 
-COURSES = {"recovered": "passes again", "only_at_end": "rests on the last seconds"}
+COURSES = {"recovered": "is only temporary", "only_at_end": "rests on the last seconds"}
 """What is said of a degradation that does not simply last. See `metrics.stability.persistence`."""
 
 
@@ -153,7 +153,7 @@ def describe_failure(model: ModelStability) -> str:
         if count < videos:
             details.append(f"{count} of {videos} videos")
     if len(model.causes) > 1:
-        details.append(describe_causes(model))
+        details.append(f"first failure: {describe_causes(model)}")
     if model.is_borderline:
         details.append("borderline")
     clause = f"{model.row.title} {finding}{parenthesize(details)}"

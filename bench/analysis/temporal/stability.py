@@ -38,6 +38,9 @@ from metrics.stability.severity import COLLAPSE, is_borderline
 MAX_KINDS = 2
 """Kinds of degradation that are named for a model."""
 
+MIN_CERTAIN_SEVERITY = 2.5
+"""A degradation score that rounds to a collapse is never put down to a false alarm."""
+
 MIN_EXCESS_STAGNATION = 1 / 3
 """Stagnation counts against a model if its fraction of stagnant prompts exceeds another model's by this much."""
 
@@ -274,6 +277,8 @@ class StabilityStatistics:
     def degrades_by_chance(self) -> bool:
         """True if a few videos degrade, but not significantly more than the detector flags among clean videos."""
         if not self.degraded or self.outcome is not Outcome.MOSTLY_HOLDS:
+            return False
+        if any((video.severity or 0.0) >= MIN_CERTAIN_SEVERITY for video in self.degraded):
             return False
         probabilities = np.ones(1)  # of 0, 1, 2, ... false alarms
         for video in self.videos.values():
