@@ -4,7 +4,7 @@ Example:
     >>> sorted({*create_metrics(network=True)} - {*create_metrics()})[:3]
     ['dynamic', 'jumps', 'mawe_mini']
     >>> [measurement.name for measurement in MEASUREMENTS if measurement.metric == "stillness"]
-    ['stillness', 'repeated']
+    ['stillness']
 """
 
 from __future__ import annotations

@@ -64,9 +64,9 @@ def paper(store, tmp_path_factory):
 def test_plain_table_has_one_number_per_cell_and_one_sentence():
     tex = format_paper_table(make_contest(12))
     assert read_rows(tex) == [
-        ["Late", r"\textbf{9.50}", "3.00", "0.00"],
-        ["Middle", r"\underline{6.50}", "3.00", "0.00"],
-        ["Early", "2.50", "3.00", "0.00"],
+        ["Late", r"\textbf{9.50}", r"\textbf{9.50}", "3.00", "0.00", "degradation in 12"],
+        ["Middle", r"\underline{6.50}", r"\underline{6.50}", "3.00", "0.00", "degradation in 12"],
+        ["Early", "2.50", "2.50", "3.00", "0.00", "degradation in 12"],
     ]
     caption = read_caption(tex)
     assert caption.count(".") == 1
@@ -92,8 +92,8 @@ def make_partial_contest():
 def test_plain_table_marks_a_mean_over_fewer_videos():
     tex = format_paper_table(make_partial_contest())
     assert read_rows(tex) == [
-        ["Late", "9.00", "3.00", "0.00"],
-        ["Early", "2.00", "3.00", r"0.00\rlap{\textsuperscript{\S}}"],
+        ["Late", "9.00", "9.00", "3.00", "0.00", "degradation in 4"],
+        ["Early", "2.00", "2.00", "3.00", r"0.00\rlap{\textsuperscript{\S}}", "degradation in 4"],
     ]
     assert "over 4 videos per model" in read_caption(tex)
     assert r"\textsuperscript{\S}: mean over 1 of 4 videos" in read_caption(tex)
@@ -129,7 +129,7 @@ def test_plain_table_spans_both_columns_only_if_it_must():
     assert r"\begin{table*}" in format_paper_table(replace(report, rows=rows))
 
 
-@pytest.mark.parametrize(("prompts", "winners"), [(3, 0), (12, 1)])
+@pytest.mark.parametrize(("prompts", "winners"), [(3, 0), (12, 2)])
 def test_every_table_agrees_with_the_page_on_a_winner(prompts, winners):
     report = make_contest(prompts)
     page = render_page(arrange_for_display(report), {}, Previews({}, ()), ((), ""), {})

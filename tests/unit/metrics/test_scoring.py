@@ -130,7 +130,7 @@ def test_only_requested_frame_statistics_are_computed():
     together = FrameStatistics().load().begin("")
     together.update(frames)
     columns = together.arrays()
-    assert list(columns) == list(FRAME_COLUMNS)
+    assert list(columns) == [name for name in FRAME_COLUMNS if name != "gray"]  # which is computed only on request
     for name, column in columns.items():
         alone = FrameStatistics(name).load().begin("")
         for start in (0, 4, 5):
