@@ -57,6 +57,11 @@ def test_all_models_are_ranked_and_their_typical_failures_are_named(report):
     assert "causvid flashes every 3.75 s (60 frames)" in summary
 
 
+def test_a_diagnostic_that_cannot_be_shortened_is_named_in_a_footnote_and_not_in_captions(report):
+    assert report.duration_note.endswith("on the first 59.81 s.")
+    assert "Repetition covers the whole videos." in report.notes
+
+
 def test_only_the_first_and_the_last_model_differ_significantly_from_the_others(report):
     tests = report.comparisons.query("metric == 'time_to_failure'")
     has_an_extreme = tests[["first", "second"]].isin(["reward_forcing", "causvid"]).any(axis=1)

@@ -437,7 +437,7 @@ def build_full_report(sources: Sources, options: ReportOptions) -> Report:
     if protocol is not None:
         published = protocol_table(protocol, whole_results, report.rows, column_titles)
         caveats = (*published.caveats, *caveats)
-    remarks = (*sources.notes, *missing, *describe_detector_agreement(results.records))
+    remarks = (*common.sources.notes, *missing, *describe_detector_agreement(results.records))
     footnotes = (*report.footnotes, *outdated, *_as_notes(remarks))
     return replace(
         report, protocol=published, caveats=caveats, headline=headline, findings=findings, footnotes=footnotes

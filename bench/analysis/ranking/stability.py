@@ -91,7 +91,7 @@ def unmark_stagnant_winners(rows: Sequence[TableRow], models: Sequence[ModelStab
 
 
 def is_comparable(row: TableRow) -> bool:
-    """Return whether a model's time to failure may be compared with that of the other models."""
+    """Return whether a model may be compared with the other models on the time to failure."""
     return not row.is_incomparable and row.incomparable.isdisjoint(HEADLINE_METRICS)
 
 

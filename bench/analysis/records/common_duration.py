@@ -19,6 +19,7 @@ from bench.errors import PluginError
 from bench.planning.common_format import nearly_equal
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
+from metrics.api import MetricInfo
 
 MIN_DURATION_RATIO = 0.9
 """Videos are cut only if the shortest one has at least this fraction of the longest one's duration."""
@@ -66,11 +67,19 @@ def keep_common_duration(sources: Sources, classes: Mapping[str, type[Any]]) -> 
         flags = whole.flags if whole.source else cut.flags
         records.append(replace(cut, scores={**cut.scores, **lost_scores}, flags=flags))
 
-    note = _describe_cut(finished)
-    titles = [without_backticks(display_title(info)) for info in sources.info.metrics if info.name in uncut_metrics]
-    if titles:
-        note += f" {join_words(titles)} {pluralize(len(titles), 'covers', 'cover')} the whole videos."
-    return CommonDuration(replace(sources, records=tuple(records)), note)
+    uncut = [metric for metric in sources.info.metrics if metric.name in uncut_metrics]
+    ranking = [metric for metric in uncut if metric.better != "neither"]
+    diagnostic = [metric for metric in uncut if metric.better == "neither"]  # Most tables leave these out.
+    note = " ".join([_describe_cut(finished), *_describe_uncut(ranking)])
+    footnotes = (*sources.notes, *_describe_uncut(diagnostic))
+    return CommonDuration(replace(sources, records=tuple(records), notes=footnotes), note)
+
+
+def _describe_uncut(metrics: Sequence[MetricInfo]) -> list[str]:
+    if not metrics:
+        return []
+    titles = [without_backticks(display_title(metric)) for metric in metrics]
+    return [f"{join_words(titles)} {pluralize(len(titles), 'covers', 'cover')} the whole videos."]
 
 
 def _find_limits(finished: Sequence[Record]) -> dict[str, int]:

@@ -33,7 +33,7 @@ VERBS = {
 """The verb phrase for each kind of degradation."""
 
 COURSES = {"recovered": "is only temporary", "only_at_end": "rests on the last seconds"}
-"""What is said of a degradation that does not simply last. See `metrics.stability.persistence`."""
+"""The phrase for a degradation that does not simply last. See `metrics.stability.persistence`."""
 
 
 class Detail(NamedTuple):
