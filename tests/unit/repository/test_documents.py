@@ -80,7 +80,7 @@ def test_page_has_valid_links_files_and_commands(page: Path) -> None:
         )
         for node in ast.walk(ast.parse(code)) if language == "python" else ():
             if isinstance(node, ast.ImportFrom):
-                module = importlib.import_module(str(node.module))
+                module = __import__(str(node.module), fromlist=[name.name for name in node.names])
                 broken_links += [f"{node.module}.{name.name}" for name in node.names if not hasattr(module, name.name)]
     assert broken_links == []
 
