@@ -33,7 +33,7 @@ BAND_SIGMAS = (1.0, 4.0)
 """The Gaussians of the band-pass filter, in pixels. It removes interpolation errors and changes of brightness."""
 
 PATCH_SIZE = (9, 9)
-"""The residual is that of the worst patch, so that one small moving object is enough to make a scene real."""
+"""The worst patch gives the residual, so that one small moving object is enough to make a scene real."""
 
 MARGIN = 4
 """The width of the border, in pixels, that is not compared."""

@@ -116,7 +116,7 @@ def _list_items(results: object) -> list[dict[str, Any]]:
 
 
 def _find_source_video(path: str) -> str:
-    """Return the video from which VBench-Long cut a clip, or "" if the path is not that of a clip.
+    """Return the video from which VBench-Long cut a clip, or "" if the path does not name a clip.
 
     Example:
         >>> _find_source_video("ours/split_clip/0-0_ema/0-0_ema_006.mp4/0-0.mp4")

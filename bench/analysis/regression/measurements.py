@@ -61,7 +61,7 @@ class Measurement:
 
     @property
     def is_significant(self) -> bool:
-        """Whether the difference is significant after the correction for all metrics."""
+        """True if the difference is significant after the correction for all metrics."""
         return self.p_adjusted < SIGNIFICANCE_LEVEL
 
     @property
