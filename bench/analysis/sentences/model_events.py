@@ -16,6 +16,25 @@ from bench.analysis.model_events.pooling import ModelEvent
 MAX_EVENTS_PER_SENTENCE = 3
 MAX_SUMMARY_SENTENCES = 4
 
+SHORT_VERBS = {
+    "returns to its opening": "resets",
+    "starts to play backwards": "reverses",
+    "starts to replay earlier frames": "loops",
+}
+
+
+def name_event(event: ModelEvent) -> str:
+    """Return a phrase that fits into a table cell.
+
+    Example:
+        >>> name_event(ModelEvent("a", "flashes", 16.0, (72, 132, 192), period=60.0, videos=10, total=13))
+        'flashes every 60 frames'
+    """
+    verb = SHORT_VERBS.get(event.verb, event.verb)
+    if event.period is None:
+        return f"{verb} {_describe_time(event)}"
+    return f"{verb} every {round(event.period, 1):g} frames"
+
 
 def describe_model_events(events: Sequence[ModelEvent], titles: Mapping[str, str]) -> list[str]:
     """Return a sentence for each model and kind of event, the most widespread first. `titles` is by method."""
