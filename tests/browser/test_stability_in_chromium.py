@@ -10,7 +10,7 @@ from bench.reporting import write_report
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.browser.conftest import AXE, open_page, skip_or_fail
-from tests.browser.test_report_in_chromium import find_dead_links, wait_for_script, wait_for_videos
+from tests.browser.test_report_in_chromium import find_dead_links, wait_for_videos
 from tests.report.sample import FPS, NUM_FRAMES, write_video
 from tests.report.stable_runs import stability_run, stability_scores
 
@@ -98,14 +98,6 @@ def test_the_filmstrips_follow_the_prompt_selector(browser, index):
     assert texts(page, ".filmstrip .more") == ["holds up", "oversaturation after 8.0 s", "blur after 3.0 s"]
     page.find_element("css selector", "#prompt option[value='1/0']").click()
     assert texts(page, ".filmstrip .more")[::2] == ["stagnates after 4.0 s", "blur after 6.0 s"]
-
-
-def test_a_typical_video_in_the_chart_leads_to_its_filmstrip(browser, index):
-    page = open_page(browser, index, "#compare?p=1&s=0")
-    page.execute_script("document.querySelector('.lane[data-method=blurry] a.example').click()")
-    assert (
-        wait_for_script(page, "return document.querySelector('.filmstrips[open] .chosen')?.dataset.key") == "blurry-p0"
-    )
 
 
 def test_the_table_is_sorted_by_time_to_failure_and_explains_its_columns(browser, index):

@@ -29,16 +29,16 @@ def test_the_summary_precedes_every_file(store, tmp_path, blank_figures):
     assert ("video previews", 0) in events
 
 
-def test_large_videos_are_previewed_by_prompt_with_an_example_of_each_failure(monkeypatch):
+def test_large_videos_are_previewed_by_prompt_and_prompts_with_failures_come_first(monkeypatch):
     clean = [stability_scores()] * 7
     info, records = stability_run({"a": [*clean, stability_scores()], "b": [*clean, stability_scores(onset=3.0)]})
-    records = [replace(record, width=10_000, height=200_000 // record.num_frames) for record in records]
+    records = [replace(record, width=10_000, height=100_000 // record.num_frames) for record in records]
     report = make_report(info, records)
     keys = frozenset(record.key for record in records)
     monkeypatch.setattr("bench.analysis.records.sources.Sources.viewable_keys", keys)
     kept = limit_previews(report, keys, required=[records[4]])
     names = [f"{record.method}/{record.prompt.id}" for record in records if record.key in kept]
-    assert names == ["a/p0", "a/p1", "a/p4", "b/p0", "b/p1", "b/p7"]
+    assert names == ["a/p0", "a/p4", "a/p7", "b/p0", "b/p7"]
 
 
 def test_the_page_lists_videos_without_a_preview_and_all_videos_adds_them(store, tmp_path, monkeypatch, blank_figures):

@@ -14,6 +14,7 @@ from typing import TypeVar
 
 from bench._system.console import join_words
 from bench.analysis.inline_code import without_backticks
+from bench.analysis.leaderboard.failed_videos import list_failed_videos
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.stats.intervals import is_defined
 from bench.analysis.titles import display_title
@@ -29,8 +30,8 @@ PREVIEWS_PER_RANK = 2
 SHARED_PROMPTS = 5
 """Number of prompts that are shown for every model."""
 
-PREVIEW_PIXELS = 10**10
-"""The pixels that a report decodes for previews, which take most of its time: 26 minutes of 832×480 video at 16 fps."""
+PREVIEW_PIXELS = 5 * 10**9
+"""The pixels that a report decodes for previews: 13 minutes of 832×480 video at 16 fps."""
 
 T = TypeVar("T")
 
@@ -77,8 +78,8 @@ def sample_videos(report: Report, *, every: bool = False) -> tuple[frozenset[str
 def limit_previews(report: Report, keys: Collection[str], required: Sequence[Record]) -> frozenset[str]:
     """Return `keys` without the videos that exceed `PREVIEW_PIXELS`, and with the `required` videos.
 
-    A prompt is kept for all models or for none. Whatever the limit, every model keeps a video, which shows its main
-    failure if it has one. A preview that already exists is kept too.
+    A prompt is kept for all models or for none, and prompts with many failures are preferred. Whatever the limit,
+    every model keeps a video. A preview that already exists is kept too.
     """
     sources = report.results.sources
     candidate_keys = sources.viewable_keys.intersection(keys)
@@ -86,22 +87,19 @@ def limit_previews(report: Report, keys: Collection[str], required: Sequence[Rec
     kept: set[str] = set()
     shown_methods: set[str] = set()
     pixels = 0
-    for group in _group_by_prompt(candidates):
+    failed_keys = {video.record.key for video in list_failed_videos(report)}
+    for group in _group_by_prompt(candidates, failed_keys):
         pixels += sum(record.num_frames * record.height * record.width for record in group)
         methods = {record.method for record in group}
         if pixels <= PREVIEW_PIXELS or not methods <= shown_methods:
             kept.update(record.key for record in group)
             shown_methods |= methods
-    for model in report.stability:
-        example = model.pick_typical_video(kept) or model.pick_typical_video(candidate_keys)
-        if example is not None:
-            kept.add(example)
     omitted = {record.key for record in candidates if record.key not in kept and sources.preview(record) is None}
     return frozenset(keys).difference(omitted).union(record.key for record in required)
 
 
-def _group_by_prompt(records: Sequence[Record]) -> list[list[Record]]:
-    """Group videos by prompt and seed. Groups with more models come first, and models with own prompts take turns."""
+def _group_by_prompt(records: Sequence[Record], failed_keys: Collection[str]) -> list[list[Record]]:
+    """Group videos by prompt and seed. Groups with more models, and then with more failures, come first."""
     groups: dict[tuple[str, int], list[Record]] = {}
     positions = {}  # The position of each video among its model's videos with the same seed.
     counts: Counter[tuple[str, int]] = Counter()
@@ -109,7 +107,12 @@ def _group_by_prompt(records: Sequence[Record]) -> list[list[Record]]:
         groups.setdefault((record.prompt_key, record.seed), []).append(record)
         positions[record.key] = counts[record.method, record.seed]
         counts[record.method, record.seed] += 1
-    return sorted(groups.values(), key=lambda group: (-len(group), group[0].seed, positions[group[0].key]))
+
+    def priority(group: Sequence[Record]) -> tuple[int, int, int, int]:
+        failures = sum(record.key in failed_keys for record in group)
+        return -len(group), -failures, group[0].seed, positions[group[0].key]  # Models with own prompts take turns.
+
+    return sorted(groups.values(), key=priority)
 
 
 def _sort_best_first(report: Report, records: Sequence[Record], column: MetricInfo) -> list[str]:

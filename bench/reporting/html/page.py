@@ -37,6 +37,7 @@ from bench.reporting.figures.style import get_method_style
 from bench.reporting.figures.survival_chart import choose_survival_axis, choose_ticks, trace_survival
 from bench.reporting.figures.time_curves import MAX_LINES
 from bench.reporting.html.captions import write_score_caption
+from bench.reporting.html.failures import list_failure_entries, read_public_url
 from bench.reporting.html.filmstrips import Filmstrip, FilmstripGroup, build_filmstrips
 from bench.reporting.html.page_data import build_viewer_data, describe_broken, to_script_json
 from bench.reporting.html.previews import STRIP_FRAMES, Previews
@@ -55,7 +56,7 @@ from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.cards import load_cards
 
-SCRIPTS = ("tables.js", "players.js", "compare.js", "judge.js")
+SCRIPTS = ("tables.js", "players.js", "failures.js", "compare.js", "judge.js")
 """The page's scripts in execution order. They are not ES modules, which browsers do not load from disk."""
 
 MAX_TABLE_ROWS = 500
@@ -113,7 +114,7 @@ def render_page(
         figures: The saved figures by name.
         previews: The previews of the videos on the page.
         sample: The keys of these videos, and a sentence that explains how they were selected.
-        links: The URL of each full-size video by record key. Unavailable videos are omitted.
+        links: The URL of each full-size video on this machine, by record key.
         paper_files: The descriptions of the files that a paper needs, by name.
     """
     sampled_keys, sampling_note = sample
@@ -122,6 +123,8 @@ def render_page(
     templates.filters["keep_together"] = keep_together
     templates.filters["percent"] = "{:.0%}".format
     filmstrips = build_filmstrips(report, previews)
+    public_links = {record.key: url for record in report.results.records if (url := read_public_url(record))}
+    links = {**public_links, **links}
     variables = {
         "report": report,
         "info": report.info,
@@ -129,13 +132,14 @@ def render_page(
         "colors": {row.method: get_method_style(report, row.method)[0] for row in report.rows},
         "figures": group_figures(figures, with_table_1=opens_with_table_1(report)),
         "has_small_multiples": has_small_multiples(report),
-        "survival": describe_survival_chart(report, filmstrips),
+        "survival": describe_survival_chart(report),
         "paper_files": paper_files or {},
         "css": _read_asset("page.css"),
         "scripts": [_read_asset(script) for script in SCRIPTS],
         # The videos
         "previews": previews,
         "links": links,
+        "failures": list_failure_entries(report, previews, links),
         "filmstrips": filmstrips,
         "first_filmstrips": max(filmstrips, key=lambda group: len(group.strips), default=None),
         "has_borderline_videos": any(strip.is_borderline for strip in _list_strips(filmstrips)),
@@ -213,23 +217,20 @@ def _group_by_model(report: Report, keys: Collection[str]) -> dict[str, list[Rec
     return by_method
 
 
-def describe_survival_chart(report: Report, filmstrips: Sequence[FilmstripGroup]) -> dict[str, object] | None:
+def describe_survival_chart(report: Report) -> dict[str, object] | None:
     """Return the template variables of the survival chart, or None if stability was not scored."""
     if not report.stability:
         return None
     axis_seconds = choose_survival_axis(report.stability)
-    strips = {strip.record.key: strip for strip in _list_strips(filmstrips)}
     lines = []
     for model in order_survival_curves(report):
         longest = max(model.lengths)
-        example_key = model.pick_typical_video(strips)
         lines.append(
             {
                 "model": model,
                 "paths": trace_survival(model, axis_seconds),
                 "length": format_length(model.lengths),
                 "longest": format_length([longest]) if longest > axis_seconds else "",
-                "example": strips.get(example_key) if example_key else None,
             }
         )
     ticks = [(seconds, round(100 * seconds / axis_seconds, 2)) for seconds in choose_ticks(axis_seconds)]

@@ -16,7 +16,7 @@ import math
 import shutil
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -75,6 +75,21 @@ class Preview:
 
 
 @dataclass(frozen=True)
+class Evidence:
+    """The files that show one failure.
+
+    Attributes:
+        clip: Path of the MP4 file, relative to the report's folder.
+        image: Path of the image, which has the frames side by side.
+        stills: The label of each of these frames, by frame index.
+    """
+
+    clip: str
+    image: str
+    stills: dict[int, str]
+
+
+@dataclass(frozen=True)
 class Previews:
     """The previews of a report.
 
@@ -83,12 +98,14 @@ class Previews:
         notes: A note for each video that could not be previewed or has changed on disk.
         num_omitted: The number of listed videos that got no preview, to save time.
         num_unbundled: The number of listed videos of which a bundle has only the scores.
+        evidence: The frames and clips of failures, by record key.
     """
 
     by_key: Mapping[str, Preview]
     notes: tuple[str, ...]
     num_omitted: int = 0
     num_unbundled: int = 0
+    evidence: Mapping[str, Evidence] = field(default_factory=dict)
 
 
 def compute_preview_size(height: int, width: int) -> tuple[int, int]:
@@ -177,12 +194,12 @@ def _write_preview(sources: Sources, record: Record, preview: Preview, folder: R
             if existing is not None:
                 shutil.copyfile(existing, temporary)
                 for index, frame in pick_frames(temporary, indices).items():
-                    thumbnails[index] = _make_thumbnail(frame)
+                    thumbnails[index] = _make_thumbnail(frame, STRIP_HEIGHT)
             else:
-                frames = _collect_thumbnails(decode_scored_frames(sources, record), indices, thumbnails)
+                frames = collect_thumbnails(decode_scored_frames(sources, record), indices, thumbnails, STRIP_HEIGHT)
                 encode_preview(frames, temporary, (preview.height, preview.width), record.fps)
         with folder.replacing(preview.strip) as strip:
-            _draw_strip([thumbnails[index] for index in indices if index in thumbnails], strip)
+            draw_strip([thumbnails[index] for index in indices if index in thumbnails], strip)
     except (av.error.FFmpegError, ValueError) as cause:
         raise StoreError(f"{preview.file}: cannot create this preview ({cause}). The page omits it.") from cause
 
@@ -207,29 +224,31 @@ def decode_scored_frames(sources: Sources, record: Record) -> Iterator[VideoFram
         raise StoreError(f"{escape_text(str(path))}: {error}") from error
 
 
-def _collect_thumbnails(
-    frames: Iterable[VideoFrame], indices: Collection[int], thumbnails: dict[int, Frames]
+def collect_thumbnails(
+    frames: Iterable[VideoFrame], indices: Collection[int], thumbnails: dict[int, Frames], height: int
 ) -> Iterator[VideoFrame]:
     """Pass frames through, and store a thumbnail of each frame in `indices` in `thumbnails`."""
     for index, frame in enumerate(frames):
         if index in indices:
-            thumbnails[index] = _make_thumbnail(np.asarray(frame.to_ndarray(format="rgb24"), np.uint8))
+            thumbnails[index] = _make_thumbnail(np.asarray(frame.to_ndarray(format="rgb24"), np.uint8), height)
         yield frame
 
 
-def _make_thumbnail(frame: Frames) -> Frames:
+def _make_thumbnail(frame: Frames, height: int) -> Frames:
     from PIL import Image
 
-    height, width = frame.shape[:2]
-    size = (max(1, round(width * STRIP_HEIGHT / height)), STRIP_HEIGHT)
-    return np.asarray(Image.fromarray(frame).resize(size, Image.Resampling.LANCZOS))
+    image = Image.fromarray(frame)
+    width = max(1, round(image.width * height / image.height))
+    return np.asarray(image.resize((width, height), Image.Resampling.LANCZOS))
 
 
-def _draw_strip(thumbnails: Sequence[Frames], path: Path) -> None:
+def draw_strip(thumbnails: Sequence[Frames], path: Path) -> None:
+    """Write frames of one size side by side, as a JPEG image."""
     from PIL import Image
 
-    pitch = thumbnails[0].shape[1] + STRIP_GAP
-    row = Image.new("RGB", (len(thumbnails) * pitch - STRIP_GAP, STRIP_HEIGHT), "white")
+    height, width = thumbnails[0].shape[:2]
+    pitch = width + STRIP_GAP
+    row = Image.new("RGB", (len(thumbnails) * pitch - STRIP_GAP, height), "white")
     for position, thumbnail in enumerate(thumbnails):
         row.paste(Image.fromarray(thumbnail), (position * pitch, 0))
     row.save(path, format="JPEG", quality=92, subsampling=0)

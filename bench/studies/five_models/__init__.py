@@ -1,7 +1,7 @@
 """Score the videos of five models on Reward Forcing's project page, and pack the scores for `results/published/`.
 
-The videos and prompts belong to their authors, so the bundle has no frame, and numbers in place of the prompts. None of
-the metrics reads a prompt. `videos.csv` lists the files with their hashes.
+The videos and prompts belong to their authors, so the bundle has links in place of the videos, and numbers in place of
+the prompts. None of the metrics reads a prompt. `videos.csv` lists the files with their hashes.
 
 Example:
     $ git clone https://github.com/Reward-Forcing/reward-forcing.github.io source

@@ -11,13 +11,18 @@ import pandas as pd
 
 from bench import score
 from bench.errors import BenchError, ConfigError
+from bench.reporting.html.failures import PUBLIC_URL
 from bench.store.files import file_digest
 from bench.studies import five_models
 from bench.studies.publish import publish
+from bench.studies.real_videos.addresses import Address
+from bench.studies.real_videos.download import GitHub
 from metrics.cards import metrics_with_trait
 from metrics.stability.variants import DINOV2
 
 VIDEOS = Path(__file__).with_name("videos.csv")
+
+REPOSITORY = "Reward-Forcing/reward-forcing.github.io"
 
 COMMIT = "de1b84c7ceb15d3a639aef4d40dc61a81b213595"
 """The commit of the source that has these files."""
@@ -31,7 +36,7 @@ SETTINGS = {"metrics.degradation.model": DINOV2, "metrics.stillness.flow": ""}
 
 
 def build_manifest(source: Path) -> pd.DataFrame:
-    """Return the manifest of the videos in a clone of the source.
+    """Return the manifest of the videos in a clone of the source, with their public addresses.
 
     Raises:
         ConfigError: A video is missing or has changed.
@@ -41,7 +46,9 @@ def build_manifest(source: Path) -> pd.DataFrame:
         path = source.absolute() / video.repo_path
         if not path.is_file() or file_digest(path) != video.sha256:
             raise ConfigError(f"{path} is missing or has changed. Check out commit {COMMIT} in {source}")
-        rows.append({"path": path, "method": video.model, "prompt": f"Prompt {video.prompt_number + 1}"})
+        prompt = f"Prompt {video.prompt_number + 1}"
+        url = GitHub().locate_file(Address(REPOSITORY, COMMIT, video.repo_path))
+        rows.append({"path": path, "method": video.model, "prompt": prompt, PUBLIC_URL: url})
     return pd.DataFrame(rows)
 
 
@@ -67,7 +74,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         description=five_models.__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("source", type=Path, help="a clone of Reward-Forcing/reward-forcing.github.io")
+    parser.add_argument("source", type=Path, help=f"a clone of {REPOSITORY}")
     parser.add_argument("file", type=Path, help="ZIP file to write")
     parser.add_argument("--out", default="results/five-models", help="results folder, whose report shows the videos")
     options = parser.parse_args(arguments)

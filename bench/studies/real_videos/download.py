@@ -43,9 +43,13 @@ class GitHub:
     files_url: str = "https://raw.githubusercontent.com"
     api_url: str = "https://api.github.com"
 
+    def locate_file(self, file: Address) -> str:
+        """Return the URL of a file."""
+        return f"{self.files_url}/{quote(str(file))}"
+
     def read_file(self, file: Address) -> bytes:
         """Return the content of a file."""
-        return _read_url(f"{self.files_url}/{quote(str(file))}")
+        return _read_url(self.locate_file(file))
 
     def list_files(self, folder: Address) -> list[Address]:
         """Return the files in a folder. Without a login, GitHub allows 60 such requests per hour."""

@@ -1,0 +1,125 @@
+"""Write the evidence for a failure: a clip of the seconds around it, and an image of four frames.
+
+Like previews, the files are named after the video's content, so later reports reuse them.
+"""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from itertools import islice
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from bench._system.resources import count_usable_cores
+from bench.analysis.leaderboard.failed_videos import FailedVideo, limit_evidence
+from bench.analysis.records.sources import Sources, preview_file
+from bench.errors import BenchError, StoreError
+from bench.reporting.folder import ReportFolder
+from bench.reporting.html.previews import (
+    Evidence,
+    collect_thumbnails,
+    compute_preview_size,
+    decode_scored_frames,
+    draw_strip,
+)
+from bench.reporting.html.transcode import decode_plain_video, encode_preview
+from bench.reporting.progress import ReportProgress
+from bench.store.files import path_exists
+from bench.store.records import Record
+from generators.api import Frames
+from metrics.decoding.sources import stored_file
+
+if TYPE_CHECKING:
+    from av import VideoFrame
+
+STILL_HEIGHT = 180
+"""Height of the frames in pixels. A filmstrip's frames are too small to show blur."""
+
+
+def plan_evidence(video: FailedVideo) -> Evidence:
+    """Return the files and frames for a failure. A frame that has two roles, as in a broken video, is shown once."""
+    labels = {video.clip[0]: "before", video.clip[-1]: "after"}
+    labels[0] = "opening"
+    labels[video.frame] = "failure"
+    stem = preview_file(video.record).removesuffix(".mp4")
+    name = f"{stem}-failure-{video.clip[0]}-{video.frame}-{video.clip[-1]}"
+    return Evidence(f"{name}.mp4", f"{name}.jpg", dict(sorted(labels.items())))
+
+
+def write_evidence(
+    sources: Sources, videos: Sequence[FailedVideo], folder: ReportFolder, progress: ReportProgress, *, every: bool
+) -> tuple[dict[str, Evidence], list[str]]:
+    """Write the missing evidence. Return all evidence by record key, and a note for each video that cannot be read.
+
+    Args:
+        sources: The locations of the videos.
+        videos: The result of `list_failed_videos`.
+        folder: The report's folder.
+        progress: Receives the number of finished videos.
+        every: Whether to ignore the limits of `limit_evidence`.
+    """
+    viewable = sources.viewable_keys
+    available = [video for video in videos if video.record.key in viewable or _find_stored_report(sources, video)]
+    selected = available if every else limit_evidence(available)
+    evidence = {video.record.key: plan_evidence(video) for video in selected}
+    missing = {}  # Identical videos share their files, which must have only one writer.
+    for video in selected:
+        files = evidence[video.record.key]
+        if not (folder.keep_existing(files.clip) and folder.keep_existing(files.image)):
+            missing[files.clip] = video
+    notes = []
+    with ThreadPoolExecutor(max_workers=count_usable_cores()) as pool:
+        jobs = {clip: pool.submit(_write_files, sources, video, folder) for clip, video in missing.items()}
+        for done, (clip, job) in enumerate(jobs.items()):
+            progress.show_step("frames of failures", done, len(jobs))
+            try:
+                job.result()
+            except BenchError as error:
+                notes.append(str(error))
+                evidence = {key: files for key, files in evidence.items() if files.clip != clip}
+    return evidence, notes
+
+
+def _find_stored_report(sources: Sources, video: FailedVideo) -> Path | None:
+    """Return the report folder of the video's own run or bundle, if it has the evidence."""
+    store, _ = sources.places[video.record.key]
+    report = store.path / "report"
+    evidence = plan_evidence(video)
+    paths = (report / evidence.clip, report / evidence.image)
+    return report if all(path.is_file() and not path.is_symlink() for path in paths) else None
+
+
+def _write_files(sources: Sources, video: FailedVideo, folder: ReportFolder) -> None:
+    import av
+
+    evidence = plan_evidence(video)
+    stored_report = _find_stored_report(sources, video)
+    if stored_report is not None:
+        for name in (evidence.clip, evidence.image):
+            with folder.replacing(name) as temporary:
+                shutil.copyfile(stored_report / name, temporary)
+        return
+    record = video.record
+    stills: dict[int, Frames] = {}
+    frames = collect_thumbnails(_decode(sources, record, video.clip.stop), evidence.stills, stills, STILL_HEIGHT)
+    try:
+        with folder.replacing(evidence.clip) as clip, folder.replacing(evidence.image) as image:
+            size = compute_preview_size(record.height, record.width)
+            encode_preview(islice(frames, video.clip.start, None), clip, size, record.fps)
+            if len(stills) < len(evidence.stills):
+                raise ValueError(f"the video ends before frame {video.clip[-1]}")
+            draw_strip(list(stills.values()), image)
+    except (av.error.FFmpegError, ValueError) as cause:
+        raise StoreError(f"{evidence.clip}: cannot create this clip ({cause}). The page omits it.") from cause
+
+
+def _decode(sources: Sources, record: Record, num_frames: int) -> Iterator[VideoFrame]:
+    """Yield the first frames of a video, or of its preview if the video is gone, as in a bundle."""
+    store, stored = sources.places[record.key]
+    preview = sources.preview(record)
+    if preview is not None and not path_exists(stored_file(store.video_path(stored))):
+        return decode_plain_video(preview, num_frames)
+    return decode_scored_frames(sources, replace(record, num_frames=num_frames))
