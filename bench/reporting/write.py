@@ -12,7 +12,7 @@ import pandas as pd
 
 from bench._system.console import escape_lines
 from bench.analysis.leaderboard.fidelity import fidelity_table
-from bench.analysis.leaderboard.preview_selection import limit_previews, sample_videos
+from bench.analysis.leaderboard.preview_selection import sample_videos
 from bench.analysis.leaderboard.report import Report, ReportOptions, build_full_report, select_frames
 from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.records.sources import Sources
@@ -28,8 +28,8 @@ from bench.reporting.figures.survival_chart import draw_survival
 from bench.reporting.figures.time_curves import DATA_FILE as TIME_WINDOWS_FILE
 from bench.reporting.figures.time_curves import draw_time_curves
 from bench.reporting.folder import ReportFolder
+from bench.reporting.html.media import write_media
 from bench.reporting.html.page import render_page
-from bench.reporting.html.previews import write_previews
 from bench.reporting.paper_files import list_paper_files
 from bench.reporting.progress import ReportProgress
 from bench.reporting.tables import latex, protocol
@@ -70,9 +70,7 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
         figures["survival"] = draw_survival(for_figures, folder)
 
     sampled_keys, sampling_note = sample_videos(report, every=options.all_videos)
-    previewed_keys = sampled_keys if options.all_videos else limit_previews(report, sampled_keys, filmstrip_videos)
-    previews = write_previews(report.results.sources, previewed_keys, folder, progress)
-    previews = replace(previews, num_omitted=len(sampled_keys - previewed_keys))
+    previews = write_media(report, sampled_keys, filmstrip_videos, folder, progress, every=options.all_videos)
     progress.show_step("filmstrips and the page")
     draw_sheets(for_figures, previews, folder)
     draw_filmstrip(for_figures, filmstrip_videos, previews, folder)

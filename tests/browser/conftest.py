@@ -105,7 +105,7 @@ def report(run: Store) -> Path:
 
 @pytest.fixture(scope="session")
 def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
-    """A headless browser without a network."""
+    """A headless browser that reaches only servers on this machine."""
     selenium = pytest.importorskip("selenium.webdriver")
     binary, driver = shutil.which("chromium"), shutil.which("chromedriver")
     if binary is None or driver is None:
@@ -116,7 +116,11 @@ def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
     for switch in (
         *("headless=new", "no-sandbox", "disable-gpu", "no-first-run", "disable-background-networking"),
         *("disable-component-update", "disable-sync", "autoplay-policy=no-user-gesture-required"),
-        *(f"user-data-dir={profile}", "host-resolver-rules=MAP * ~NOTFOUND", "window-size=1400,1000"),
+        *(
+            f"user-data-dir={profile}",
+            "host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+            "window-size=1400,1000",
+        ),
     ):
         options.add_argument(f"--{switch}")
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})

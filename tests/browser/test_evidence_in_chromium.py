@@ -1,0 +1,107 @@
+"""Test in a browser that a model's row opens its failures, and that each plays from just before it happens."""
+
+from __future__ import annotations
+
+import select
+import socket
+from dataclasses import replace
+
+import pytest
+
+from bench.config.prompt import Prompt
+from bench.reporting import write_report
+from bench.store.store import Store
+from tests.browser.conftest import open_page
+from tests.browser.test_report_in_chromium import wait_for_script
+from tests.browser.test_stability_in_chromium import texts
+from tests.report.sample import write_video
+from tests.report.stable_runs import stability_run, stability_scores
+
+pytestmark = pytest.mark.slow
+
+VIDEOS = {"blurry": [stability_scores(5.0), stability_scores(8.0, "noise")], "steady": [stability_scores()] * 2}
+
+IS_CLICKABLE = """
+arguments[0].scrollIntoView({ block: "center", inline: "end" });
+const box = arguments[0].getBoundingClientRect();
+return document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) === arguments[0];
+"""
+
+
+@pytest.fixture(scope="module")
+def index(tmp_path_factory):
+    """The page of a run with short prompts, in which only the first failure is within the limit for evidence."""
+    store = Store(tmp_path_factory.mktemp("evidence") / "run")
+    info, records = stability_run(VIDEOS)
+    prompts = {prompt.id: Prompt(prompt.id, prompt.id) for prompt in info.prompts}
+    store.open(replace(info, prompts=tuple(prompts.values())))
+    for record in records:
+        store.save(write_video(store, replace(record, prompt=prompts[record.prompt.id])))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("bench.analysis.leaderboard.failed_videos.EVIDENCE_PIXELS", 0)
+        return write_report(store)
+
+
+def click(page, selector):
+    element = page.find_element("css selector", selector)
+    page.execute_script("arguments[0].scrollIntoView({block: 'center'})", element)
+    element.click()
+
+
+def wait_for_playback(page):
+    """Return the time at which the only player started, and the length of its video."""
+    script = """
+        const [video, other] = document.querySelectorAll(".playback video");
+        return !other && video.played.length && [video.played.start(0), video.duration];
+    """
+    return wait_for_script(page, script)
+
+
+@pytest.mark.parametrize("width", [1400, 390])
+def test_a_row_opens_its_failures_with_cause_time_file_and_frames(browser, index, width):
+    page = open_page(browser, index, width=width)
+    assert texts(page, ".failures li") == []
+    click(page, ".lane[data-method=blurry]")
+    assert texts(page, ".failures b") == ["blur at 5.0 s", "noise at 8.0 s"]
+    assert texts(page, ".failures .file") == ["blurry/blurry-p0.mkv", "blurry/blurry-p1.mkv"]
+    assert texts(page, ".stills span") == ["opening", "before, 2.0 s", "failure, 5.0 s", "after, 8.0 s"]
+    wait_for_script(page, "return [...document.querySelectorAll('.stills img')].every((image) => image.naturalWidth)")
+    assert page.execute_script("return document.documentElement.scrollWidth") <= width
+
+
+def test_a_failure_plays_from_just_before_it_with_or_without_a_clip(browser, index):
+    page = open_page(browser, index, "#failures-blurry")
+    click(page, "[data-key=blurry-p0] .play")
+    assert wait_for_playback(page) == pytest.approx([0, 6.5])  # The clip has the frames from 2 s to 8 s.
+    click(page, "[data-key=blurry-p1] .play")
+    assert wait_for_playback(page) == pytest.approx([5, 12])
+
+
+@pytest.mark.parametrize("width", [1400, 390])
+def test_no_filmstrip_covers_a_link_in_the_list_of_videos(browser, index, width):
+    page = open_page(browser, index, "#videos", width=width)
+    page.execute_script("document.querySelectorAll('img').forEach((image) => (image.loading = 'eager'))")
+    wait_for_script(page, "return [...document.querySelectorAll('#videos img')].every((image) => image.naturalWidth)")
+    links = page.find_elements("css selector", "#videos td a")
+    assert len(links) == 10
+    assert [link.text for link in links if not page.execute_script(IS_CLICKABLE, link)] == []
+
+
+def test_a_public_video_is_requested_only_after_a_click(browser, tmp_path, blank_figures):
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        url = f"https://127.0.0.1:{server.getsockname()[1]}/blurry/0.mp4"
+        store = Store(tmp_path / "run")
+        info, records = stability_run(VIDEOS)
+        store.open(info)
+        for record in records:
+            store.save(replace(record, source="0.mp4", video_bytes=1, extra={"public_url": url}))
+        page = open_page(browser, write_report(store), "#failures-blurry")
+        assert texts(page, ".failures .file") == ["blurry/0.mp4"] * 2
+        assert select.select([server], [], [], 1) == ([], [], [])
+
+        click(page, "[data-key=blurry-p1] .play")
+        assert page.find_element("css selector", ".playback video").get_attribute("src") == f"{url}#t=5.00"
+        server.settimeout(60)
+        connection, _ = server.accept()
+        connection.close()
+    wait_for_script(page, "return document.querySelector('.playback').textContent.includes('unavailable')")
