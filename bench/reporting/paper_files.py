@@ -7,6 +7,7 @@ from collections.abc import Collection
 from bench.analysis.protocols.table_1 import TABLE_1
 
 PAPER_FILES = {
+    "mawe-scuts-clip.tex": "Table 1, with its three columns",
     "protocol.tex": "your results beside the published table",
     "paper-table.tex": "the table, with one number per cell",
     "survival.pdf": "how long each model lasts",
@@ -15,6 +16,9 @@ PAPER_FILES = {
     "scores.tex": "the table with confidence intervals, for an appendix",
 }
 """The description of each candidate, by file name."""
+
+OPTIONAL_FILES = ("window-degradation.pdf", "paper-table.tex")
+"""The candidates to drop from a list that is too long. The survival chart and the other tables cover their content."""
 
 CURVE_PREFIXES = ("training.", "curve-", "window-")
 """The start of the names of the figures that fill up a short list."""
@@ -30,8 +34,9 @@ def list_paper_files(files: Collection[str]) -> dict[str, str]:
         ['paper-table.tex', 'filmstrip.pdf', 'scores.tex', 'curve-mawe.pdf']
     """
     chosen = {name: text for name, text in PAPER_FILES.items() if name in files}
-    if len(chosen) > MAX_FILES:
-        del chosen["window-degradation.pdf"]  # The survival chart shows the same metric.
+    for name in OPTIONAL_FILES:
+        if len(chosen) > MAX_FILES:
+            chosen.pop(name, None)
     table_1_curves = [f"curve-{metric}.pdf" for metric in TABLE_1 if f"curve-{metric}.pdf" in files]
     for name in (*table_1_curves, *sorted(files)):
         is_curve = name.startswith(CURVE_PREFIXES) and name.endswith(".pdf")

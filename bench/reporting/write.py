@@ -33,9 +33,9 @@ from bench.reporting.html.page import render_page
 from bench.reporting.paper_files import list_paper_files
 from bench.reporting.progress import ReportProgress
 from bench.reporting.tables import latex, protocol
-from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.tables.display import arrange_for_display, opens_with_table_1
 from bench.reporting.tables.first_seconds import build_first_seconds_table
-from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, format_paper_table
+from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, TABLE_1_FILE, format_paper_table, format_table_1
 from bench.reporting.tables.stability import format_stability_latex, tabulate_survival
 from bench.reporting.templates import format_drift_markdown, format_results_markdown
 from bench.reporting.terminal import summary as terminal
@@ -158,6 +158,8 @@ def build_text_files(report: Report) -> dict[str, str]:
         "drift.md": format_drift_markdown(report),
         terminal.TERMINAL_TABLE_FILE: _format_terminal_text(report, all_columns=True),
     }
+    if opens_with_table_1(report):
+        texts[TABLE_1_FILE] = format_table_1(label_toy_models(report))
     if report.stability:
         texts["stability.tex"] = format_stability_latex(report)
     if report.protocol is not None:

@@ -61,16 +61,33 @@ def paper(store, tmp_path_factory):
     return write_report(store, folder=tmp_path_factory.mktemp("paper"), options=options).parent
 
 
-def test_plain_table_has_one_number_per_cell_and_one_sentence():
+def test_plain_table_has_one_number_per_cell():
     tex = format_paper_table(make_contest(12))
     assert read_rows(tex) == [
         ["Late", r"\textbf{9.50}", r"\textbf{9.50}", "3.00", "0.00", "degradation in 12"],
-        ["Middle", r"\underline{6.50}", r"\underline{6.50}", "3.00", "0.00", "degradation in 12"],
+        ["Middle", "6.50", "6.50", "3.00", "0.00", "degradation in 12"],
         ["Early", "2.50", "2.50", "3.00", "0.00", "degradation in 12"],
     ]
-    caption = read_caption(tex)
-    assert caption.count(".") == 1
-    assert "12 videos" in caption
+    assert "12 videos" in read_caption(tex)
+
+
+@pytest.mark.parametrize("format_table", [format_paper_table, format_scores_latex, format_results_latex])
+def test_models_that_cannot_be_told_apart_share_the_lead(format_table):
+    onsets = {"a": [9.0, 7.0] * 6, "b": [7.0, 8.0] * 6, "c": [4.0, 5.0] * 6, "d": [2.0, 3.0] * 6}
+    report = stability_report({name: [*map(stability_scores, seconds)] for name, seconds in onsets.items()})
+    tex = format_table(replace(report, columns=(report.by_name["stable_time"],)))
+    means = [row[1].split()[0] for row in read_rows(tex) if row[0]]
+    assert means == [r"\textbf{8.00}", r"\textbf{7.50}", "4.50", "2.50"]
+    assert "Bold: the best model, and those that are not significantly worse" in read_caption(tex)
+    assert "without bold" not in read_caption(tex)
+    assert "Columns without bold have no leader." in read_caption(format_table(report))
+
+
+@pytest.mark.parametrize("format_table", [format_paper_table, format_scores_latex])
+def test_a_caption_says_if_no_model_leads(format_table):
+    caption = read_caption(format_table(make_contest(3)))
+    assert "No column has a significant leader." in caption
+    assert "Bold" not in caption
 
 
 def read_caption(tex):

@@ -2,7 +2,7 @@ r"""The detailed LaTeX tables of scores and costs. `paper_table` has the plain t
 
 In a score table, each model has a row of means. Up to two rows in small print follow if they have any content:
 
-    Ours       \textbf{52.34}   0.25            the means, with their marks and signs
+    Ours       \textbf{52.34}   0.25            the means, with their signs; the leaders are bold
     (static)   [51.00, 53.00]   (3 of 4)        flags, confidence intervals, and counts of videos with a value
                median 40.10                     medians, where a few videos dominate the mean
 
@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from bench._system.console import count_noun, join_words, pluralize
+from bench._system.console import count_noun, pluralize
 from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS
 from bench.analysis.hardware import UNKNOWN_HARDWARE
 from bench.analysis.leaderboard.report import Report
@@ -35,7 +35,6 @@ from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_fi
 from bench.reporting.tables.formatting import (
     BLOCK_TITLES,
     FormattedScore,
-    format_all_scores,
     format_cost,
     format_cost_label,
     format_header,
@@ -54,9 +53,6 @@ MAX_ROWS_WITH_INTERVALS = 24
 
 A row of medians counts as half a model.
 """
-
-MAX_NAMED_COLUMNS = 3
-"""Maximum number of columns that a caption lists by title."""
 
 CAPTION_NOTES = (
     NoteKind.OWN_START,
@@ -141,7 +137,7 @@ def _choose_layout(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> _
 
 def _format_model(row: TableRow, layout: _ScoreLayout) -> list[TexRow]:
     """Return a model's row of means, followed by its rows in small print."""
-    cells = [format_score(row, column) for column in layout.columns]
+    cells = [format_latex_score(row, column) for column in layout.columns]
     means = [escape_latex(format_model_name(row)), *map(format_marked_mean, cells)]
     if layout.show_counts:
         means.append(f"{row.ok}/{row.planned}")
@@ -159,7 +155,7 @@ def _format_model(row: TableRow, layout: _ScoreLayout) -> list[TexRow]:
 
 def _list_printed_scores(report: Report, layout: _ScoreLayout) -> list[FormattedScore]:
     """Return every cell of a score table, without the parts that the layout omits."""
-    cells = format_all_scores(report.rows, layout.columns)
+    cells = [format_latex_score(row, column) for row in report.rows for column in layout.columns]
     if layout.show_intervals:
         return cells
     return [replace(cell, interval="", median="") for cell in cells]
@@ -183,10 +179,9 @@ def _select_notes(report: Report, cells: Sequence[FormattedScore]) -> list[Note]
         NoteKind.LOWER_BOUND: any(cell.bound for cell in cells),
         NoteKind.NOT_COMPARED: any(cell.sign == NOT_COMPARED for cell in cells),
     }
-    has_ties = any(cell.sign == TIED for cell in cells)
     notes = []
     for note in report.footnotes:
-        if note.kind is NoteKind.TESTS and not has_ties:
+        if note.kind is NoteKind.TESTS:
             notes.append(describe_tests(report.comparisons))  # The same facts, without the sign for a tie.
         elif occurs.get(note.kind, True):
             notes.append(note)
@@ -243,13 +238,19 @@ def _list_small_print(flags: str, cells: Sequence[FormattedScore], show_interval
     return [[flags, *intervals_and_counts], ["", *medians]]
 
 
+def format_latex_score(row: TableRow, column: MetricInfo) -> FormattedScore:
+    """Return a cell whose only mark is a share of the lead."""
+    cell = format_score(row, column)
+    if cell.sign == TIED:
+        return replace(cell, mark="best", sign="")
+    return cell if cell.mark == "best" else replace(cell, mark="")
+
+
 def format_marked_mean(cell: FormattedScore) -> str:
-    """Return a mean in bold if it is the best, underlined if it is the second best, and with its signs."""
+    """Return a mean with its signs, in bold if the model leads or shares the lead."""
     text = escape_latex(cell.number)
     if cell.mark == "best":
         text = rf"\textbf{{{text}}}"
-    elif cell.mark == "second":
-        text = rf"\underline{{{text}}}"
     if cell.bound:
         text = rf"{escape_latex(cell.bound)}\,{text}"
     if cell.sign:
@@ -321,28 +322,22 @@ def has_detector_column(columns: Sequence[MetricInfo]) -> bool:
     return any(column_metric(column.name) in ONSET_METRICS for column in columns)
 
 
-def _describe_unmarked(report: Report, columns: Sequence[MetricInfo]) -> str:
-    """Return a clause about the columns in which no score is marked as the best. Empty if there are none."""
-    titles = []
-    for column in columns:
-        if not any(column.name in row.marks for row in report.rows):
-            titles.append(column.title)
-    if not titles:
-        return ""
-    if len(titles) > MAX_NAMED_COLUMNS:
-        return ", where a metric has a significant winner"
-    return escape_latex(f", except for {join_words(titles)}")
+def explain_bold(report: Report, columns: Sequence[MetricInfo]) -> str:
+    """Return what bold means in these columns, or that nothing is bold. Empty if no models were tested."""
+    has_leader = [any(row.marks.get(column.name) == "best" for row in report.rows) for column in columns]
+    if not any(has_leader):
+        return "No column has a significant leader." if len(report.comparisons) else ""
+    best = "the best model" if all(row.ranked for row in report.rows) else "the best ranked model"
+    sentence = f"Bold: {best}, and those that are not significantly worse on the same prompts."
+    return sentence if all(has_leader) else f"{sentence} Columns without bold have no leader."
 
 
 def _explain_marks(report: Report, layout: _ScoreLayout) -> Iterator[str]:
     """Yield an explanation of every mark that appears in the table."""
     cells = _list_printed_scores(report, layout)
     has_marks = any(cell.mark for cell in cells)
-    if has_marks:
-        exceptions = _describe_unmarked(report, layout.columns)
-        yield rf"Best in \textbf{{bold}}, second best \underline{{underlined}}{exceptions}."
-    elif len(report.comparisons):
-        yield "No metric has a significant winner."
+    if bold := explain_bold(report, layout.columns):
+        yield bold
     if any(cell.sign == NOT_COMPARED for cell in cells):
         yield escape_latex(f"{NOT_COMPARED}: not compared with the other models.")
     for note in _select_notes(report, cells):

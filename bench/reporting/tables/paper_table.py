@@ -1,4 +1,4 @@
-"""The plain LaTeX table for the body of a paper: one number per cell, and a caption of one sentence."""
+"""The plain LaTeX tables for the body of a paper: one number per cell, and a short caption."""
 
 from __future__ import annotations
 
@@ -6,11 +6,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from bench._system.console import count_noun, join_words, pluralize
+from bench.analysis.leaderboard.main_columns import find_table_1_columns
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.detector import find_detector_accuracies
-from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, TIED
+from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START
+from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
 from bench.reporting.tables.causes import count_first_failures
 from bench.reporting.tables.display import arrange_for_display, select_scored_columns
 from bench.reporting.tables.formatting import (
@@ -18,14 +20,22 @@ from bench.reporting.tables.formatting import (
     BLOCK_TITLES,
     FEWER_VIDEOS,
     FormattedScore,
+    format_header,
     format_model_name,
     format_score,
 )
-from bench.reporting.tables.latex import format_marked_mean, has_detector_column, list_comments
+from bench.reporting.tables.latex import (
+    explain_bold,
+    format_latex_score,
+    format_marked_mean,
+    has_detector_column,
+    list_comments,
+)
 from bench.reporting.tables.tex_source import TexRow, TexTable, escape_latex, render_tex_tables
 from metrics.api import MetricInfo
 
 PAPER_TABLE_FILE = "paper-table.tex"
+TABLE_1_FILE = "mawe-scuts-clip.tex"
 
 SHORT_UNITS = ("s", "%", "dB")
 """A header names its unit if the unit starts with one of these words."""
@@ -36,7 +46,16 @@ UNRANKED = "Not ranked"
 def format_paper_table(report: Report) -> str:
     """Return `paper-table.tex`. It has the ranking metrics, or the metrics that the user chose."""
     report = arrange_for_display(report)
-    columns = _select_columns(report)
+    return _format_table(report, _select_columns(report), PAPER_TABLE_FILE)
+
+
+def format_table_1(report: Report) -> str:
+    """Return `mawe-scuts-clip.tex`: the three columns of StreamingT2V's Table 1, for a report that opens with them."""
+    report = arrange_for_display(report)
+    return _format_table(report, find_table_1_columns(report.results, report.columns), TABLE_1_FILE)
+
+
+def _format_table(report: Report, columns: Sequence[MetricInfo], file_name: str) -> str:
     cells = [_format_cell(row, column) for row in report.rows for column in columns]
     causes = _name_main_causes(report, columns)
     headers = [column.title for column in columns]
@@ -44,13 +63,16 @@ def format_paper_table(report: Report) -> str:
     if causes:
         headers.append("Main failure")
         units.append("(videos)")
+    if {*units} <= {*ARROWS.values()}:  # Arrows alone need no second line.
+        headers = [format_header(column) for column in columns]
+        units = []
     table = TexTable(
         caption=_write_caption(report, columns, cells),
         headers=headers,
         units=units,
         groups=_group_rows(report.rows, columns, causes),
         notes=[*list_comments(report, cells), *_list_partial_means(report.rows, columns)],
-        label="paper-table",
+        label=file_name.removesuffix(".tex"),
         is_plain=True,
     )
     return render_tex_tables([table])
@@ -106,10 +128,8 @@ def _format_row(row: TableRow, columns: Sequence[MetricInfo], causes: Mapping[st
 
 
 def _format_cell(row: TableRow, column: MetricInfo) -> FormattedScore:
-    """Return the parts of a score that this table prints. It has no confidence intervals, medians or ties."""
-    score = format_score(row, column)
-    sign = "" if score.sign == TIED else score.sign
-    return replace(score, sign=sign, interval="", median="")
+    """Return the parts of a score that this table prints. It has no confidence intervals or medians."""
+    return replace(format_latex_score(row, column), interval="", median="")
 
 
 def _format_mean(cell: FormattedScore) -> str:
@@ -134,22 +154,21 @@ def _list_partial_means(rows: Sequence[TableRow], columns: Sequence[MetricInfo])
 
 
 def _write_caption(report: Report, columns: Sequence[MetricInfo], cells: Sequence[FormattedScore]) -> str:
-    """Return one sentence on the number of videos, the detector, and the marks and signs that the table contains."""
-    sentence = f"Mean scores over {_count_videos(report.rows)} per model"
+    """Return a caption on the videos, on any toy networks, and on the marks and signs that the table contains."""
+    details = [describe_prompt_count(report.results)]
     detectors = list(find_detector_accuracies(report.results.records))
     if detectors and has_detector_column(columns):
-        sentence += escape_latex(f" (degradation {pluralize(len(detectors), 'detector')}: {'; '.join(detectors)})")
-    has_winner = [report.has_winner(column.name) for column in columns]
-    if any(has_winner):
-        sentence += r", with the best in \textbf{bold} and the second \underline{underlined}"
-        if not all(has_winner):
-            sentence += " where a metric has a significant winner"
-    elif len(report.comparisons):
-        sentence += "; no metric has a significant winner"
+        details.append(f"degradation {pluralize(len(detectors), 'detector')}: {'; '.join(detectors)}")
     legend = _list_legend(report.rows, cells)
-    if legend:
-        sentence += escape_latex(f" ({'; '.join(legend)})")
-    return f"{sentence}. {escape_latex(report.duration_note)}".rstrip()
+    sentences = [
+        f"Mean scores over {_count_videos(report.rows)} per model ({'; '.join(details)}).",
+        describe_toys(report.rows, columns, report.results.records),
+        report.duration_note,
+        "Broken videos count as failed." if any(row.broken for row in report.rows) else "",
+        explain_bold(report, columns),
+        f"{'; '.join(legend)}." if legend else "",
+    ]
+    return escape_latex(" ".join(filter(None, sentences)))
 
 
 def _count_videos(rows: Sequence[TableRow]) -> str:
@@ -175,6 +194,4 @@ def _list_legend(rows: Sequence[TableRow], cells: Sequence[FormattedScore]) -> l
         legend.append(f"{NOT_COMPARED}: not comparable")
     if any(row.own_start for row in rows):
         legend.append(f"{OWN_START}: own first frames")
-    if any(row.broken for row in rows):
-        legend.append("broken videos count as failed")
     return legend

@@ -1,0 +1,58 @@
+"""Say what the scores of a run rest on: how many of its prompts, and whether its models and metrics are toys."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from bench._system.console import count_noun, join_words
+from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow
+from bench.analysis.results import Results
+from bench.analysis.sentences.names import format_model_list
+from bench.analysis.temporal.windows import column_metric
+from bench.inputs.prompt_lists import list_packaged_sets, read_prompts
+from bench.store.records import Record
+from bench.store.run_info import RunInfo, settings_of_runs
+from metrics.api import MetricInfo
+
+
+def describe_prompt_count(results: Results) -> str:
+    """Return "50 prompts", or "4 of the 50 prompts" if only some prompts of the list have a finished video."""
+    num_finished = len({record.prompt_key for record in results.records if record.status == "ok"})
+    num_listed = _count_listed_prompts(results.info)
+    if num_finished < num_listed:
+        return f"{num_finished} of the {num_listed} prompts"
+    return count_noun(num_finished, "prompt")
+
+
+def _count_listed_prompts(info: RunInfo) -> int:
+    """Return the size of the profile's packaged prompt set if the run's prompts come from it, or else their number."""
+    texts = {prompt.text for prompt in info.prompts if prompt.text}
+    for settings in settings_of_runs(info):
+        name = settings.get("run", {}).get("prompts")
+        if texts and name in list_packaged_sets():
+            listed = {entry.text for entry in read_prompts(name)}
+            if texts <= listed:
+                return len(listed)
+    return len(texts)
+
+
+def describe_toys(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
+    """Return a sentence on the models and the metrics that use toy weights, or "" if none does."""
+    models = [row for row in rows if row.block == "systems" and row.ok]
+    toy_models = [row.title for row in models if row.is_toy]
+    toy_metrics = [column.title for column in columns if _uses_toy_network(column, records)]
+    users = []
+    if toy_models:
+        users.append("the models" if len(toy_models) == len(models) else format_model_list(toy_models))
+    if toy_metrics:
+        users.append(join_words(toy_metrics))
+    if not users:
+        return ""
+    subjects = " and for ".join(users)
+    return f"Toy networks replace the pretrained ones for {subjects}, so the scores are not comparable with papers."
+
+
+def _uses_toy_network(column: MetricInfo, records: Sequence[Record]) -> bool:
+    scores = (record.scores.get(column_metric(column.name)) for record in records)
+    settings = (value for score in scores if score is not None for value in score.settings.values())
+    return any(str(value).startswith(TOY_WEIGHTS_PREFIX) for value in settings)
