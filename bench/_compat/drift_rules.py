@@ -20,8 +20,8 @@ from bench._compat.trends import (
     is_reset_by_jumps,
     remove_steps,
 )
-from bench.analysis.temporal.findings import Finding, Kind, SeriesByMetric, read_series
 from bench.store.records import Record
+from metrics.failures.findings import Finding, Kind, SeriesByMetric, read_series
 
 LAST_LEGACY_RELEASE = (0, 4)
 """The last release that applied these rules to its own records. Since then, only `degradation` finds such drifts."""

@@ -11,7 +11,7 @@ import pandas as pd
 
 from bench._compat.changepoint import SATURATING_RAMPS, SUSTAINED_RAMPS, fit_change, fit_ramp, step_r_squared
 from bench.analysis.stats.intervals import Array
-from bench.analysis.temporal.findings import ASSUMED_FPS, NEIGHBORHOOD, Finding, Kind, SeriesByMetric, read_series
+from metrics.failures.findings import ASSUMED_FPS, NEIGHBORHOOD, Finding, Kind, SeriesByMetric, read_series
 
 MIN_FRAMES = 24
 """Minimum video length in frames for detecting trends. A single movement can fill a shorter video."""

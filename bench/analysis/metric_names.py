@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from metrics.api import MetricInfo
 from metrics.cards import metrics_with_trait
+from metrics.failures.time_to_failure import TIME_TO_FAILURE as TIME_TO_FAILURE
 from metrics.stability import ONSET_METRICS, STABLE_TIME
 
 STILLNESS = "stillness"
@@ -14,18 +15,6 @@ EXPOSURE = "exposure"
 
 PROMPT_TRUNCATED_KEY = "prompt_truncated"
 """The score detail that is true if the prompt exceeded the token limit of the metric's model."""
-
-TIME_TO_FAILURE = MetricInfo(
-    "time_to_failure",
-    "Time to failure",
-    "s",
-    "higher",
-    "1",
-    "Seconds until a video first fails in any way, such as degradation, a reset or a loop, or its duration.",
-    position=50,
-    resolution=0.5,
-)
-"""The headline column. It is derived from other scores; see `bench.analysis.records.time_to_failure`."""
 
 STABILITY_METRICS = (TIME_TO_FAILURE.name, *metrics_with_trait("stability"))
 """The metrics that measure how long a model's videos stay stable, in the order in which tables show them."""

@@ -266,11 +266,11 @@ def _print_results(records: Sequence[Record], metrics: Sequence[MetricInfo], sto
 
 def _finish(grid: Grid, store: Store, summary: RunSummary, json_path: Path | None) -> NoReturn:
     """Print the scores, write them as JSON if requested, and exit."""
+    from bench.analysis.records.time_to_failure import add_time_to_failure
     from bench.analysis.sentences.checks import describe_checks
     from bench.analysis.sentences.detector import advise_on_detector, describe_detector
     from bench.planning.common_format import advise_on_formats
     from bench.reporting.terminal import scores_table
-    from bench.reporting.terminal.failure_scores import with_failure_scores
 
     for line in summary.remarks():
         log_message(line)
@@ -285,7 +285,10 @@ def _finish(grid: Grid, store: Store, summary: RunSummary, json_path: Path | Non
         log_message(detector)
     if download_advice := advise_on_detector(records):
         log_message(download_advice)
-    printed_records, columns = with_failure_scores(records, metrics, lambda: _read_records(grid, store))
+    extended_metrics, printed_records = add_time_to_failure(
+        metrics, records, load_series=lambda record: store.find(record) or record
+    )
+    columns = (*extended_metrics[len(metrics) :], *metrics)
     if checks := describe_checks(printed_records):
         log_message(checks)
     _print_results(printed_records, columns, store, summary)

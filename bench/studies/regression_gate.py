@@ -46,7 +46,6 @@ from bench.analysis.stats.intervals import Array
 from bench.analysis.temporal.derived_scores import (
     BREAKS,
 )
-from bench.analysis.temporal.failures import read_checks
 from bench.analysis.temporal.paired_qualities import QUALITY_METRICS
 from bench.analysis.temporal.windows import VIDEO
 from bench.config.catalog import find_plugins
@@ -64,6 +63,7 @@ from generators.mini.faults import STRENGTH_UNITS, Fault, FaultyClip, add_noise
 from generators.mini.grammar import caption, random_scene
 from generators.mini.renderer import FPS
 from metrics.api import MetricInfo
+from metrics.failures.time_to_failure import read_checks
 from metrics.scoring import VideoScorer
 from metrics.stability import STABLE_TIME
 

@@ -19,12 +19,12 @@ import numpy as np
 import pandas as pd
 
 from bench.analysis.temporal.breaks import Break, Kind, find_breaks
-from bench.analysis.temporal.failures import ScoredVideo, find_failures
 from bench.studies.stability.labels import SHIPPED_LABELS, Label, read_labels
 from bench.validation.invariances import reencode
 from metrics.api import Frames, Score
 from metrics.continuity.repetition import SinkCollapse
 from metrics.decoding.reader import VideoReader
+from metrics.failures.rules import ScoredVideo, find_failures
 from metrics.motion.stillness import Stillness
 from metrics.scoring import VideoScorer
 
@@ -116,7 +116,7 @@ def time_failures(path: Path) -> dict[str, float]:
     chunks, fps = read_video(path, MAX_SECONDS)
     scores = score_chunks(chunks, fps)
     video = ScoredVideo(scores, len(scores["collapse"].series["distance"]), fps)
-    return {cause: frame / fps for cause, frame in find_failures(video).items()}
+    return {cause: frame / fps for cause, frame in find_failures(video).first_frames.items()}
 
 
 def measure_edits(labels: Sequence[Label], folder: Path) -> pd.DataFrame:

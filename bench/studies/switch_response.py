@@ -15,12 +15,12 @@ import numpy as np
 
 from bench.analysis.records.sources import gather
 from bench.analysis.stats.intervals import Array
-from bench.analysis.temporal.switches import Switches
 from bench.analysis.temporal.windows import video_layout
 from bench.store.bundles import open_records
 from bench.store.records import Record
 from metrics.alignment.clip import compute_switch_gains, l2_normalize
 from metrics.api import Frames
+from metrics.failures.switches import Switches
 from metrics.features.clip import ClipFeatures
 from metrics.features.clip_network import ClipNetwork
 

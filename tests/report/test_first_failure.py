@@ -7,11 +7,11 @@ from dataclasses import replace
 
 import pytest
 
+from bench.analysis.records.time_to_failure import add_time_to_failure
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Preview, Previews
 from bench.reporting.tables.display import arrange_for_display
 from bench.reporting.tables.paper_table import format_paper_table
-from bench.reporting.terminal.failure_scores import with_failure_scores
 from bench.reporting.terminal.scores_table import format_score_tables
 from bench.store.records import StoredScore
 from tests.report.sample import FPS, NUM_FRAMES
@@ -62,7 +62,7 @@ def test_tables_name_the_cause():
 def test_score_prints_the_time_to_failure_of_the_report(other, cell):
     info, records = stability_run({"own": [scores(freeze=4)], "other": [other]})
     records = [replace(record, source=f"{record.method}.mp4") for record in records]
-    printed, columns = with_failure_scores(records, info.metrics, lambda: iter(records))
-    assert printed == list(make_report(info, records).results.sources.records)
+    columns, printed = add_time_to_failure(info.metrics, records)
+    assert printed == make_report(info, records).results.sources.records
     header, row = (re.split(r"  +", line) for line in format_score_tables(printed, columns).splitlines()[:2])
     assert row[header.index("Time to failure ↑")] == cell

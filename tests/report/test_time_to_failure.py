@@ -9,14 +9,14 @@ from bench import load
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
 from bench.analysis.records.sources import gather
 from bench.analysis.records.time_to_failure import add_time_to_failure
-from bench.analysis.temporal.failures import ScoredVideo, find_failures
-from bench.analysis.temporal.switches import Switches
 from bench.reporting import write_report
 from bench.reporting.tables.display import arrange_for_display
 from bench.store.bundles import open_records
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo
+from metrics.failures.rules import ScoredVideo, find_failures
+from metrics.failures.switches import Switches
 from metrics.stability import accuracy
 from metrics.stability.degradation import Degradation
 from metrics.stability.severity import build_series
@@ -33,7 +33,7 @@ def stillness(num_frames=NUM_FRAMES, frozen=(), cuts=()):
 
 
 def find(num_frames=900, frozen=(), cuts=(), **facts):
-    return find_failures(ScoredVideo(stillness(num_frames, frozen, cuts), num_frames, fps=10.0, **facts))
+    return find_failures(ScoredVideo(stillness(num_frames, frozen, cuts), num_frames, fps=10.0, **facts)).first_frames
 
 
 CLEAN = stability_scores() | stillness()
@@ -68,7 +68,7 @@ def test_only_recurring_cuts_are_a_failure(cuts, expected):
 def test_coarse_keyframes_are_not_recurring_cuts(correlation, expected):
     scores = stillness(900, cuts=(250, 500, 750))
     scores["stillness"].series["correlation"] = [correlation] * 899
-    assert find_failures(ScoredVideo(scores, 900, fps=25.0)) == expected
+    assert find_failures(ScoredVideo(scores, 900, fps=25.0)).first_frames == expected
 
 
 def test_recurring_cuts_are_dated_alike_wherever_the_video_ends():

@@ -15,11 +15,11 @@ import pandas as pd
 from bench._compat.drift_rules import is_legacy_record
 from bench.analysis.temporal.breaks import CUT_DETECTORS, LASTING_KINDS, Break, find_breaks, to_breaks
 from bench.analysis.temporal.onset_breaks import find_stagnation
-from bench.analysis.temporal.switches import Switches
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.content import KINDS as BROKEN_KINDS
+from metrics.failures.switches import Switches
 from metrics.stability import STAGNATION
 
 FIELDS = [field.name for field in fields(Break) if field.name != "label"]

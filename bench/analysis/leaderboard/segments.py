@@ -10,11 +10,11 @@ from statistics import median_low
 from bench.analysis.dataframes.summary import index_summaries
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
-from bench.analysis.temporal.switches import CUT_TOLERANCE_SECONDS, Switches
 from bench.analysis.temporal.windows import column_name, video_layout
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.api import MetricInfo
+from metrics.failures.switches import CUT_TOLERANCE_SECONDS, Switches
 from metrics.stability import DEGRADATION
 
 SEGMENT_METRICS = ("clip", DEGRADATION)

@@ -17,7 +17,7 @@ from bench.analysis.model_events.coincidence import MIN_SAMPLES, Positions, Samp
 from bench.analysis.model_events.periods import Period, find_period
 from bench.analysis.model_events.videos import VideoEvents
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
-from bench.analysis.temporal.findings import ASSUMED_FPS, Kind
+from metrics.failures.findings import ASSUMED_FPS, Kind
 
 Family = Mapping[Kind, str]
 

@@ -16,10 +16,10 @@ from numpy.typing import NDArray
 from bench.analysis.metric_names import EXPOSURE, STILLNESS
 from bench.analysis.model_events.coincidence import Positions, mark_surroundings
 from bench.analysis.results import Results
-from bench.analysis.temporal.findings import ASSUMED_FPS, NEIGHBORHOOD, Kind
-from bench.analysis.temporal.switches import CUT_TOLERANCE_SECONDS, TRANSITION_FRAMES, Switches
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
+from metrics.failures.findings import ASSUMED_FPS, NEIGHBORHOOD, Kind
+from metrics.failures.switches import CUT_TOLERANCE_SECONDS, TRANSITION_FRAMES, Switches
 
 MIN_LAYOUT_CHANGE = 0.1
 """A cut lowers the correlation of adjacent thumbnails by this much. A keyframe restores only finer detail.

@@ -10,10 +10,10 @@ from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import BLOCKS, TableRow
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY
-from bench.analysis.temporal.failures import find_degradation_metric
 from bench.analysis.temporal.stability import StabilityStatistics, read_model_stability
 from bench.analysis.temporal.switch_scores import CUTS_MADE, RESPONSE
 from metrics.api import MetricInfo
+from metrics.failures.rules import find_degradation_metric
 
 
 @dataclass(frozen=True)

@@ -1,90 +1,114 @@
-"""Add the column `time_to_failure` to the records of a table. `bench.analysis.temporal.failures` has its rules.
+"""Add the column `time_to_failure` to the records of a table. Every command and function gets the column from here.
 
-The column is never stored, because it depends on the table: it counts only the checks that every video allows.
+`metrics.failures` finds the failures of each video. The column is never stored, because it depends on the table: it
+counts only the checks that every video allows.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 
-from bench.analysis.metric_names import TIME_TO_FAILURE
+from bench.analysis.records.comparison_scores import list_versions, without_scores
 from bench.analysis.records.sources import Sources
-from bench.analysis.temporal.breaks import CUT_DETECTORS, checkable_kinds, drop_newer_series
-from bench.analysis.temporal.failures import (
-    FAILURE_KINDS,
-    ScoredVideo,
-    find_degradation_metric,
-    list_checks,
-    score_time_to_failure,
-)
-from bench.analysis.temporal.switches import Switches
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
-from metrics.stability import DEGRADATION
+from metrics.failures.rules import BROKEN, FAILURE_KINDS, Failures, ScoredVideo, find_degradation_metric, find_failures
+from metrics.failures.switches import Switches
+from metrics.failures.time_to_failure import TIME_TO_FAILURE, score_failures
+from metrics.stability import DEGRADATION, ONSET_METRICS
 
 MAIN_CHECKS = (DEGRADATION, "reset")
 """A table has the column only if some video allows one of these checks. Videos that lack that check get no value."""
 
 
-def with_time_to_failure(sources: Sources) -> Sources:
-    """Return the sources with the column, if their scores allow it. Select and shorten the videos first."""
-    metrics, records = add_time_to_failure(sources.info.metrics, sources.records)
+def with_time_to_failure(sources: Sources, *, paired: bool = False) -> Sources:
+    """Return the sources with the column. Select the videos first. See `add_time_to_failure`."""
+    metrics, records = add_time_to_failure(sources.info.metrics, sources.records, paired=paired)
     return replace(sources, info=replace(sources.info, metrics=metrics), records=records)
 
 
 def add_time_to_failure(
-    metrics: Sequence[MetricInfo], records: Sequence[Record]
+    metrics: Sequence[MetricInfo],
+    records: Sequence[Record],
+    *,
+    paired: bool = False,
+    load_series: Callable[[Record], Record] = lambda record: record,
 ) -> tuple[tuple[MetricInfo, ...], tuple[Record, ...]]:
-    """Return the metrics and records with the column. They are unchanged if they have it, or a plugin of that name."""
+    """Return the metrics and records with the column, if their scores allow it.
+
+    They are unchanged if they already have the column, or a plugin of that name.
+
+    Args:
+        metrics: The columns of the table.
+        records: All videos of the table.
+        paired: Whether the table compares two versions video by video. Degradation then counts only if every video has
+            the same version of that score, so that the other checks still work with a baseline of an earlier release.
+        load_series: Returns a record with its series, if `records` lack them. Only one such record is held at a time.
+    """
     name = TIME_TO_FAILURE.name
     if any(metric.name == name for metric in metrics) or any(name in record.scores for record in records):
         return tuple(metrics), tuple(records)
-    videos = _read_videos(records)
-    checks_by_video = {index: list_checks(video) for index, video in videos.items()}
-    possible_checks = {check for checks in checks_by_video.values() for check in checks}
-    main_check = next((check for check in MAIN_CHECKS if check in possible_checks), None)
-    if main_check is None:
+    ignored_metrics = ONSET_METRICS if paired and not _share_one_detector(records) else ()
+    failures = _find_by_shared_rules(records, lambda record: without_scores(load_series(record), ignored_metrics))
+    if not failures:
         return tuple(metrics), tuple(records)
 
-    checked = {index: video for index, video in videos.items() if main_check in checks_by_video[index]}
-    shared_checks = [*FAILURE_KINDS]
-    for index, video in checked.items():
-        if not video.is_broken:
-            shared_checks = [check for check in shared_checks if check in checks_by_video[index]]
-
+    intact = [found for found in failures.values() if BROKEN not in found.first_frames]
+    checks = [check for check in FAILURE_KINDS if all(check in found.checked for found in intact)]
     extended = list(records)
-    for index, record in enumerate(records):
-        if index in checked:
-            score = _score_record(record, checked[index], shared_checks)
-            extended[index] = replace(record, scores={**record.scores, name: score})
+    for index, found in failures.items():
+        record = records[index]
+        score = _select_template(without_scores(record, ignored_metrics)).with_score(score_failures(found, checks))
+        extended[index] = replace(record, scores={**record.scores, name: score})
     return (*metrics, TIME_TO_FAILURE), tuple(extended)
 
 
-def _read_videos(records: Sequence[Record]) -> dict[int, ScoredVideo]:
-    """Return the finished videos that have a frame rate, by index, with scores that the same rules can judge."""
-    finished = {index: record for index, record in enumerate(records) if record.status == "ok" and stated_rate(record)}
-    unshared = {name for name in CUT_DETECTORS if any(name not in record.scores for record in finished.values())}
-    mixes_releases = len({checkable_kinds(record.scores) for record in finished.values()}) > 1
-    videos = {}
-    for index, record in finished.items():
-        scores = {name: score for name, score in record.scores.items() if name not in unshared}
-        if mixes_releases and "collapse" in scores:  # Newer series find more resets, which would favor older results.
-            scores["collapse"] = drop_newer_series(scores)["collapse"]
-        videos[index] = ScoredVideo(
-            scores=scores,
-            num_frames=record.num_frames,
-            fps=stated_rate(record),
-            is_broken=bool(record.broken),
-            switches=Switches.of(record),
-            shared_frames=record.seams[0] if record.start and record.seams else 0,
-        )
-    return videos
+def _share_one_detector(records: Sequence[Record]) -> bool:
+    """Return whether every finished video was checked for degradation, with one version of the metric."""
+    finished = [record for record in records if record.status == "ok"]
+    all_are_scored = all(find_degradation_metric(record.scores) for record in finished)
+    return all_are_scored and all(len(list_versions(finished, name)) <= 1 for name in ONSET_METRICS)
 
 
-def _score_record(record: Record, video: ScoredVideo, checks: Collection[str]) -> StoredScore:
-    """Return a video's score with the version and settings of its degradation, so that both are comparable alike."""
+def _find_by_shared_rules(records: Sequence[Record], load: Callable[[Record], Record]) -> dict[int, Failures]:
+    """Return the failures of the videos that get a value, by index, from the series that all of them have."""
+    failures = {}
+    for index, record in enumerate(records):
+        if record.status == "ok" and stated_rate(record):
+            failures[index] = find_failures(_describe_video(load(record)))
+    failures = _select_by_main_check(failures)
+
+    used_series = {found.optional_series for found in failures.values()}
+    if len(used_series) > 1:
+        unshared = frozenset.union(*used_series) - frozenset.intersection(*used_series)
+        for index, found in failures.items():
+            if found.optional_series & unshared:
+                failures[index] = find_failures(_describe_video(load(records[index]), unshared))
+    return failures
+
+
+def _select_by_main_check(failures: Mapping[int, Failures]) -> dict[int, Failures]:
+    for check in MAIN_CHECKS:
+        if selected := {index: found for index, found in failures.items() if check in found.checked}:
+            return selected
+    return {}
+
+
+def _describe_video(record: Record, ignored_series: Collection[tuple[str, str]] = ()) -> ScoredVideo:
+    return ScoredVideo(
+        scores=record.scores,
+        num_frames=record.num_frames,
+        fps=stated_rate(record),
+        is_broken=bool(record.broken),
+        switches=Switches.of(record),
+        shared_frames=record.seams[0] if record.start and record.seams else 0,
+        ignored_series=ignored_series,
+    )
+
+
+def _select_template(record: Record) -> StoredScore:
+    """Return the score whose version and settings the column takes, so that it is comparable where degradation is."""
     metric = find_degradation_metric(record.scores)
-    template = record.scores[metric] if metric else StoredScore(None, version=TIME_TO_FAILURE.version)
-    return template.with_score(score_time_to_failure(video, checks))
+    return record.scores[metric] if metric else StoredScore(None, version=TIME_TO_FAILURE.version)

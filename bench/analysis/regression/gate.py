@@ -26,6 +26,7 @@ from bench.analysis.metric_names import TIME_TO_FAILURE, is_survival_time, is_ti
 from bench.analysis.ranking.flags import find_static_flag
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources
+from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.regression import runs
 from bench.analysis.regression.added_metrics import drop_unusable
 from bench.analysis.regression.broken_videos import compare_broken_videos
@@ -154,7 +155,7 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
         ConfigError: No videos can be paired, or a requested metric is unknown or diagnostic.
     """
     versions = runs.cut_to_common_duration(versions)
-    versions = runs.add_comparable_time_to_failure(versions)
+    versions = with_time_to_failure(versions, paired=True)
     results = Results(add_derived_metrics(versions))
     runs.pair_videos(results)  # raises if the versions have no video in common
     selected, notes = drop_unusable(results, choose_metrics(results, options), options.named)

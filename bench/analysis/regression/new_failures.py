@@ -15,9 +15,10 @@ from bench.analysis.regression.metric_comparison import MetricComparison
 from bench.analysis.regression.verdicts import is_collapse
 from bench.analysis.results import Results
 from bench.analysis.stats.significance import PairedTest
-from bench.analysis.temporal.failures import BROKEN, FAILURE_KINDS, read_checks
 from bench.store.records import Record
 from metrics.api import MetricInfo
+from metrics.failures.rules import BROKEN, FAILURE_KINDS
+from metrics.failures.time_to_failure import read_checks
 from metrics.stability import DEGRADATION
 
 COUNTED_KINDS = tuple(kind for kind in FAILURE_KINDS if kind not in (BROKEN, DEGRADATION))

@@ -15,15 +15,12 @@ from bench._system.console import count_noun, join_words
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.ranking import mismatches
 from bench.analysis.records.common_duration import keep_common_duration
-from bench.analysis.records.comparison_scores import list_versions, without_scores
 from bench.analysis.records.seeds import use_name_as_prompt
 from bench.analysis.records.sources import Sources, gather
-from bench.analysis.records.time_to_failure import add_time_to_failure, with_time_to_failure
 from bench.analysis.regression.added_metrics import is_added
 from bench.analysis.regression.outdated_frames import OUTDATED_FRAMES, OUTDATED_OBSTACLE, flag_outdated
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import is_defined
-from bench.analysis.temporal.failures import find_degradation_metric
 from bench.config.catalog import find_plugins
 from bench.config.settings import COLOR_CONVERSION, get_color_conversion
 from bench.errors import ConfigError, StoreError
@@ -33,7 +30,6 @@ from bench.store.files import CREATE_RUN_HINT
 from bench.store.records import Record
 from bench.store.run_info import external_method_info
 from bench.store.store import find_latest_run, open_store
-from metrics.stability import ONSET_METRICS
 
 SIDES = OLD, NEW = "old", "new"
 """The method names of the two versions."""
@@ -153,23 +149,6 @@ def cut_to_common_duration(versions: Sources) -> Sources:
     if not common.note:
         return versions
     return replace(common.sources, notes=(*common.sources.notes, common.note))
-
-
-def add_comparable_time_to_failure(versions: Sources) -> Sources:
-    """Add the time to failure. It ignores degradation if some videos lack that score or have another version of it.
-
-    Resets, freezes and cuts thus still fail a gate whose baseline comes from an earlier release.
-    """
-    finished = [record for record in versions.records if record.status == "ok"]
-    all_are_scored = all(find_degradation_metric(record.scores) for record in finished)
-    if all_are_scored and all(len(list_versions(finished, name)) <= 1 for name in ONSET_METRICS):
-        return with_time_to_failure(versions)
-    reduced = [without_scores(record, ONSET_METRICS) for record in versions.records]
-    metrics, extended = add_time_to_failure(versions.info.metrics, reduced)
-    records = []
-    for record, with_time in zip(versions.records, extended, strict=True):
-        records.append(replace(record, scores={**record.scores, **with_time.scores}))
-    return replace(versions, info=replace(versions.info, metrics=metrics), records=tuple(records))
 
 
 def version_title(results: Results, side: str) -> str:

@@ -6,8 +6,9 @@ from collections.abc import Iterable, Sequence
 
 from bench._system.console import join_words
 from bench.analysis.metric_names import TIME_TO_FAILURE
-from bench.analysis.temporal.failures import FAILURE_KINDS, read_checks
 from bench.store.records import Record
+from metrics.failures.rules import FAILURE_KINDS
+from metrics.failures.time_to_failure import read_checks
 
 
 def describe_checks(records: Sequence[Record]) -> str:

@@ -8,10 +8,10 @@ from collections.abc import Iterator, Sequence
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.sentences.outcomes import format_length
-from bench.analysis.temporal.failures import find_degradation_metric
 from bench.planning.scoring_settings import DEFAULT_PROFILE
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
+from metrics.failures.rules import find_degradation_metric
 from metrics.stability import DEGRADATION, ONSET_METRICS
 from metrics.stability.accuracy import (
     ACCURACY,

@@ -25,9 +25,9 @@ from bench.analysis.sentences.outcomes import (
     parenthesize,
 )
 from bench.analysis.sentences.ranking import describe_unranked
-from bench.analysis.temporal.failures import FAILURE_KINDS
 from bench.analysis.temporal.stability import Outcome
 from metrics.api import MetricInfo
+from metrics.failures.rules import FAILURE_KINDS
 
 MAX_NAMED = 4
 """Maximum number of models that a clause lists by name. Failing models are always all named."""

@@ -15,9 +15,9 @@ from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.sentences.names import format_range
-from bench.analysis.temporal.failures import FAILURE_KINDS
 from bench.analysis.temporal.stability import MAX_KINDS, VideoStability
 from metrics import content
+from metrics.failures.rules import FAILURE_KINDS
 from metrics.stability import DEGRADATION
 from metrics.stability.kinds import KINDS
 

@@ -1,6 +1,6 @@
 """Find the moments at which a video gets worse, from its stored scores.
 
-This module combines the findings of `jumps`, `resets` and `motion_breaks`. Drifts of the image
+This module combines the findings of `metrics.failures.events` with drifts. Drifts of the image
 (color, exposure, sharpness, noise, structure) start at the onset that the `degradation` metric reports. Other metrics
 declare the break that starts at their onset, such as a change of the subject.
 A change that a later prompt requests is not a break.
@@ -19,30 +19,30 @@ from types import MappingProxyType
 from typing import get_args
 
 from bench._compat.drift_rules import GAUGES, find_drifts
-from bench.analysis.temporal.findings import (
-    ASSUMED_FPS,
-    Finding,
-    Kind,
-    SeriesByMetric,
-    slice_series,
-)
-from bench.analysis.temporal.jumps import CUT_DETECTORS, JUMP_UNIT, find_jumps
-from bench.analysis.temporal.motion_breaks import find_flagged_loop, find_freezes, find_moving_stills, find_repeats
 from bench.analysis.temporal.onset_breaks import (
     find_declared_onsets,
     find_degradation,
     find_stagnation,
     has_degradation,
 )
-from bench.analysis.temporal.resets import RETURN_SECONDS, find_resets, select_scale
 from bench.analysis.temporal.subject_change import find_subject_change
-from bench.analysis.temporal.switches import NO_SWITCHES, Switches
 from bench.store.records import StoredScore
 from metrics.api import MetricInfo, OnsetKind
 from metrics.continuity.opening import OPENING_SERIES
-from metrics.continuity.replays import REPLAY_SERIES, has_replay_series
+from metrics.continuity.replays import REPLAY_SERIES
+from metrics.failures.events import find_events, find_jumps_and_resets, list_checkable_events
+from metrics.failures.findings import (
+    ASSUMED_FPS,
+    LOOP,
+    RESET,
+    Finding,
+    Kind,
+    SeriesByMetric,
+)
+from metrics.failures.jumps import CUT_DETECTORS, JUMP_UNIT, find_jumps
+from metrics.failures.motion import find_flagged_loop
+from metrics.failures.switches import NO_SWITCHES, Switches
 from metrics.features.rigid_motion import RIGID_SERIES
-from metrics.motion.moving_stills import has_rigid_series
 from metrics.stability import DEGRADATION, STAGNATION
 from metrics.stability.variants import ScoreLike
 
@@ -52,7 +52,7 @@ KINDS: Mapping[Kind, str] = MappingProxyType(
     {
         "cut": "an abrupt change of scene",
         "seam": "a jump where two chunks were joined",
-        "loop": "a jump back to the beginning",
+        RESET: "a jump back to the beginning",
         "freeze": "the video freezes",
         "colour": "the colors drift",
         "exposure": "the brightness drifts",
@@ -64,7 +64,7 @@ KINDS: Mapping[Kind, str] = MappingProxyType(
         "structure": "objects lose their shape",
         "stagnation": "the video stops making progress",
         "broken": "the video is broken from the start",
-        "repeat": "the video replays earlier frames",
+        LOOP: "the video replays earlier frames",
         "reversal": "the video plays backwards",
         "moving_still": "a still image that only pans or zooms",
     }
@@ -101,8 +101,11 @@ class Break:
 DRIFTS: frozenset[Kind] = frozenset(get_args(OnsetKind))
 """The kinds of breaks that persist once they have started."""
 
-LASTING_KINDS: frozenset[Kind] = DRIFTS | {"stagnation", "repeat", "reversal", "moving_still"}
+LASTING_KINDS: frozenset[Kind] = DRIFTS | {"stagnation", LOOP, "reversal", "moving_still"}
 """The kinds of breaks that describe a span of the video, and not one moment."""
+
+FIRST_FRAME_OF_SERIES = MappingProxyType({"clip": 0, "exposure": 0, "subject_consistency": 1})
+"""The metrics in whose series drifts are found, with the frame that the first value belongs to."""
 
 
 def find_breaks(
@@ -131,7 +134,7 @@ def find_breaks(
     if legacy and not has_degradation(scores):
         breaks = [*breaks_of(series, fps, seams, switches), *to_breaks(onsets, fps)]
         return sorted(breaks, key=lambda event: (-event.certainty, event.frame))
-    findings = _find_events(series, fps, seams, switches)
+    findings = find_events(series, fps, seams, switches)
     if has_degradation(scores):
         findings += find_degradation(scores[DEGRADATION])
     findings += onsets
@@ -157,10 +160,10 @@ def breaks_of(
         seams: The declared first frames of chunks.
         switches: The prompt switches.
     """
-    jumps = _find_jumps_and_resets(series, fps or ASSUMED_FPS, seams)
+    jumps = find_jumps_and_resets(series, fps or ASSUMED_FPS, seams)
     early_jumps = sorted(jump.frame for jump in jumps if not switches.frames or jump.frame < switches.frames[0])
     drifts = find_drifts(_slice_first_prompt(series, switches), fps, early_jumps)
-    return to_breaks([*_find_events(series, fps, seams, switches), *drifts], fps)
+    return to_breaks([*find_events(series, fps, seams, switches), *drifts], fps)
 
 
 def find_jump_frames(scores: Mapping[str, ScoreLike], seams: Sequence[int] = ()) -> list[int]:
@@ -169,21 +172,8 @@ def find_jump_frames(scores: Mapping[str, ScoreLike], seams: Sequence[int] = ())
 
 
 def checkable_kinds(scores: Mapping[str, ScoreLike]) -> frozenset[Kind]:
-    """Return which of the kinds "loop", "repeat", "reversal" and "moving_still" a video's stored series can show.
-
-    Scores of releases up to 0.6.0 show a "repeat" only if it is exact, short and fills most of the video. That does not
-    count as a check.
-    """
-    series = {name: score.series for name, score in scores.items()}
-    stillness = series.get("stillness", {})
-    kinds: set[Kind] = set()
-    if select_scale(series) is not None:
-        kinds.add("loop")
-    if has_replay_series(stillness):
-        kinds.update(("repeat", "reversal"))
-    if has_rigid_series(stillness):
-        kinds.add("moving_still")
-    return frozenset(kinds)
+    """Return which of resets, loops, reversals and moving stills the scores of a video can show."""
+    return list_checkable_events({name: score.series for name, score in scores.items()})
 
 
 def drop_newer_series(scores: Mapping[str, StoredScore]) -> dict[str, StoredScore]:
@@ -214,29 +204,11 @@ def to_breaks(findings: Sequence[Finding], fps: float) -> list[Break]:
     return sorted(breaks, key=lambda event: (-event.certainty, event.frame))
 
 
-def _find_events(series: SeriesByMetric, fps: float, seams: Sequence[int], switches: Switches) -> list[Finding]:
-    """Return the breaks of motion and continuity that no prompt requests."""
-    fps = fps or ASSUMED_FPS
-    jumps = _find_jumps_and_resets(series, fps, seams)
-    repeats = list(find_repeats(series, fps, [jump.frame for jump in jumps]))
-    explained = switches.select_requested([jump.frame for jump in jumps if jump.kind != "loop"], fps)
-    explained |= switches.select_returns([jump.frame for jump in jumps if jump.kind == "loop"], fps)
-    return [
-        *(jump for jump in jumps if jump.frame not in explained),
-        *repeats,
-        *find_freezes(series, fps),
-        *find_moving_stills(series, fps),
-    ]
-
-
-def _find_jumps_and_resets(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> list[Finding]:
-    """Return the resets, and the jumps that are not part of a reset."""
-    resets = list(find_resets(series, fps))
-    radius = round(RETURN_SECONDS * fps)
-    during_resets = {reset.frame + offset for reset in resets for offset in range(-radius, radius + 1)}
-    return [*resets, *(jump for jump in find_jumps(series, seams) if jump.frame not in during_resets)]
-
-
 def _slice_first_prompt(series: SeriesByMetric, switches: Switches) -> SeriesByMetric:
-    """Return the series up to the first switch. Later frames need not resemble the beginning."""
-    return slice_series(series, 0, switches.frames[0] if switches.frames else None)
+    """Return the series in which drifts are found, up to the first switch. Later frames may differ from the opening."""
+    sliced = {}
+    for metric, first_frame in FIRST_FRAME_OF_SERIES.items():
+        if metric in series:
+            end = switches.frames[0] - first_frame if switches.frames else None
+            sliced[metric] = {name: values[:end] for name, values in series[metric].items()}
+    return sliced

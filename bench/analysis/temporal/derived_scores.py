@@ -17,11 +17,11 @@ from bench._compat.drift_rules import is_legacy_record
 from bench.analysis.metric_names import EXPOSURE
 from bench.analysis.temporal.breaks import checkable_kinds, drop_newer_series, find_breaks
 from bench.analysis.temporal.onset_breaks import has_degradation
-from bench.analysis.temporal.switches import Switches
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
 from metrics.api import MetricInfo, mean_or_none
+from metrics.failures.switches import Switches
 from metrics.stability import DEGRADATION, STAGNATION
 from metrics.vbench.long import count_dynamic_clips
 

@@ -11,10 +11,10 @@ from types import MappingProxyType
 
 import numpy as np
 
-from bench.analysis.temporal.findings import Finding, Kind
 from bench.errors import PluginError
 from metrics.api import MetricInfo
 from metrics.cards import apply_card, metrics_with_onset
+from metrics.failures.findings import Finding, Kind
 from metrics.stability import DEGRADATION, STAGNATION, reports_onset
 from metrics.stability.kinds import KINDS, parse_kinds
 from metrics.stability.notes import describe_notes

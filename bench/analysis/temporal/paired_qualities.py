@@ -19,9 +19,9 @@ from bench.analysis.metric_names import EXPOSURE, STILLNESS
 from bench.analysis.stats.intervals import Array
 from bench.analysis.temporal.derived_scores import BLUR, NOISE, with_noise_and_blur
 from bench.analysis.temporal.onset_breaks import has_degradation
-from bench.analysis.temporal.switches import Switches
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
+from metrics.failures.switches import Switches
 from metrics.stability import DEGRADATION
 
 MOTION = MetricInfo(

@@ -15,19 +15,12 @@ import numpy as np
 from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.stats.survival import RestrictedMean, SurvivalStep, estimate_survival, median_survival
-from bench.analysis.temporal.failures import (
-    BROKEN,
-    ScoredVideo,
-    find_degradation_metric,
-    list_checks,
-    read_checks,
-    read_uncounted_failures,
-    score_time_to_failure,
-)
 from bench.analysis.temporal.onset_breaks import find_declared_onsets
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.api import Score
+from metrics.failures.rules import BROKEN, ScoredVideo, find_degradation_metric, find_failures
+from metrics.failures.time_to_failure import read_checks, read_uncounted_failures, score_failures
 from metrics.files import ScoredFile
 from metrics.stability import DEGRADATION, STAGNATION, reports_onset
 from metrics.stability.accuracy import accuracy_at_length
@@ -59,7 +52,7 @@ class VideoStability:
         broken: How the video is broken from its start (a key of `metrics.content.KINDS`), or "". Its onset is then 0.
         prompt: The key of its prompt.
         subject_onset: Second from which the video shows another subject or scene, or None.
-        cause: The kind of the first failure, or "". A key of `bench.analysis.temporal.failures.FAILURE_KINDS`.
+        cause: The kind of the first failure, or "". A key of `metrics.failures.rules.FAILURE_KINDS`.
         degradation_onset: Second at which degradation becomes clear, even after another failure, or None.
         persistence: Whether the degradation lasts, passes again or rests on the last seconds. None if it is unknown.
         false_alarm_rate: How often the detector of degradation flags clean videos of this length. None if untested.
@@ -132,7 +125,7 @@ def read_file_stability(scored: ScoredFile) -> VideoStability | None:
     if not scored.probe.fps_known or find_degradation_metric(scored.scores) is None:
         return None
     video = ScoredVideo(scored.scores, scored.num_frames, scored.probe.fps, bool(scored.broken))
-    scores = {**scored.scores, TIME_TO_FAILURE.name: score_time_to_failure(video, list_checks(video))}
+    scores = {**scored.scores, TIME_TO_FAILURE.name: score_failures(find_failures(video))}
     return read_stability(scores, video.num_frames, video.fps, scored.broken or "")
 
 

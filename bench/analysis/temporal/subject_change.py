@@ -15,7 +15,7 @@ from collections.abc import Iterator
 import numpy as np
 
 from bench.analysis.stats.intervals import Array
-from bench.analysis.temporal.findings import Finding, SeriesByMetric, read_series
+from metrics.failures.findings import Finding, SeriesByMetric, read_series
 
 SUBJECT = "subject_consistency"
 

@@ -15,8 +15,6 @@ import numpy as np
 
 from bench._system.console import join_words, pluralize
 from bench.analysis.temporal.breaks import find_jump_frames
-from bench.analysis.temporal.findings import read_series
-from bench.analysis.temporal.switches import TRANSITION_FRAMES, Switches
 from bench.analysis.temporal.windows import restore_metric
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
@@ -27,6 +25,8 @@ from metrics.appearance.exposure import restore_mean_rgb
 from metrics.cards import metrics_with_trait
 from metrics.continuity.seams import LUMA_WEIGHTS as BT601_WEIGHTS
 from metrics.continuity.seams import Seams, seam_contrasts
+from metrics.failures.findings import read_series
+from metrics.failures.switches import TRANSITION_FRAMES, Switches
 from metrics.motion.mawe import Mawe
 
 NO_VALUE_REASON = "the video has no switch of this kind, or its stored scores lack the details"

@@ -14,7 +14,6 @@ from typing import Any
 
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.temporal.switches import Switches
 from bench.analysis.temporal.windows import SLIDING_FRAMES
 from bench.analysis.titles import display_title
 from bench.config.prompt import Prompt
@@ -25,6 +24,7 @@ from bench.reporting.tables.formatting import format_model_name, is_identical
 from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.content import KINDS as BROKEN_KINDS
+from metrics.failures.switches import Switches
 from metrics.stability import STABLE_TIME
 
 MAX_CURVE_POINTS = 120

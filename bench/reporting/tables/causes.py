@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
-from bench.analysis.temporal.failures import FAILURE_KINDS
 from bench.analysis.temporal.stability import read_record_stability
 from bench.store.records import Record
+from metrics.failures.rules import FAILURE_KINDS
 
 
 def name_first_failure(record: Record) -> str:

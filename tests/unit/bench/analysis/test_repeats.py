@@ -8,8 +8,6 @@ import numpy as np
 import pytest
 
 from bench.analysis.temporal.breaks import checkable_kinds, drop_newer_series, find_breaks
-from bench.analysis.temporal.failures import FAILURE_KINDS, ScoredVideo, score_time_to_failure
-from bench.analysis.temporal.switches import Switches
 from bench.store.store import Store
 from bench.studies.repeats import KINDS, ONSET_SECONDS, edit_video, find_alarms, move, score_chunks
 from bench.validation.invariances import write_h264
@@ -17,6 +15,9 @@ from generators.api import TextChange
 from generators.mini.grammar import parse
 from generators.mini.renderer import Clip
 from metrics.continuity import replays
+from metrics.failures.rules import ScoredVideo, find_failures
+from metrics.failures.switches import Switches
+from metrics.failures.time_to_failure import score_failures
 from tests.support.stores import PROMPTS, record
 from tests.support.tiny_grid import call
 
@@ -62,7 +63,7 @@ def test_each_edit_is_the_cause_of_the_first_failure():
     for edit in edit_video(make_video(), FPS):
         frames = make_partial_reset() if edit.kind == "loop" else edit.frames
         video = ScoredVideo(score_chunks([frames], FPS), len(frames), FPS)
-        assert score_time_to_failure(video, FAILURE_KINDS).parts["cause"] == causes[edit.kind], edit.name
+        assert score_failures(find_failures(video)).parts["cause"] == causes[edit.kind], edit.name
 
 
 def test_series_and_onsets_depend_neither_on_later_frames_nor_on_chunks():

@@ -14,7 +14,6 @@ from bench.analysis.results import Results
 from bench.analysis.temporal.breaks import find_breaks
 from bench.analysis.temporal.derived_scores import with_noise_and_blur
 from bench.analysis.temporal.switch_scores import with_switch_scores
-from bench.analysis.temporal.switches import Switches
 from bench.config.prompt import Prompt
 from bench.store.records import StoredScore
 from bench.store.store import Store
@@ -23,6 +22,7 @@ from metrics.alignment.clip import ClipScore
 from metrics.api import PromptSchedule
 from metrics.continuity.scuts import SceneCuts
 from metrics.continuity.seams import Seams
+from metrics.failures.switches import Switches
 from metrics.features.base import VideoFacts
 from metrics.motion.mawe import Mawe
 from metrics.motion.stillness import Stillness

@@ -9,8 +9,8 @@ from collections.abc import Collection, Iterator
 
 import numpy as np
 
-from bench.analysis.temporal.findings import NEIGHBORHOOD, Finding, SeriesByMetric, read_series
 from metrics.continuity.replays import find_replays, has_replay_series
+from metrics.failures.findings import LOOP, NEIGHBORHOOD, Finding, SeriesByMetric, read_series
 from metrics.motion.moving_stills import find_still_spans
 from metrics.motion.stillness import MIN_LOOP_FRACTION
 from metrics.stability.variants import ScoreLike
@@ -46,7 +46,7 @@ def find_repeats(series: SeriesByMetric, fps: float, jumps: Collection[int]) -> 
         if replay.is_reversed:
             yield Finding(start, "reversal", replay.evidence, "stillness", float(replay.stop - start), "frames")
         else:
-            yield Finding(start, "repeat", replay.evidence, "stillness", float(replay.lag), "frames per loop", "loop")
+            yield Finding(start, LOOP, replay.evidence, "stillness", float(replay.lag), "frames per loop", "loop")
 
 
 def find_flagged_loop(stillness: ScoreLike | None) -> Iterator[Finding]:
@@ -57,7 +57,7 @@ def find_flagged_loop(stillness: ScoreLike | None) -> Iterator[Finding]:
     fraction = float(stillness.parts.get("repeated_share") or 0)
     evidence = fraction / MIN_LOOP_FRACTION
     if period:
-        yield Finding(period, "repeat", evidence, "stillness", 100 * fraction, "% of its frames repeat", "loop")
+        yield Finding(period, LOOP, evidence, "stillness", 100 * fraction, "% of its frames repeat", "loop")
 
 
 def find_moving_stills(series: SeriesByMetric, fps: float) -> Iterator[Finding]:

@@ -10,10 +10,9 @@ from collections.abc import Collection, Iterator, Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from bench.analysis.stats.intervals import Array
-from bench.analysis.temporal.findings import NEIGHBORHOOD, Finding, Kind, SeriesByMetric, read_series
 from metrics.api import Series
 from metrics.continuity.seams import NOISE_FLOORS
+from metrics.failures.findings import NEIGHBORHOOD, Array, Finding, Kind, SeriesByMetric, read_series
 from metrics.features.base import to_json_list
 
 CUT_DETECTORS = ("scuts", "tcuts")

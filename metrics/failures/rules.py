@@ -6,7 +6,7 @@ Stagnation, a new subject and a single cut are not failures, because a prompt ma
 Example: a video of 10 fps that freezes after its twentieth frame.
     >>> from metrics.api import Score
     >>> series = {"difference": [5.0] * 20 + [0.0] * 40, "frozen": [0.0] * 20 + [1.0] * 40}
-    >>> find_failures(ScoredVideo({"stillness": Score(66.7, {}, series)}, num_frames=61, fps=10.0))
+    >>> find_failures(ScoredVideo({"stillness": Score(66.7, {}, series)}, num_frames=61, fps=10.0)).first_frames
     {'freeze': 21}
 """
 
@@ -19,15 +19,17 @@ from types import MappingProxyType
 
 import numpy as np
 
-from bench.analysis.metric_names import STILLNESS
-from bench.analysis.temporal.breaks import Break, checkable_kinds, find_breaks
-from bench.analysis.temporal.findings import Kind
-from bench.analysis.temporal.switches import NO_SWITCHES, Switches
-from metrics.api import Part, Score
+from metrics.continuity.opening import OPENING_SERIES
+from metrics.failures.encoding import mark_possible_keyframes
+from metrics.failures.events import find_events, list_checkable_events
+from metrics.failures.findings import LOOP, RESET, Finding, Kind, SeriesByMetric
+from metrics.failures.motion import find_flagged_loop
+from metrics.failures.switches import NO_SWITCHES, Switches
 from metrics.stability import DEGRADATION, STABLE_TIME, reports_onset
 from metrics.stability.variants import ScoreLike
 
 BROKEN = "broken"
+STILLNESS = "stillness"
 
 FREEZE_SECONDS = 4.0
 """The shortest freeze that is a failure. Quiet scenes of real videos pause for up to 3 s."""
@@ -39,11 +41,11 @@ RECURRING_JUMPS = 3
 RECURRENCE_SECONDS = 30.0
 """Cuts and flashes keep recurring once there have been this many within this time."""
 
-SAME_LAYOUT_CORRELATION = 0.98
-"""A cut does not count if its thumbnails correlate this much. Only detail changes then, as at a coarse keyframe."""
-
 SAME_EVENT_SECONDS = 1.0
 """Findings that are closer than this describe one event, such as the start and the end of a flash."""
+
+OPTIONAL_SERIES = (("scuts", "cuts"), ("tcuts", "cuts"), *(("collapse", name) for name in OPENING_SERIES))
+"""The series, as (metric, name), that refine a rule which also works without them. Older results lack some."""
 
 
 @dataclass(frozen=True)
@@ -57,6 +59,7 @@ class ScoredVideo:
         is_broken: Whether `metrics.content` found the video broken from its start.
         switches: The prompt switches.
         shared_frames: The length of a shared first chunk, for which the model is not responsible.
+        ignored_series: Entries of `OPTIONAL_SERIES` to leave out, because other videos of a comparison lack them.
     """
 
     scores: Mapping[str, ScoreLike]
@@ -65,16 +68,43 @@ class ScoredVideo:
     is_broken: bool = False
     switches: Switches = NO_SWITCHES
     shared_frames: int = 0
+    ignored_series: Collection[tuple[str, str]] = ()
 
     @cached_property
-    def breaks(self) -> list[Break]:
-        """The breaks in the order in which they happen.
+    def series(self) -> SeriesByMetric:
+        """The series by metric, without `seams`: a jump counts the same whether or not the chunks are declared."""
+        series = {name: dict(score.series) for name, score in self.scores.items() if name != "seams"}
+        for metric, name in self.ignored_series:
+            series.get(metric, {}).pop(name, None)
+        return series
 
-        Seams are ignored, so that a jump counts the same whether or not the model declares its chunks.
-        """
-        scores = {name: score for name, score in self.scores.items() if name != "seams"}
-        breaks = find_breaks(scores, self.fps, (), self.switches, legacy=False)
-        return sorted(breaks, key=lambda event: event.frame)
+    @cached_property
+    def events(self) -> list[Finding]:
+        """The breaks of motion and continuity, in the order in which they happen."""
+        events = [
+            *find_events(self.series, self.fps, (), self.switches),
+            *find_flagged_loop(self.scores.get(STILLNESS)),
+        ]
+        return sorted(events, key=lambda event: event.frame)
+
+
+@dataclass(frozen=True)
+class Failures:
+    """The failures of one whole video.
+
+    Attributes:
+        first_frames: The first frame of each kind of failure that the video has, in the order of `FAILURE_KINDS`.
+        checked: The kinds of failure that its scores can show.
+        num_frames: The number of scored frames.
+        fps: The frame rate.
+        optional_series: The entries of `OPTIONAL_SERIES` that the rules read.
+    """
+
+    first_frames: Mapping[str, int]
+    checked: tuple[str, ...]
+    num_frames: int
+    fps: float
+    optional_series: frozenset[tuple[str, str]] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -111,8 +141,8 @@ def _has_frame_differences(video: ScoredVideo) -> bool:
     return STILLNESS in video.scores and {"frozen", "difference"} <= video.scores[STILLNESS].series.keys()
 
 
-def _can_find_break(kind: Kind, video: ScoredVideo) -> bool:
-    return kind in checkable_kinds(video.scores)
+def _can_find_event(kind: Kind, video: ScoredVideo) -> bool:
+    return kind in list_checkable_events(video.series)
 
 
 def _find_broken_start(video: ScoredVideo) -> int | None:
@@ -125,8 +155,8 @@ def _find_degradation(video: ScoredVideo) -> int | None:
     return None if onset is None else int(onset)
 
 
-def _find_first_break(kind: Kind, video: ScoredVideo) -> int | None:
-    for event in video.breaks:
+def _find_first_event(kind: Kind, video: ScoredVideo) -> int | None:
+    for event in video.events:
         if event.kind == kind:
             return max(event.frame, video.shared_frames)
     return None
@@ -149,11 +179,10 @@ def _find_lasting_freeze(video: ScoredVideo) -> int | None:
     return pair + 1 if pair else 0
 
 
-def _is_visible_jump(event: Break, video: ScoredVideo) -> bool:
+def _is_visible_jump(event: Finding, video: ScoredVideo) -> bool:
     if event.kind != "cut":
         return event.kind == "flash"
-    correlations = video.scores[STILLNESS].series.get("correlation")
-    return not correlations or (correlations[event.frame - 1] or 0.0) < SAME_LAYOUT_CORRELATION
+    return not mark_possible_keyframes(video.series[STILLNESS])[event.frame - 1]
 
 
 def _find_recurring_jumps(kind: Kind, video: ScoredVideo) -> int | None:
@@ -163,8 +192,8 @@ def _find_recurring_jumps(kind: Kind, video: ScoredVideo) -> int | None:
     """
     if not _has_frame_differences(video):
         return None
-    jumps: list[Break] = []
-    for event in video.breaks:
+    jumps: list[Finding] = []
+    for event in video.events:
         if not _is_visible_jump(event, video) or event.frame < video.shared_frames:
             continue
         if jumps and event.frame - jumps[-1].frame < SAME_EVENT_SECONDS * video.fps:
@@ -178,7 +207,7 @@ def _find_recurring_jumps(kind: Kind, video: ScoredVideo) -> int | None:
 
 
 def _fail_at_first(kind: Kind, noun: str, verb: str) -> FailureKind:
-    return FailureKind(noun, verb, partial(_can_find_break, kind), partial(_find_first_break, kind))
+    return FailureKind(noun, verb, partial(_can_find_event, kind), partial(_find_first_event, kind))
 
 
 def _fail_if_recurring(kind: Kind, noun: str, verb: str) -> FailureKind:
@@ -190,9 +219,9 @@ FAILURE_KINDS: Mapping[str, FailureKind] = MappingProxyType(
         BROKEN: FailureKind("broken start", "is broken", lambda video: True, _find_broken_start),
         "moving_still": _fail_at_first("moving_still", "moving still", "is only a moving still image"),
         "freeze": FailureKind("freeze", "freezes", _has_frame_differences, _find_lasting_freeze),
-        "loop": _fail_at_first("repeat", "loop", "loops"),
+        "loop": _fail_at_first(LOOP, "loop", "loops"),
         "reversal": _fail_at_first("reversal", "reversal", "plays backwards"),
-        "reset": _fail_at_first("loop", "reset", "returns to its opening"),
+        "reset": _fail_at_first(RESET, "reset", "returns to its opening"),
         DEGRADATION: FailureKind("degradation", "degrades", _has_degradation_score, _find_degradation),
         "cuts": _fail_if_recurring("cut", "recurring cuts", "keeps cutting"),
         "flashes": _fail_if_recurring("flash", "recurring flashes", "keeps flashing"),
@@ -201,43 +230,12 @@ FAILURE_KINDS: Mapping[str, FailureKind] = MappingProxyType(
 """Every kind of failure by name. If several kinds describe one event, the first of them is its cause."""
 
 
-def list_checks(video: ScoredVideo) -> tuple[str, ...]:
-    """Return the kinds of failure that the stored scores of a video can show."""
-    return tuple(name for name, kind in FAILURE_KINDS.items() if kind.can_check(video))
-
-
-def find_failures(video: ScoredVideo) -> dict[str, int]:
+def find_failures(video: ScoredVideo) -> Failures:
     """Return the first frame of each kind of failure in a video. Nothing else counts in a broken video."""
-    if video.is_broken:
-        return {BROKEN: 0}
-    frames = {name: kind.find(video) for name, kind in FAILURE_KINDS.items()}
-    return {name: frame for name, frame in frames.items() if frame is not None}
-
-
-def score_time_to_failure(video: ScoredVideo, checks: Collection[str]) -> Score:
-    """Return the seconds until a video first fails one of `checks`, or its duration if it passes all of them.
-
-    `parts` has `onset_frame`, `cause` (a key of `FAILURE_KINDS`, or ""), `capped` (true without a failure) and `checks`
-    (comma-separated). It also has the first frame of every failure in the video, under the name of its kind.
-    """
-    failures = find_failures(video)
-    counted = {name: frame for name, frame in failures.items() if name in checks}
-    onset = min(counted.values(), default=None)
-    parts: dict[str, Part] = {"onset_frame": onset, "capped": onset is None, "checks": ",".join(checks), **failures}
-    if onset is None:
-        return Score(video.num_frames / video.fps, {**parts, "cause": ""})
-    causes = [name for name, frame in counted.items() if frame - onset < SAME_EVENT_SECONDS * video.fps]
-    return Score(onset / video.fps, {**parts, "cause": causes[0]})
-
-
-def read_checks(score: ScoreLike | None) -> tuple[str, ...]:
-    """Return the checks behind a score of `score_time_to_failure`. Any other score has none."""
-    if score is None or not {"cause", "checks"} <= score.parts.keys():
-        return ()
-    return tuple(str(score.parts["checks"]).split(","))
-
-
-def read_uncounted_failures(score: ScoreLike) -> tuple[str, ...]:
-    """Return the kinds of failure that a video shows, but that are not among the checks behind its score."""
-    checks = read_checks(score)
-    return tuple(name for name in FAILURE_KINDS if checks and name in score.parts and name not in checks)
+    checked = tuple(name for name, kind in FAILURE_KINDS.items() if kind.can_check(video))
+    optional_series = frozenset(
+        (metric, name) for metric, name in OPTIONAL_SERIES if name in video.series.get(metric, {})
+    )
+    frames = {BROKEN: 0} if video.is_broken else {name: kind.find(video) for name, kind in FAILURE_KINDS.items()}
+    first_frames = {name: frame for name, frame in frames.items() if frame is not None}
+    return Failures(first_frames, checked, video.num_frames, video.fps, optional_series)

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from types import MappingProxyType
-from typing import Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
-from bench.analysis.stats.intervals import Array
+Array = NDArray[np.float64]
 
 Kind = Literal[
     "cut",
@@ -29,6 +29,10 @@ Kind = Literal[
     "reversal",
     "moving_still",
 ]
+
+RESET: Final = "loop"
+LOOP: Final = "repeat"
+"""The kinds of a return to the opening, and of a replay of earlier frames. Releases have offered these two values."""
 
 SeriesByMetric = Mapping[str, Mapping[str, Sequence[float | None]]]
 """The stored series of a video, by metric and series name."""
@@ -60,20 +64,6 @@ class Finding(NamedTuple):
     size: float
     unit: str
     label: str = ""
-
-
-FIRST_FRAME_OF_SERIES = MappingProxyType({"clip": 0, "exposure": 0, "subject_consistency": 1})
-"""The metrics in whose series drifts are found, with the frame that the first value belongs to."""
-
-
-def slice_series(series: SeriesByMetric, start: int, stop: int | None) -> SeriesByMetric:
-    """Return the series in which drifts are found, for the frames start <= i < stop."""
-    sliced = {}
-    for metric, first_frame in FIRST_FRAME_OF_SERIES.items():
-        if metric in series:
-            end = stop - first_frame if stop else stop
-            sliced[metric] = {name: values[start:end] for name, values in series[metric].items()}
-    return sliced
 
 
 def read_series(series: SeriesByMetric, metric: str, name: str) -> Array | None:

@@ -14,9 +14,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
-from bench.analysis.stats.intervals import Array
-from bench.analysis.temporal.findings import Finding, SeriesByMetric, read_series
-from bench.analysis.temporal.jumps import ISOLATED_JUMP_RATIO, NOISE_FLOOR, read_differences
+from metrics.failures.findings import RESET, Array, Finding, SeriesByMetric, read_series
+from metrics.failures.jumps import ISOLATED_JUMP_RATIO, NOISE_FLOOR, read_differences
 
 
 class DistanceScale(NamedTuple):
@@ -98,7 +97,7 @@ def find_resets(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
             start = frame
         drops[start] = max(drop, drops.get(start, 0.0))
     for frame, drop in drops.items():
-        yield Finding(frame, "loop", drop / scale.min_drop, "collapse", 100 * drop, "% of the way back", "reset")
+        yield Finding(frame, RESET, drop / scale.min_drop, "collapse", 100 * drop, "% of the way back", "reset")
 
 
 @dataclass(frozen=True)

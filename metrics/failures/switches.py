@@ -7,12 +7,12 @@ Example: the prompt requests a cut at frame 160. The cut at frame 163 is that cu
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from itertools import pairwise, product
+from typing import Protocol
 
-from bench.analysis.temporal.findings import ASSUMED_FPS
-from bench.store.records import Record
+from metrics.failures.findings import ASSUMED_FPS
 
 CUT_TOLERANCE_SECONDS = 1.5
 """The largest distance between a requested cut and the cut in the video.
@@ -25,6 +25,29 @@ RESPONSE_SECONDS = 5.0
 
 TRANSITION_FRAMES = 4
 """Jumps this close to a requested cut belong to it. Video autoencoders decode four frames from one latent frame."""
+
+
+class Schedule(Protocol):
+    """The prompts of one video. See `metrics.api.PromptSchedule`."""
+
+    @property
+    def texts(self) -> Sequence[str]: ...
+
+    @property
+    def switch_frames(self) -> Sequence[int]: ...
+
+    @property
+    def cuts(self) -> Sequence[int]: ...
+
+
+class PromptedVideo(Protocol):
+    """A video with its prompts, such as a record."""
+
+    @property
+    def prompt(self) -> Schedule: ...
+
+    @property
+    def num_frames(self) -> int: ...
 
 
 @dataclass(frozen=True)
@@ -42,15 +65,20 @@ class Switches:
     returns: tuple[int, ...] = ()
 
     @classmethod
-    def of(cls, record: Record) -> Switches:
+    def within(cls, schedule: Schedule, num_frames: int) -> Switches:
         """Return the switches within the frames of a video that were scored."""
-        frames = tuple(frame for frame in record.prompt.switch_frames if 0 < frame < record.num_frames)
-        texts = [text.casefold().split() for text in record.prompt.texts]
+        frames = tuple(frame for frame in schedule.switch_frames if 0 < frame < num_frames)
+        texts = [text.casefold().split() for text in schedule.texts]
         returns = []
-        for frame, (previous, text) in zip(record.prompt.switch_frames, pairwise(texts), strict=False):
+        for frame, (previous, text) in zip(schedule.switch_frames, pairwise(texts), strict=False):
             if frame in frames and text == texts[0] and text != previous:
                 returns.append(frame)
-        return cls(frames, tuple(frame for frame in frames if frame in record.prompt.cuts), tuple(returns))
+        return cls(frames, tuple(frame for frame in frames if frame in schedule.cuts), tuple(returns))
+
+    @classmethod
+    def of(cls, video: PromptedVideo) -> Switches:
+        """Return the switches of a stored video."""
+        return cls.within(video.prompt, video.num_frames)
 
     def match_cuts(self, jumps: Collection[int], fps: float) -> dict[int, int]:
         """Return the nearest jump for each requested cut that has one. A jump answers at most one request."""

@@ -1,0 +1,53 @@
+"""Find the breaks of motion and continuity in a video: jumps, resets, freezes, loops, reversals and moving stills."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from metrics.continuity.replays import has_replay_series
+from metrics.failures.findings import ASSUMED_FPS, LOOP, RESET, Finding, Kind, SeriesByMetric
+from metrics.failures.jumps import find_jumps
+from metrics.failures.motion import find_freezes, find_moving_stills, find_repeats
+from metrics.failures.resets import RETURN_SECONDS, find_resets, select_scale
+from metrics.failures.switches import Switches
+from metrics.motion.moving_stills import has_rigid_series
+
+
+def find_events(series: SeriesByMetric, fps: float, seams: Sequence[int], switches: Switches) -> list[Finding]:
+    """Return the events that no prompt requests. `fps` is 0 if the frame rate is unknown."""
+    fps = fps or ASSUMED_FPS
+    jumps = find_jumps_and_resets(series, fps, seams)
+    repeats = list(find_repeats(series, fps, [jump.frame for jump in jumps]))
+    requested = switches.select_requested([jump.frame for jump in jumps if jump.kind != RESET], fps)
+    requested |= switches.select_returns([jump.frame for jump in jumps if jump.kind == RESET], fps)
+    return [
+        *(jump for jump in jumps if jump.frame not in requested),
+        *repeats,
+        *find_freezes(series, fps),
+        *find_moving_stills(series, fps),
+    ]
+
+
+def find_jumps_and_resets(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> list[Finding]:
+    """Return the resets, and the jumps that are not part of a reset."""
+    resets = list(find_resets(series, fps))
+    radius = round(RETURN_SECONDS * fps)
+    during_resets = {reset.frame + offset for reset in resets for offset in range(-radius, radius + 1)}
+    return [*resets, *(jump for jump in find_jumps(series, seams) if jump.frame not in during_resets)]
+
+
+def list_checkable_events(series: SeriesByMetric) -> frozenset[Kind]:
+    """Return which of resets, loops, reversals and moving stills a video's stored series can show.
+
+    Scores of releases up to 0.6.0 show a loop only if it is exact, short and fills most of the video. That does not
+    count as a check.
+    """
+    stillness = series.get("stillness", {})
+    kinds: set[Kind] = set()
+    if select_scale(series) is not None:
+        kinds.add(RESET)
+    if has_replay_series(stillness):
+        kinds.update((LOOP, "reversal"))
+    if has_rigid_series(stillness):
+        kinds.add("moving_still")
+    return frozenset(kinds)
