@@ -40,6 +40,7 @@ def choose_model_titles(
     method: str = "",
     taken: Mapping[str, Collection[Path]] = MappingProxyType({}),
     stored_folders: Collection[Path] = (),
+    known_titles: Mapping[Path, str] = MappingProxyType({}),
 ) -> list[str]:
     """Return the title of each video's model.
 
@@ -48,6 +49,7 @@ def choose_model_titles(
         method: the value of `--method`, which names all videos.
         taken: the video paths of the models that are already in the results folder, by method name and by title.
         stored_folders: the folders of those models, which the titles must tell apart from the videos' folders.
+        known_titles: the titles of the stored models that are named after a folder, by its resolved path.
 
     Raises:
         ConfigError: both the manifest and `--method` name models.
@@ -57,12 +59,15 @@ def choose_model_titles(
     titles = [to_one_line(method or video.method) for video in videos]
     if all(titles):
         return titles
-    defaults = _choose_folder_titles(videos, taken, stored_folders)
+    defaults = _choose_folder_titles(videos, taken, stored_folders, known_titles)
     return [title or default for title, default in zip(titles, defaults, strict=True)]
 
 
 def _choose_folder_titles(
-    videos: Sequence[VideoEntry], taken: Mapping[str, Collection[Path]], stored_folders: Collection[Path]
+    videos: Sequence[VideoEntry],
+    taken: Mapping[str, Collection[Path]],
+    stored_folders: Collection[Path],
+    known_titles: Mapping[Path, str],
 ) -> list[str]:
     """Return a title for each video's folder. A title that a different folder already uses gets more of the path."""
     folders = list_model_folders(videos)
@@ -83,7 +88,7 @@ def _choose_folder_titles(
             name for name in candidates if any(folder in path.parents or path in files[folder] for path in stored[name])
         ]
         unused = [name for name in candidates if not stored[name]]
-        titles[folder] = (same_model or unused or [title])[0]
+        titles[folder] = known_titles.get(folder.resolve()) or (same_model or unused or [title])[0]
     return [titles[folder] for folder in folders]
 
 

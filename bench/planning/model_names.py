@@ -1,14 +1,15 @@
 """Name the models of a `score` command, and keep the stored models consistent with them.
 
 Folders are named as if all had been passed to one command, so the order of the commands does not matter. A stored model
-whose videos have moved to a model with another name is replaced by that model.
+that is named after its folder is replaced by a new model only if all of its videos have moved there.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import chain
 from pathlib import Path
 
 from bench._system.console import escape_text, to_one_line
@@ -26,7 +27,7 @@ from bench.store.cell import Cell
 from bench.store.external_videos import size_on_disk, video_digest
 from bench.store.files import path_exists
 from bench.store.records import Record
-from bench.store.renaming import Rename, rename_in_run_info
+from bench.store.renaming import Rename, count_videos, rename_in_run_info
 from bench.store.run_info import RunInfo
 from bench.store.store import Store
 from metrics.decoding.sources import absolute_path, stored_file
@@ -52,22 +53,26 @@ class ModelNames:
 def name_models(videos: Sequence[VideoEntry], options: ScoreOptions, store: Store) -> ModelNames:
     """Name the model of each video. Raise ConfigError if `--method` or `--title` does not suit the videos."""
     run = store.info_or_none()
-    paths = _list_video_paths(store, videos)
     folders = list_model_folders(videos)
     unnamed = [index for index, video in enumerate(videos) if not (options.method or video.method)]
     stored_folders: dict[str, Path] = {}
     renames: list[Rename] = []
+    paths: dict[str, set[Path]] = {}
     if run is not None and unnamed:
+        # The earlier names of renamed models still work, so other folders must not take them.
+        former_names = set(chain(*run.former_names.values())) - set(run.methods)
+        paths = _list_video_paths([*store.records_without_series(), *store.records_of_methods(former_names)], videos)
         folder_by_video = {absolute_path(videos[index].path): folders[index] for index in unnamed}
         stored_folders = _locate_stored_models(run, paths, folder_by_video)
-        renames = _rename_namesakes(run, stored_folders, folders, options.reference)
+        renames = _rename_namesakes(run, stored_folders, folders, options.reference, taken=paths.keys())
         run = rename_in_run_info(run, renames)
         for rename in renames:
-            paths[rename.new] = paths.pop(rename.old, set())
+            paths[rename.new] = paths.get(rename.old, set())
 
     stored_titles = _stored_titles(run)
     taken = {title: paths[method] for method, title in stored_titles.items() if method in paths} | paths
-    video_titles = choose_model_titles(videos, options.method, taken, stored_folders.values())
+    known_titles = {} if run is None else {Path(folder): stored_titles[name] for name, folder in run.folders.items()}
+    video_titles = choose_model_titles(videos, options.method, taken, stored_folders.values(), known_titles)
     names = assign_method_names(video_titles, stored_titles)
     methods = [names[title] for title in video_titles]
     titles = dict(zip(methods, video_titles, strict=True))
@@ -103,12 +108,12 @@ def _locate_stored_models(
 
 
 def _rename_namesakes(
-    run: RunInfo, stored: Mapping[str, Path], folders: Sequence[Path], reference: str
+    run: RunInfo, stored: Mapping[str, Path], folders: Sequence[Path], reference: str, taken: Collection[str]
 ) -> list[Rename]:
     """Rename the stored models whose folder has the name of another folder. The reference model keeps its name."""
     titles = disambiguate_folders(sorted({*stored.values(), *folders}))
     stored_titles = _stored_titles(run)
-    used = set(run.methods)
+    used = {*run.methods, *taken}
     renames = []
     for method, folder in stored.items():
         title = titles[folder]
@@ -117,55 +122,71 @@ def _rename_namesakes(
         needs_other_title = title not in (to_one_line(folder.resolve().name), stored_titles[method])
         if method in run.folders and needs_other_title and not is_reference and name not in used:
             used.add(name)
-            renames.append(Rename(method, name, title))
+            has_moved = folder.resolve() != Path(run.folders[method])
+            renames.append(Rename(method, name, title, has_moved))
     return renames
 
 
 def find_moved_models(store: Store, cells: Sequence[Cell], names: ModelNames) -> tuple[list[Rename], list[str]]:
     """Return the stored models that the command's models replace, and notes on those that they only duplicate."""
-    hashes: dict[str, set[str]] = defaultdict(set)
+    run = store.info_or_none()
+    if run is None:
+        return [], []
+    new_videos: dict[str, Counter[str]] = defaultdict(Counter)
     for cell in cells:
         if cell.external is not None:
-            hashes[cell.method].add(cell.external.sha256)
-    handled = {*hashes, *(rename.old for rename in names.renames)}
+            new_videos[cell.method][cell.external.sha256] += 1
+    handled = {*new_videos, *(rename.old for rename in names.renames)}
+    stored_names = {*run.methods, *(rename.new for rename in names.renames)}
     others: dict[str, list[Record]] = defaultdict(list)
     for record in store.records_without_series():
-        if record.source and record.video_sha256 and record.method not in handled:
+        if record.source and record.status == "ok" and record.video_sha256 and record.method not in handled:
             others[record.method].append(record)
 
     renames = []
     notes = []
     for old, records in others.items():
-        counts = {method: sum(record.video_sha256 in hashes[method] for record in records) for method in hashes}
-        new = max(counts, key=counts.__getitem__)
-        if not counts[new]:
-            continue
-        is_gone = not any(path_exists(stored_file(Path(record.source))) for record in records)
-        if is_gone and counts[new] > len(records) / 2:
-            renames.append(Rename(old, new, names.titles[new]))
-        else:
+        old_videos = count_videos(records)
+        num_shared = {method: (old_videos & videos).total() for method, videos in new_videos.items()}
+        new = max(num_shared, key=num_shared.__getitem__)
+        has_moved = num_shared[new] == len(records) and all(map(_is_missing, records))
+        is_named_after_folder = old in run.folders
+        if has_moved and is_named_after_folder and new not in stored_names:
+            renames.append(Rename(old, new, names.titles[new], has_moved=True))
+        elif num_shared[new]:
             note = (
-                f"{counts[new]} of the {len(records)} stored videos of {records[0].title} are identical to videos of "
-                f"{names.titles[new]}. The report shows both models, unless you choose with `report --methods`"
+                f"{num_shared[new]} of the {len(records)} stored videos of {records[0].title} are identical to videos "
+                f"of {names.titles[new]}. The report shows both models, unless you choose with `report --methods`"
             )
             notes.append(escape_text(note))
     return renames, notes
 
 
-def _list_video_paths(store: Store, videos: Sequence[VideoEntry]) -> dict[str, set[Path]]:
-    """Return the paths of each stored model's external videos, with the new paths of those that moved to `videos`."""
-    paths: dict[str, set[Path]] = {}
-    missing_by_size: dict[int, list[Record]] = defaultdict(list)
-    for record in store.records_without_series():
+def _is_missing(record: Record) -> bool:
+    return not path_exists(stored_file(Path(record.source)))
+
+
+def _list_video_paths(records: Sequence[Record], videos: Sequence[VideoEntry]) -> dict[str, set[Path]]:
+    """Return the paths of each stored model's external videos, and their new paths if all have moved to one folder."""
+    records_by_method: dict[str, list[Record]] = defaultdict(list)
+    for record in records:
         if record.source:
-            paths.setdefault(record.method, set()).add(Path(record.source))
-            if record.status == "ok" and not path_exists(stored_file(Path(record.source))):
-                missing_by_size[record.video_bytes].append(record)
-    new_paths = [absolute_path(video.path) for video in videos] if missing_by_size else []
-    for path in filter(Path.is_file, new_paths):
-        for record in missing_by_size.get(size_on_disk(path), []):
-            if video_digest(path) == record.video_sha256:
-                paths[record.method].add(path)
+            records_by_method[record.method].append(record)
+    paths = {method: {Path(record.source) for record in own} for method, own in records_by_method.items()}
+
+    missing_sizes = {record.video_bytes for record in records if record.source and _is_missing(record)}
+    if not missing_sizes:
+        return paths
+    digests_by_folder: dict[Path, dict[Path, str]] = defaultdict(dict)
+    for video, folder in zip(videos, list_model_folders(videos), strict=True):
+        path = absolute_path(video.path)
+        if path.is_file() and size_on_disk(path) in missing_sizes:
+            digests_by_folder[folder][path] = video_digest(path)
+    for method, own in records_by_method.items():
+        old_videos = count_videos(own)
+        for digests in digests_by_folder.values():
+            if old_videos <= Counter(digests.values()) and all(map(_is_missing, own)):
+                paths[method].update(path for path, digest in digests.items() if digest in old_videos)
     return paths
 
 

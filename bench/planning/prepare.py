@@ -40,7 +40,7 @@ from bench.planning.scoring_settings import (
 from bench.planning.variants import select_variant, with_dinov2_metrics
 from bench.store.records import Record
 from bench.store.renaming import rename_in_run_info
-from bench.store.run_info import RunInfo
+from bench.store.run_info import RunInfo, list_aliases
 from bench.store.store import Store, open_store
 from metrics.registry import GROUPS
 
@@ -224,4 +224,7 @@ def find_external_reference(grid: Grid, run: RunInfo | None, reference: str) -> 
     if len(methods) == 1:
         return methods.pop()
     stored_titles = {} if run is None else {name: info.title for name, info in run.method_infos.items()}
-    return find_reference_method(reference, {**stored_titles, **grid.titles})
+    titles = {**stored_titles, **grid.titles}
+    if run is not None and reference not in (*titles, *titles.values()):
+        reference = list_aliases(run).get(reference, reference)
+    return find_reference_method(reference, titles)

@@ -34,6 +34,21 @@ CellName = Annotated[str, Meta(pattern=r"\A[a-z0-9_]{1,64}/[A-Za-z0-9_-][A-Za-z0
 
 
 @dataclass(frozen=True)
+class FormerModel:
+    """A model of external videos that was renamed.
+
+    Attributes:
+        title: Its title before it was renamed.
+        successor: The current name of the model that took its place.
+        moved_keys: The keys of its records, if it was renamed because its videos had moved to another folder.
+    """
+
+    title: str
+    successor: str
+    moved_keys: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
 class RunInfo:
     """The content of run.json.
 
@@ -55,7 +70,8 @@ class RunInfo:
         profile_named: Whether a `score` command named its profile. It is false in runs of earlier releases.
         named_metrics: The metrics that any command requested by name. It is empty in runs of earlier releases.
         folders: The folder of each model that is named after it, and may be renamed if another folder has that name.
-        former_names: The earlier method names of each renamed model. Their records are kept but not shown.
+        former_names: The earlier method names of each renamed model, which the keys of its records may depend on.
+        former_models: The renamed models by their earlier name, oldest first. See `bench.store.renaming`.
     """
 
     schema: int
@@ -80,6 +96,17 @@ class RunInfo:
     named_metrics: tuple[str, ...] = ()
     folders: Mapping[str, str] = field(default_factory=dict)
     former_names: Mapping[str, tuple[Name, ...]] = field(default_factory=dict)
+    former_models: Mapping[Name, FormerModel] = field(default_factory=dict)
+
+
+def list_aliases(info: RunInfo) -> dict[str, str]:
+    """Return the current name for each earlier name and title of the renamed models, unless it is in use again."""
+    aliases = {}
+    for name, former in info.former_models.items():
+        for alias in (former.title, name):
+            if alias not in info.methods and former.successor in info.methods:
+                aliases[alias] = former.successor
+    return aliases
 
 
 def external_method_info(name: str, title: str) -> MethodInfo:
@@ -144,6 +171,7 @@ def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
         named_metrics=tuple(metric.name for metric in base.metrics if metric.name in named_metrics),
         folders={name: folder for name, folder in old.folders.items() if name in kept} | dict(new.folders),
         former_names={**old.former_names, **new.former_names},
+        former_models={**old.former_models, **new.former_models},
     )
 
 

@@ -41,7 +41,15 @@ from bench.inputs.method_names import make_method_name
 from bench.store.external_videos import truncation_flag
 from bench.store.files import path_exists
 from bench.store.records import Record
-from bench.store.run_info import RunInfo, column_order, external_method_info, generated_methods, settings_of_runs
+from bench.store.renaming import restore_former_models
+from bench.store.run_info import (
+    RunInfo,
+    column_order,
+    external_method_info,
+    generated_methods,
+    list_aliases,
+    settings_of_runs,
+)
 from bench.store.store import Store
 from generators.api import Frames
 from metrics.decoding.sources import stored_file
@@ -214,7 +222,7 @@ def _with_imports(sources: Sources, stores: Sequence[Store], files: Sequence[str
         except ConfigError as error:
             omitted.append(f"Imported results are not shown: {error}.")
     for model, path in map(parse_import_argument, files):
-        merged = merge_results(merged, model, load_results(path))
+        merged = merge_results(merged, _find_current_name(model, info), load_results(path))
     warnings = tuple(dict.fromkeys(map(without_backticks, (*omitted, *merged.warnings))))
     sources = replace(sources, notes=(*sources.notes, *warnings), import_warnings=warnings)
     if not merged.means:
@@ -224,10 +232,7 @@ def _with_imports(sources: Sources, stores: Sequence[Store], files: Sequence[str
 
 def _find_current_name(model: str, info: RunInfo) -> str:
     """Return the new name of a model that was renamed, and otherwise the given name or title."""
-    name = make_method_name(model)
-    if name in info.methods:
-        return model
-    return next((method for method, former in info.former_names.items() if name in former), model)
+    return list_aliases(info).get(make_method_name(model), model)
 
 
 def check_imports(files: Sequence[str], store: Store) -> None:
@@ -260,7 +265,9 @@ def _read_folder(store: Store) -> Sources:
     # Only planning needs the folders and fingerprints. Their local paths must not reach a report or a bundle.
     info = replace(_upgrade_run_info(store.info()), folders={})
     listed, corruption_notes = store.load_records()
-    unlisted = store.unlisted_records()
+    restored, former_models = restore_former_models(store)
+    info = replace(info, former_models=former_models)
+    unlisted = [*store.unlisted_records(), *_with_current_prompt_ids(restored, info)]
     records = [replace(_upgrade_record(record, info.profile), fingerprints=None) for record in (*listed, *unlisted)]
     records, outdated_notes = drop_outdated_scores(records, info.reference)
     foreign = _find_foreign_records(info, records) if generated_methods(info) else {}
@@ -296,6 +303,14 @@ def _upgrade_record(record: Record, profile: str) -> Record:
         if not score.profile:
             scores[name] = replace(score, profile=profile)
     return replace(record, title=to_one_line(record.title), scores=scores)
+
+
+def _with_current_prompt_ids(records: Sequence[Record], info: RunInfo) -> Iterator[Record]:
+    """Yield the records with the IDs that their prompts have now, as `Store.load_records` does for listed records."""
+    prompts = {prompt.text_hash: prompt for prompt in info.prompts if prompt.text}
+    for record in records:
+        current = prompts.get(record.prompt.text_hash, record.prompt)
+        yield replace(record, prompt=replace(record.prompt, id=current.id, tags=current.tags))
 
 
 def _with_current_prompts(info: RunInfo, records: Sequence[Record]) -> RunInfo:
@@ -455,6 +470,10 @@ def _merge_run_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) ->
     for method, method_info in other.method_infos.items():
         if method in names:
             renamed_infos[names[method]] = replace(method_info, name=names[method])
+    former_models = {}
+    for name, former in other.former_models.items():
+        if former.successor in names:
+            former_models[name] = replace(former, successor=names[former.successor])
     return replace(
         first,
         name=f"{first.name} + {other.name}",
@@ -472,6 +491,7 @@ def _merge_run_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) ->
         cells=(*first.cells, *new_cells),
         method_infos={**renamed_infos, **first.method_infos},
         columns=column_order([first.columns, other.columns]),
+        former_models={**former_models, **first.former_models},
     )
 
 
