@@ -439,7 +439,7 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     if progress is None:
         return work, None
 
-    from bench.analysis.records.sources import check_imports, save_imports  # Imports pandas; slow for a dry run.
+    from bench.analysis.records.imported_scores import check_imports, save_imports  # Too slow for a dry run.
 
     check_imports(options.imports, work.store)
     summary = execute(work, progress)

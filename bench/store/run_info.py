@@ -72,6 +72,8 @@ class RunInfo:
         folders: The folder of each model that is named after it, and may be renamed if another folder has that name.
         former_names: The earlier method names of each renamed model, which the keys of its records may depend on.
         former_models: The renamed models by their earlier name, oldest first. See `bench.store.renaming`.
+        merged_runs: The names of the runs that a report or bundle combines. Their settings and provenance are nested
+            under these names. It is empty for a single run.
     """
 
     schema: int
@@ -97,6 +99,12 @@ class RunInfo:
     folders: Mapping[str, str] = field(default_factory=dict)
     former_names: Mapping[str, tuple[Name, ...]] = field(default_factory=dict)
     former_models: Mapping[Name, FormerModel] = field(default_factory=dict)
+    merged_runs: tuple[str, ...] = ()
+
+    @property
+    def run_names(self) -> tuple[str, ...]:
+        """The name of the run, or the names of the merged runs."""
+        return self.merged_runs or (self.name,)
 
 
 def list_aliases(info: RunInfo) -> dict[str, str]:
@@ -132,8 +140,12 @@ def get_run_color_conversion(info: RunInfo) -> str:
 
 def settings_of_runs(info: RunInfo) -> list[Settings]:
     """Return the settings of each run in `info`. A combined report or bundle stores them under each run's name."""
-    parts = [part for part in info.settings.values() if isinstance(part, Mapping) and {"methods", "metrics"} & {*part}]
-    return parts if parts and " + " in info.name else [info.settings]
+    nested = _list_nested_settings(info) if info.merged_runs else []
+    return nested or [info.settings]
+
+
+def _list_nested_settings(info: RunInfo) -> list[Settings]:
+    return [part for part in info.settings.values() if isinstance(part, Mapping) and {"methods", "metrics"} & {*part}]
 
 
 def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
@@ -239,6 +251,8 @@ def read_info(path: Path) -> RunInfo:
     raw["method_infos"] = raw.pop(METHOD_INFOS, raw.get("method_infos", {}))
     raw["settings"] = without_secrets(raw.get("settings"))  # Earlier releases stored secrets.
     info = parse_as(raw, RunInfo, path)
+    if "merged_runs" not in raw and " + " in info.name and _list_nested_settings(info):
+        info = replace(info, merged_runs=tuple(info.name.split(" + ")))  # Bundles up to 0.7.0 only joined the names.
     return replace(info, cells=tuple(dict.fromkeys(info.cells)))
 
 

@@ -382,3 +382,12 @@ def test_a_bundle_of_several_folders_round_trips(tmp_path: Path) -> None:
     back = gather([unpack(tmp_path / "both.zip", tmp_path / "back")])
     assert back.info.methods == ("svd", "pan")
     assert len(back.records) == 2 * len(PROMPTS)
+
+
+def test_a_plus_sign_in_a_folder_name_does_not_mean_merged(tmp_path: Path) -> None:
+    stores = [
+        run(tmp_path / name, info(name, [method]), {method: 1.0}) for name, method in (("a + b", "svd"), ("c", "pan"))
+    ]
+    merged = gather(stores).info
+    assert merged.run_names == ("a + b", "c")
+    assert merged.settings == {store.info().name: store.info().settings for store in stores}

@@ -15,7 +15,8 @@ from typing import TYPE_CHECKING
 
 from bench._system.resources import count_usable_cores
 from bench.analysis.leaderboard.failed_videos import FailedVideo, limit_evidence
-from bench.analysis.records.sources import Sources, preview_file
+from bench.analysis.records.preview_files import preview_file
+from bench.analysis.records.sources import Sources
 from bench.errors import BenchError, StoreError
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import (

@@ -21,7 +21,7 @@ from bench.analysis.hardware import UNKNOWN_HARDWARE
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.ranking.flags import Flag
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.records.sources import STORED_LABELS
+from bench.analysis.records.results_folder import STORED_LABELS
 from bench.analysis.sentences.caveats import write_caveats
 from bench.analysis.sentences.footnotes import NOT_COMPARED, TIED, Note, NoteKind, describe_tests
 from bench.analysis.temporal.windows import column_metric

@@ -7,7 +7,8 @@ import pytest
 
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
 from bench.analysis.records.common_duration import keep_common_duration
-from bench.analysis.records.sources import gather, save_imports
+from bench.analysis.records.imported_scores import save_imports
+from bench.analysis.records.sources import gather
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError

@@ -1,0 +1,189 @@
+"""Merge the records of several runs into one table. Different models with the same name are renamed."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import reduce
+from typing import Any
+
+from bench.analysis.inline_code import without_backticks
+from bench.analysis.records.results_folder import RunRecords
+from bench.config.prompt import Prompt
+from bench.store.run_info import (
+    RunInfo,
+    column_order,
+    settings_of_runs,
+)
+
+
+def merge_runs(runs: Sequence[RunRecords]) -> RunRecords:
+    """Merge one or more runs, so that each adds the videos and scores that the earlier ones lack."""
+    merged = reduce(_merge_two_runs, runs)
+    profiles = dict.fromkeys(run.info.profile for run in runs)
+    prompt_sets = dict.fromkeys(run.info.prompt_set for run in runs)
+    return replace(merged, info=replace(merged.info, profile=" + ".join(profiles), prompt_set=" + ".join(prompt_sets)))
+
+
+def _merge_two_runs(first: RunRecords, other: RunRecords) -> RunRecords:
+    """Merge two runs. If two different models have the same name, the second one gets its run's name as a suffix."""
+    matches = _match_models(first, other)
+    names: dict[str, str] = {}  # The name in the merged run of each model of `other`.
+    for method in other.info.methods:
+        taken = (*first.info.methods, *names.values())
+        names[method] = matches.get(method) or _unique_method_name(method, taken, other.info)
+
+    first_records = {record.key: record for record in first.records}
+    first_titles = {record.method: record.title for record in first.records}
+    records = dict(first_records)
+    places = dict(first.places)
+    for record in other.records:
+        existing = first_records.get(record.key)
+        if existing is not None and (existing.status == "ok" or record.status != "ok"):
+            records[record.key] = replace(existing, scores={**record.scores, **existing.scores})
+            continue
+        name = names[record.method]
+        title = record.title
+        if record.method in matches:
+            title = first_titles.get(name, title)
+        elif name != record.method:
+            title += f" ({other.info.name})"
+        records[record.key] = replace(record, method=name, title=title)
+        places[record.key] = other.places[record.key]
+
+    info = _merge_run_info(first.info, other.info, names)
+    notes = (*first.notes, *other.notes, *_describe_merge(first, other, names))
+    return RunRecords(info, tuple(records.values()), places, notes)
+
+
+def _describe_merge(first: RunRecords, other: RunRecords, names: Mapping[str, str]) -> Iterator[str]:
+    """Yield notes on the models that both runs have, and on different prompts. `names` renames the second run's."""
+    first_name = without_backticks(first.info.name)
+    other_name = without_backticks(other.info.name)
+    first_keys = {record.key for record in first.records}
+    repeated_methods = dict.fromkeys(record.method for record in other.records if record.key in first_keys)
+    for method in repeated_methods:
+        yield f"{other_name}: the model {method} is the same as in {first_name} and is listed once."
+    has_same_prompts = _hash_prompts(first.info.prompts) == _hash_prompts(other.info.prompts)
+    has_same_models = set(first.info.methods) == set(names.values())
+    if not has_same_prompts and not has_same_models:
+        yield (
+            f"{first_name} and {other_name} do not have the same prompts: means cover each model's own prompts, "
+            "and tests use the prompts that two models share."
+        )
+
+
+def _hash_prompts(prompts: Sequence[Prompt]) -> set[str]:
+    """Return the hashes of the prompts whose text is known."""
+    return {prompt.text_hash for prompt in prompts if prompt.text}
+
+
+def _match_models(first: RunRecords, other: RunRecords) -> dict[str, str]:
+    """Map the models of the second run that also occur in the first run to their names there.
+
+    Two models match if their grids share a video, as shards do. They also match if they have the same method and
+    settings but disjoint prompts or seeds, as when a table is generated in parts.
+    """
+    first_methods = {key: method for method, key in _planned_videos(first.info)}
+    matches = {}
+    for method, key in _planned_videos(other.info):
+        if key in first_methods:
+            matches[method] = first_methods[key]
+
+    overlap = _list_contents(first) & _list_contents(other)
+    excluded = {method for method, _, _ in overlap}
+    excluded |= {record.method for record in (*first.records, *other.records) if not record.prompt.text}
+    for method in first.info.methods:
+        settings = _generation_settings(first.info, method)
+        if method not in excluded and settings is not None and settings == _generation_settings(other.info, method):
+            matches[method] = method
+    return matches
+
+
+def _list_contents(run: RunRecords) -> set[tuple[str, str, int]]:
+    """Return the method, prompt and seed of every video."""
+    return {(record.method, record.prompt_key, record.seed) for record in run.records}
+
+
+def _generation_settings(info: RunInfo, method: str) -> Sequence[object] | None:
+    """Return all settings of a run that determine a method's videos, or None if they were not recorded."""
+    for settings in settings_of_runs(info):
+        if method in settings.get("methods", {}):
+            return settings["methods"][method], settings.get("video"), settings.get("first_chunk")
+    return None
+
+
+def _planned_videos(info: RunInfo) -> Iterator[tuple[str, str]]:
+    """Yield the method and key of every video in the grid, whether or not it was generated."""
+    for cell in info.cells:
+        method, _, key = cell.partition("/")
+        yield method, key
+
+
+def _merge_run_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) -> RunInfo:
+    """Merge the descriptions of two runs, keeping the settings and provenance of each. `names` renames methods."""
+    first_keys = {key for _, key in _planned_videos(first)}
+    new_cells = []
+    for method, key in _planned_videos(other):
+        if method in names and key not in first_keys:
+            new_cells.append(f"{names[method]}/{key}")
+    renamed_infos = {}
+    for method, method_info in other.method_infos.items():
+        if method in names:
+            renamed_infos[names[method]] = replace(method_info, name=names[method])
+    former_models = {}
+    for name, former in other.former_models.items():
+        if former.successor in names:
+            former_models[name] = replace(former, successor=names[former.successor])
+    return replace(
+        first,
+        name=f"{first.name} + {other.name}",
+        merged_runs=(*first.run_names, *other.run_names),
+        profile_named=first.profile_named or other.profile_named,
+        named_metrics=tuple(dict.fromkeys((*first.named_metrics, *other.named_metrics))),
+        methods=tuple(dict.fromkeys((*first.methods, *names.values()))),
+        metrics=tuple({metric.name: metric for metric in (*other.metrics, *first.metrics)}.values()),
+        prompts=_merge_prompts(first.prompts, other.prompts),
+        seeds=tuple(dict.fromkeys((*first.seeds, *other.seeds))),
+        settings=_nest_by_run([(first, first.settings), (other, other.settings)]),
+        provenance=_nest_by_run([(first, first.provenance), (other, other.provenance)]),
+        plugins=tuple(dict.fromkeys((*first.plugins, *other.plugins))),
+        cells=(*first.cells, *new_cells),
+        method_infos={**renamed_infos, **first.method_infos},
+        columns=column_order([first.columns, other.columns]),
+        former_models={**former_models, **first.former_models},
+    )
+
+
+def _merge_prompts(first: Sequence[Prompt], other: Sequence[Prompt]) -> tuple[Prompt, ...]:
+    """Return the union of two prompt lists. Unknown prompts are all kept, because each represents one video."""
+    known = _hash_prompts(first)
+    return (*first, *(prompt for prompt in other if prompt.text_hash not in known))
+
+
+def _nest_by_run(contents: Sequence[tuple[RunInfo, Mapping[str, Any]]]) -> dict[str, Any]:
+    """Nest the settings or provenance of runs under their names. The content of a merged run is already nested."""
+    nested: dict[str, Any] = {}
+    for info, content in contents:
+        content_by_run = content if info.merged_runs else {info.name: content}
+        for name, run_content in content_by_run.items():
+            unique_name = name
+            number = 2
+            while unique_name in nested:
+                unique_name = f"{name} ({number})"
+                number += 1
+            nested[unique_name] = run_content
+    return nested
+
+
+def _unique_method_name(method: str, taken: Collection[str], other: RunInfo) -> str:
+    """Return a name for a model of the run `other` that is not taken and clashes with no other model of that run."""
+    if method not in taken:
+        return method
+    suffix = "".join(char if char.isascii() and char.isalnum() else "_" for char in other.name.lower())
+    name = f"{method}_{suffix}"[:60]
+    number = 2
+    while name in {*taken, *other.methods}:
+        name = f"{method}_{suffix}"[:58] + f"_{number}"
+        number += 1
+    return name
