@@ -278,11 +278,11 @@ def _add_user_modules(methods: dict[str, Plugin[MethodInfo]], broken: dict[str, 
             found = _load_user_module(module, methods)
         except PluginError as error:
             free = [name for name in module.declared_names if name not in methods and f"method {name}" not in broken]
-            broken.update({f"method {name}": str(error) for name in free or [module.path.stem]})
+            broken.update({f"method {name}": str(error) for name in free or [module.name]})
             continue
         methods.update(found)
         if module.sources and not found and not any(other.imports(module) for other in modules):
-            broken[f"method {module.path.stem}"] = (
+            broken[f"method {module.name}"] = (
                 f"{module.origin}: has no class with @method; see baselines/README.md. "
                 "If it is not a method, start its name with an underscore"
             )

@@ -1,16 +1,18 @@
 """Find and import the modules and packages that a user has added to `baselines/`.
 
-Only files that use the `@method` decorator are imported, so a training script in that folder is never run. Names that
+Only files that use our `@method` decorator are imported, so a training script in that folder is never run. Names that
 start with an underscore or a dot are ignored.
 """
 
 from __future__ import annotations
 
+import ast
 import contextlib
 import hashlib
 import importlib
 import re
 import sys
+import warnings
 from collections.abc import Mapping
 from importlib.util import cache_from_source
 from pathlib import Path
@@ -22,9 +24,12 @@ from generators.api import MethodInfo
 from metrics.registry import find_entry_points
 
 SHARED_MODULES = frozenset(
-    {"adapters", "animatediff", "autoregressive", "latent_video", "networks", "padding", "train", "video_transformer"}
+    {
+        *("adapters", "animatediff", "networks"),
+        *("__init__.py", "autoregressive.py", "latent_video.py", "padding.py", "train.py", "video_transformer.py"),
+    }
 )
-"""The built-in modules of `baselines` that register no method."""
+"""The built-in folders and files of `baselines` that register no method."""
 
 METHOD_DECORATOR = re.compile(rb"^[ \t]*@[\w.]*method\s*\(", re.MULTILINE)
 
@@ -36,13 +41,29 @@ _imported_digests: dict[Path, str] = {}
 
 def list_user_modules() -> list[Path]:
     """Return the Python files and the folders in `baselines/` that are neither built in nor have an entry point."""
-    entry_modules = [entry.module for entry in find_entry_points("bench.methods")]
-    registered = {module.split(".")[1] for module in entry_modules if module.startswith("baselines.")}
-    if not registered:  # The benchmark is not installed, so its own methods would look like the user's.
+    installed = _list_installed_names()
+    if installed == SHARED_MODULES:  # The benchmark is not installed, so its own methods would look like the user's.
         return []
     paths = [path for folder in baselines.__path__ for path in sorted(Path(folder).glob("[!.]*"))]
-    ignored = {*SHARED_MODULES, *registered, "__init__", "__pycache__"}
-    return [path for path in paths if path.stem not in ignored and (path.suffix == ".py" or path.is_dir())]
+    ignored = {*installed, "__pycache__"}
+    return [path for path in paths if path.name not in ignored and (path.suffix == ".py" or path.is_dir())]
+
+
+def _list_installed_names() -> frozenset[str]:
+    """Return the names of the files and folders in `baselines/` that are built in or have an entry point."""
+    names = set()
+    for entry in find_entry_points("bench.methods"):
+        if entry.module.startswith("baselines."):
+            _, name, *submodules = entry.module.split(".")
+            is_file = not submodules and any(Path(folder, f"{name}.py").is_file() for folder in baselines.__path__)
+            names.add(f"{name}.py" if is_file else name)
+    return SHARED_MODULES | names
+
+
+def find_user_package(module: str) -> Path | None:
+    """Return the user's folder in `baselines/` that contains the module with this dotted name, if there is one."""
+    folders = filter(Path.is_dir, list_user_modules())
+    return next((path for path in folders if f"{module}.".startswith(f"baselines.{path.name}.")), None)
 
 
 def format_origin(path: Path) -> str:
@@ -63,6 +84,7 @@ class UserModule:
 
     Attributes:
         path: The file or folder.
+        name: Its name as a module.
         origin: Its name in messages.
         sources: The content of each Python file.
 
@@ -72,9 +94,10 @@ class UserModule:
 
     def __init__(self, path: Path) -> None:
         self.path = path
+        self.name = path.name.removesuffix(".py")
         self.origin = format_origin(path)
         with wrap_errors(PluginError, f"{self.origin}: reading"):
-            self.sources: Mapping[Path, bytes] = {file: file.read_bytes() for file in _list_python_files(path)}
+            self.sources: Mapping[Path, bytes] = {file: file.read_bytes() for file in list_python_files(path)}
 
     @property
     def digest(self) -> str:
@@ -93,15 +116,15 @@ class UserModule:
 
     def imports(self, other: UserModule) -> bool:
         """Return whether an import statement in this module names another module."""
-        statement = re.compile(rf"^[ \t]*(from|import)\b.*\b{re.escape(other.path.stem)}\b".encode(), re.MULTILINE)
+        statement = re.compile(rf"^[ \t]*(from|import)\b.*\b{re.escape(other.name)}\b".encode(), re.MULTILINE)
         return other is not self and any(map(statement.search, self.sources.values()))
 
     def forget_outdated_code(self) -> None:
         """Make the next import run the current source, which is what the keys of the videos describe."""
-        if _imported_digests.get(self.path) == self.digest:
+        if self._explain_invalid_name() or _imported_digests.get(self.path) == self.digest:
             return
         if sys.modules.pop(self._name_module(self.path), None):
-            vars(baselines).pop(self.path.stem, None)
+            vars(baselines).pop(self.name, None)
         for file in self.sources:
             sys.modules.pop(self._name_module(file), None)
             # Python trusts bytecode after an edit that keeps the file's size and falls within the same second.
@@ -116,25 +139,59 @@ class UserModule:
         Raises:
             PluginError: A file cannot be imported.
         """
-        if self.sources and "." in self.path.name.removesuffix(".py"):
-            raise PluginError(f"{self.origin}: Python cannot import a name with a dot; use an underscore instead")
+        if self.sources and (problem := self._explain_invalid_name()):
+            raise PluginError(f"{self.origin}: {problem}")
         classes = []
         with contextlib.chdir(Path.cwd()), wrap_errors(PluginError, f"{self.origin}: import"):
             for file, source in self.sources.items():
-                if METHOD_DECORATOR.search(source):
+                if _declares_method(source):
                     module = importlib.import_module(self._name_module(file))
                     members = [value for value in vars(module).values() if isinstance(value, type)]
                     classes += [cls for cls in members if cls.__module__ == module.__name__]
         return [cls for cls in dict.fromkeys(classes) if isinstance(vars(cls).get("info"), MethodInfo)]
+
+    def _explain_invalid_name(self) -> str:
+        """Return why the module cannot be imported under its name, or "" if it can."""
+        if "." in self.name:
+            return "Python cannot import a name with a dot; use an underscore instead"
+        if taken := {self.name, f"{self.name}.py"} & _list_installed_names():
+            return (
+                f"Python cannot tell it from baselines/{min(taken)}; choose another name, such as my_{self.path.name}"
+            )
+        return ""
 
     def _name_module(self, file: Path) -> str:
         parts = file.relative_to(self.path.parent).with_suffix("").parts
         return ".".join(["baselines", *parts]).removesuffix(".__init__")
 
 
-def _list_python_files(path: Path) -> list[Path]:
-    """Return the Python files at or below a path, without hidden ones such as those in `.ipynb_checkpoints`."""
+def _declares_method(source: bytes) -> bool:
+    """Return whether a file applies our `@method` to a class. Other libraries have decorators of that name."""
+    if not METHOD_DECORATOR.search(source):
+        return False
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            nodes = list(ast.walk(ast.parse(source)))
+    except (SyntaxError, ValueError):
+        return b"generators" in source or b"continues_start" in source  # Importing it only reports the error.
+    our_names = {"generators"}
+    for node in nodes:
+        if isinstance(node, ast.ImportFrom) and not node.level and str(node.module).split(".")[0] == "generators":
+            our_names |= {"method" if alias.name == "*" else alias.asname or alias.name for alias in node.names}
+        elif isinstance(node, ast.Import):
+            our_names |= {alias.asname for alias in node.names if alias.asname and alias.name.startswith("generators.")}
+    decorators = [decorator for node in nodes if isinstance(node, ast.ClassDef) for decorator in node.decorator_list]
+    for call in (decorator for decorator in decorators if isinstance(decorator, ast.Call)):
+        is_imported_from_us = ast.unparse(call.func).split(".")[0] in our_names
+        has_our_argument = any(keyword.arg == "continues_start" for keyword in call.keywords)  # It may be re-exported.
+        if is_imported_from_us or has_our_argument:
+            return True
+    return False
+
+
+def list_python_files(path: Path) -> list[Path]:
+    """Return the Python files at or below a path, without hidden files, dangling links and links to folders."""
     if not path.is_dir():
         return [path] if path.suffix == ".py" else []
-    children = [child for child in sorted(path.glob("[!.]*")) if not (child.is_symlink() and child.is_dir())]
-    return [file for child in children for file in _list_python_files(child)]
+    children = [child for child in sorted(path.glob("[!.]*")) if child.is_file() or not child.is_symlink()]
+    return [file for child in children for file in list_python_files(child)]

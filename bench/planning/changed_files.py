@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from bench._system.console import abbreviate, count_noun, escape_text
 from bench.config.catalog import Catalog
-from bench.planning.fingerprints import find_method_files, fingerprint_files, has_same_hash
+from bench.planning.fingerprints import (
+    find_method_files,
+    find_package_files,
+    fingerprint_files,
+    has_same_hash,
+    is_checkpoint,
+    is_unchanged,
+)
 from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
+from bench.store.records import Record
 from bench.store.store import Store
 
 
@@ -35,9 +43,13 @@ def _check_method(method: str, grid: Grid, catalog: Catalog, store: Store) -> st
     changes = []
     for record in records:
         if record.fingerprints is None:
-            changes.append(_list_newer_files(files, store.video_path(record)))
+            change = _list_newer_files(files, store.video_path(record))
         else:
-            changes.append(_list_changes(record.fingerprints, current))
+            # Release 0.7.0 did not fingerprint the checkpoints that a configuration names.
+            stored = record.fingerprints
+            checkpoints = {name: path for name, path in files.items() if is_checkpoint(name) and name not in stored}
+            change = _list_changes(stored, current, files) or _list_newer_files(checkpoints, store.video_path(record))
+        changes.append(change)
     names = sorted({name for change in changes for name in change})
     if not names:
         return ""
@@ -49,10 +61,11 @@ def _check_method(method: str, grid: Grid, catalog: Catalog, store: Store) -> st
 
 
 def _check_first_chunks(keys: Sequence[str], grid: Grid, catalog: Catalog, store: Store) -> str:
-    current = fingerprint_files(find_method_files(first_chunk_class(catalog, grid.profile), grid.first_chunk))
+    files = find_method_files(first_chunk_class(catalog, grid.profile), grid.first_chunk)
+    current = fingerprint_files(files)
     if not current:
         return ""
-    names = sorted({name for key in keys for name in _list_changes(store.load_start_fingerprints(key), current)})
+    names = sorted({name for key in keys for name in _list_changes(store.load_start_fingerprints(key), current, files)})
     if not names:
         return ""
     return escape_text(
@@ -61,10 +74,55 @@ def _check_first_chunks(keys: Sequence[str], grid: Grid, catalog: Catalog, store
     )
 
 
-def _list_changes(stored: Mapping[str, str], current: Mapping[str, str]) -> list[str]:
-    """Return the names of the files that differ. A file that is not on this machine cannot be compared."""
-    changed = [name for name in stored if name in current and stored[name] != current[name]]
-    return [_name_timestamp(name) if has_same_hash(stored[name], current[name]) else name for name in changed]
+def note_changed_packages(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
+    """Yield a note for each package in `baselines/` whose videos are about to be replaced because its code changed."""
+    planned = {cell.key for cell in grid.cells}
+    for method in grid.methods:
+        plugin = catalog.methods[method]
+        files = find_package_files(plugin.cls)
+        if not files:
+            continue
+        finished = [record for record in store.records_without_series() if record.status == "ok"]
+        replaced = [record for record in finished if record.method == method and record.key not in planned]
+        if replaced and (names := _list_changed_sources(replaced[-1], plugin.origin, files, store)):
+            yield escape_text(
+                f"{abbreviate(names)} changed, so {grid.titles[method]} generates its videos again. Every Python file "
+                f"in {plugin.origin} counts as its code. To keep the old videos, undo the change"
+            )
+
+
+def _list_changed_sources(record: Record, package: str, files: Mapping[str, Path], store: Store) -> list[str]:
+    """Return the Python files of a package that were edited, added or removed since a video was generated."""
+    stored, current = record.fingerprints or {}, fingerprint_files(files)
+    if package not in stored:  # Release 0.7.0 stored only the imported files.
+        return _list_newer_files(files, store.video_path(record))
+    sources = {name for name in (*stored, *current) if name.startswith(f"{package}/") and name.endswith(".py")}
+    return [_name_change(name, stored, current) for name in sorted(sources) if stored.get(name) != current.get(name)]
+
+
+def _list_changes(stored: Mapping[str, str], current: Mapping[str, str], files: Mapping[str, Path]) -> list[str]:
+    """Return the files that differ. A file or a folder that is not on this machine cannot be compared.
+
+    A new file in a folder counts only if it is a checkpoint, because programs also write their outputs there.
+    """
+    names = {name for name in stored if name in current and not is_unchanged(stored[name], current[name])}
+    folders = {name: path for name, path in files.items() if name in stored and name not in names and path.is_dir()}
+    for folder, path in folders.items():
+        for name in stored.keys() ^ current.keys():
+            if Path(name).is_relative_to(folder):
+                is_new = name in current and is_checkpoint(name)
+                is_removed = name in stored and not (path / Path(name).relative_to(folder)).exists()
+                if is_new or is_removed:
+                    names.add(name)
+    return [_name_change(name, stored, current) for name in names]
+
+
+def _name_change(name: str, stored: Mapping[str, str], current: Mapping[str, str]) -> str:
+    if name not in stored:
+        return f"{name} (new)"
+    if name not in current:
+        return f"{name} (removed)"
+    return _name_timestamp(name) if has_same_hash(stored[name], current[name]) else name
 
 
 def _list_newer_files(files: Mapping[str, Path], video: Path) -> list[str]:

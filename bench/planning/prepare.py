@@ -26,6 +26,7 @@ from bench.config.profile import Profile, is_set_by_user, load_profile, merge_ov
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.reference_paths import select_reference_videos
+from bench.planning.changed_files import note_changed_packages
 from bench.planning.external import note_replaced_videos, plan_external
 from bench.planning.grid import Grid, metric_settings, parse_shard, plan, select_shard, with_plugin_metrics
 from bench.planning.options import RunOptions, ScoreOptions
@@ -109,6 +110,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     settings, _ = keep_color_conversion(settings, store.info_or_none(), options.profile, options.overrides)
     grid = replace(grid, profile=settings, metrics=metric_settings(catalog, settings))
     grid, release_notes = with_earlier_videos(grid, catalog, store)
+    notes += note_changed_packages(grid, catalog, store)
     reuse_notes = note_reusable_run(grid, store) if not out and redo != "all" else ()
     for note in (*notes, *note_if_too_short(grid, catalog), *release_notes, *reuse_notes):
         log_message(f"note: {note}")

@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -154,6 +155,78 @@ def test_selecting_a_broken_method_gives_the_reason(folder):
 def test_a_dot_in_the_name_is_explained(folder):
     (folder / "zoom.v2.py").write_text(EXAMPLE)
     assert "a name with a dot" in find_plugins().broken["method zoom"]
+
+
+@pytest.mark.parametrize(
+    ("file", "advice"),
+    [
+        ("animatediff.py", "choose another name, such as my_animatediff.py"),
+        ("opensora.py", "choose another name, such as my_opensora.py"),
+        ("svd/method.py", "choose another name, such as my_svd"),
+        ("opensora.v2/method.py", "use an underscore"),
+    ],
+)
+def test_a_built_in_name_is_explained_and_the_built_in_module_stays(folder, capsys, file, advice):
+    before = find_plugins().methods
+    (folder / file).parent.mkdir(exist_ok=True)
+    (folder / file).write_text(EXAMPLE)
+    assert prepare("all").catalog.methods == before
+    assert re.search(f"skipping baselines/{Path(file).parts[0]}: .*{advice}", capsys.readouterr().err)
+    assert {"baselines.animatediff", "baselines.opensora", "baselines.svd"} <= sys.modules.keys()
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "import modal\nclass Model:\n    @modal.method()\n    def run(self): ...",
+        "from other import method\nfrom generators.api import Request\n@method(name='a')\nclass Model: ...",
+        "from .registry import register_method\n@register_method('a')\nclass Model: ...",
+        "@modal.method()\nprint 'Python 2'",
+    ],
+    ids=["function", "same name", "registry", "invalid"],
+)
+def test_a_script_with_another_decorator_is_not_run(folder, script):
+    (write_package(folder) / "serve.py").write_text(f"raise SystemExit('serving')\n{script}")
+    assert find_plugins().broken == {}
+
+
+@pytest.mark.parametrize(
+    ("statement", "decorator"),
+    [("from generators import api", "api.method"), ("from baselines.still import method", "method")],
+)
+def test_the_decorator_may_be_imported_in_other_ways(folder, statement, decorator):
+    source = EXAMPLE.replace("from generators.api import method", statement).replace("@method", f"@{decorator}")
+    (folder / "zoom.py").write_text(source)
+    assert "zoom" in find_plugins().methods
+
+
+def test_a_dangling_link_in_a_package_is_skipped(folder):
+    package = write_package(folder)
+    before = find_plugins().methods["zoom"].digest
+    (package / "link.py").symlink_to("missing.py")
+    assert find_plugins().methods["zoom"].digest == before
+
+
+@pytest.mark.parametrize("has_fingerprints", [True, False])
+def test_a_new_file_in_a_package_is_named_before_the_videos_are_replaced(folder, capsys, has_fingerprints):
+    def run(*options):
+        assert call(*RUN, "--executor", "serial", "--methods", "still,zoom", *options) == 0
+        return capsys.readouterr().err
+
+    package = write_package(folder)
+    store = store_first_chunks()
+    assert "changed" not in run()
+    assert "changed" not in run("--dry-run", "--seeds", "7")
+    if not has_fingerprints:
+        for record in Store(store.path).records():
+            store.save(replace(record, fingerprints=None))
+    copy = package / "wandb/run-1/train.py"
+    copy.parent.mkdir(parents=True)
+    copy.touch()
+    os.utime(copy, (2**32, 2**32))
+    assert re.search(r"baselines/zoom/wandb/run-1/train.py( \(new\))? changed, so Zoom generates", run("--dry-run"))
+    copy.unlink()
+    assert "Reused 4 of 4 videos." in run()
 
 
 def test_helpers_and_hidden_files_are_not_reported(folder):

@@ -111,6 +111,98 @@ def test_a_large_file_is_compared_by_samples_and_time(monkeypatch):
     assert "warning: last.ckpt changed" in run()
 
 
+@pytest.mark.parametrize("rounded_ns", [10**18, 10**18 + 10**9, 10**18 + 2 * 10**9, 10**18 + 723_456_000])
+def test_a_copy_that_rounds_the_modification_time_is_no_change(monkeypatch, rounded_ns):
+    monkeypatch.setattr(fingerprints, "BLOCK_BYTES", 1)
+    Path("last.ckpt").write_bytes(bytes(10_000))
+    os.utime("last.ckpt", ns=(0, 10**18 + 723_456_789))
+    run()
+    os.utime("last.ckpt", ns=(0, rounded_ns))
+    assert "changed after" not in run()
+    os.utime("last.ckpt", ns=(0, rounded_ns + 5 * 10**9))
+    assert "the modification time of last.ckpt changed" in run()
+
+
+def test_added_and_removed_checkpoints_in_a_folder_are_named():
+    run()
+    Path("latest/step_2000.pt").write_text("3")
+    assert "warning: latest/step_2000.pt (new) changed after" in run()
+    Path("latest/step_2000.pt").unlink()
+    Path("latest/unet/model.bin").rename("latest/unet/model.safetensors")
+    assert "latest/unet/model.bin (removed), latest/unet/model.safetensors (new) changed after" in run()
+    shutil.rmtree("step-1")
+    assert "changed after" not in run(), "the folder may be on another machine"
+
+
+PROGRAM = """
+import sys
+for number in range(4):
+    open(f"{sys.argv[1]}/{number}.ppm", "wb").write(b"P6 16 16 255 " + bytes(768))
+"""
+PROFILE = """
+extends = "mini"
+name = "mine"
+[methods.mine]
+class = "command"
+argv = [%r, "-S", "program.py", "{out_dir}", "--config", "%s"]
+cwd = "."
+result = "out"
+%s
+"""
+
+
+def write_program(argument, template=""):
+    Path("program.py").write_text(PROGRAM)
+    Path("mine.toml").write_text(PROFILE % (sys.executable, argument, template))
+    return COMMAND.replace("--plugin my_method.py", "--profile mine.toml") + " --out 'my run'"
+
+
+@pytest.mark.parametrize(
+    ("argument", "template"),
+    [("{file:run.yaml}", "files.'run.yaml' = '{seed: {seed}, ckpt: last.ckpt}'"), ("run.yaml", "")],
+    ids=["template", "file"],
+)
+def test_a_checkpoint_that_a_configuration_names_is_watched(argument, template):
+    Path("run.yaml").write_text("ckpt: last.ckpt")
+    command = write_program(argument, template)
+    assert "changed after" not in run(command)
+    Path("last.ckpt").write_text("3")
+    assert "warning: last.ckpt changed after" in run(command)
+
+
+def test_a_checkpoint_without_a_stored_fingerprint_is_compared_by_time():
+    Path("run.yaml").write_text("ckpt: last.ckpt")
+    command = write_program("run.yaml")
+    run(command)
+    store = Store("my run")
+    (record,) = store.records()
+    del record.fingerprints["last.ckpt"]
+    store.save(record)
+    assert "changed after" not in run(command)
+    os.utime("last.ckpt", (2**32, 2**32))
+    assert "the modification time of last.ckpt changed after" in run(command)
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "expected"),
+    [
+        ("a.json", '{"load": ["./last.ckpt"], "unused.py": 1}', {"last.ckpt"}),
+        ("a.toml", "load = 'step-2'  # or last.ckpt", {"step-2", "step-2/other.bin"}),
+        ("a.yaml", "base: b.yaml", {"configs/b.yaml", "last.ckpt"}),
+        ("a.py", 'model = dict(path="last.ckpt")', {"last.ckpt"}),
+        ("a.sh", "python my_backbone.py --checkpoint=last.ckpt", {"my_backbone.py", "last.ckpt"}),
+        ("a.yml", "data: my_model\nlog: step-1/train.log\nroot: /\nempty: ''\nnull: \0", set()),
+    ],
+    ids=["json", "folder", "base", "python", "shell", "no weights"],
+)
+def test_the_files_that_a_configuration_names(name, text, expected):
+    Path("configs").mkdir()
+    Path("configs/b.yaml").write_text(f"load: last.ckpt\ncycle: ../configs/{name}")
+    Path("configs", name).write_text(text)
+    files = fingerprints.find_method_files(Command, {"argv": ["run", f"configs/{name}"], "cwd": "", "env": {}})
+    assert set(files) == {f"configs/{name}", *expected}
+
+
 def test_videos_of_earlier_releases_are_compared_by_time():
     run()
     store = Store("my run")
