@@ -31,7 +31,7 @@ REDIRECT_PAGE = """<!doctype html>
 """
 """The top-level `index.html` of a bundle, which redirects to the report."""
 
-_FIXED_TIMESTAMP = (1980, 1, 1, 0, 0, 0)
+FIXED_TIMESTAMP = (1980, 1, 1, 0, 0, 0)
 """Modification time of every ZIP entry, so that the same report gives the same bytes."""
 
 
@@ -79,7 +79,7 @@ def write_zip(files: Mapping[str, bytes], run: str, target: Path, compression: i
     entries = {"bundle.json": listing.encode(), **files}
     with atomic_write(target) as temporary, zipfile.ZipFile(temporary, "w") as bundle:
         for name, content in entries.items():
-            entry = zipfile.ZipInfo(name, _FIXED_TIMESTAMP)
+            entry = zipfile.ZipInfo(name, FIXED_TIMESTAMP)
             entry.external_attr = 0o644 << 16  # The upper bits hold the Unix permissions.
             is_compressed = name.endswith((".mp4", ".png", ".jpg", ".parquet"))
             bundle.writestr(entry, content, zipfile.ZIP_STORED if is_compressed else compression)

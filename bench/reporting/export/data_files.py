@@ -12,6 +12,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 
+from bench._system.console import escape_text
 from bench.analysis.dataframes.breaks import FIELDS, merge_cuts
 from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries
@@ -200,10 +201,18 @@ VIDEO_COLUMN_NAMES = {"prompt_id": "prompt", "prompt": "prompt_text", "file": "v
 VIDEO_ID_COLUMNS = ("key", "video", "prompt_text")
 
 
+def list_video_files(results: Results) -> list[str]:
+    """Return each video's path for exported files. For a bundle, this is the stored name, not the unpacked location."""
+    pairs = zip(results.sources.records, results.videos["file"], strict=True)
+    return [escape_text(record.source) if record.source and file else file for record, file in pairs]
+
+
 def join_video_columns(results: Results, rows: pd.DataFrame, columns: Sequence[str]) -> pd.DataFrame:
     """Join `rows` with `Results.videos` and select `columns`. `rows["video"]` holds positions in `Results.videos`."""
     # In the files, "video" is the video's path and "prompt" is the prompt's id. Both come from `videos`.
-    videos = results.videos.drop(columns="video").rename(columns=VIDEO_COLUMN_NAMES)
+    videos = (
+        results.videos.drop(columns="video").assign(file=list_video_files(results)).rename(columns=VIDEO_COLUMN_NAMES)
+    )
     rows = rows.drop(columns="prompt", errors="ignore")
     rows = rows.rename(columns={"video": "video_index"}).astype({"video_index": int})
     missing_columns = [name for name in columns if name not in rows]

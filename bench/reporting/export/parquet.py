@@ -15,6 +15,7 @@ from bench.analysis.dataframes.costs import video_costs
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.scores import settings_hash
 from bench.analysis.temporal.windows import column_metric
+from bench.reporting.export.data_files import list_video_files
 from bench.store.records import Record
 
 PARQUET_FILE = "scores.parquet"
@@ -55,7 +56,7 @@ def write_parquet(report: Report, path: Path) -> None:
             "reason": pa.string(),
         }
     )
-    videos = list(zip(report.results.sources.records, report.results.videos["file"], strict=True))
+    videos = list(zip(report.results.sources.records, list_video_files(report.results), strict=True))
     with pq.ParquetWriter(path, schema) as file:
         for first in range(0, max(1, len(videos)), PARQUET_BATCH_VIDEOS):  # A run without videos has one empty batch.
             rows: list[dict[str, object]] = []

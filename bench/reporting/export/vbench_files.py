@@ -17,6 +17,7 @@ from bench.analysis.temporal.windows import VIDEO
 from bench.config.profile import load_profile
 from bench.config.protocol import Column, Protocol, get_protocol
 from bench.errors import ConfigError
+from bench.reporting.export.data_files import list_video_files
 from metrics.vbench.totals import DIMENSIONS
 
 LONG_CONSISTENCIES = frozenset({"subject_consistency_long", "background_consistency_long"})
@@ -86,9 +87,10 @@ def _list_video_results(results: Results, videos: Sequence[int], column: Column)
     """Return the values behind the mean of a column, in VBench's format. `videos` are indices of records."""
     scores = results.scores
     scores = scores[(scores["reading"] == VIDEO) & (scores["metric"] == column.metric) & scores["video"].isin(videos)]
+    files = list_video_files(results)
     entries = []
     for index, value in scores[["video", "value"]].dropna().itertuples(index=False):
         score = results.records[index].scores.get(column.metric)
         result = score.parts.get("dynamic") if score is not None and column.reading == MOVING else value
-        entries.append({"video_path": results.videos["file"].iloc[index], "video_results": result})
+        entries.append({"video_path": files[index], "video_results": result})
     return entries

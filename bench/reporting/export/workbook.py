@@ -6,14 +6,18 @@ Example:
 
 from __future__ import annotations
 
+import io
 import math
+import zipfile
 from collections.abc import Mapping
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
 import pandas as pd
 
 from bench.errors import ConfigError
+from bench.reporting.export.bundle import FIXED_TIMESTAMP
 from bench.reporting.export.csv_text import FORMULA_PREFIXES, strip_control_characters
 
 WORKBOOK_FILE = "tables.xlsx"
@@ -35,8 +39,9 @@ def require_openpyxl() -> None:
 
 
 def write_workbook(sheets: Mapping[str, pd.DataFrame], path: Path) -> None:
-    """Write one sheet per table, with a frozen header row."""
+    """Write one sheet per table, with a frozen header row. The same tables give the same bytes."""
     from openpyxl import Workbook
+    from openpyxl.writer.excel import ExcelWriter
 
     book = Workbook(write_only=True)
     for title, table in sheets.items():
@@ -46,7 +51,12 @@ def write_workbook(sheets: Mapping[str, pd.DataFrame], path: Path) -> None:
         values = table.astype(object).where(table.notna(), None)
         for row in values.itertuples(index=False):
             sheet.append([_create_cell(sheet, value) for value in row])
-    book.save(path)
+    book.properties.created = book.properties.modified = datetime(*FIXED_TIMESTAMP)
+    content = io.BytesIO()
+    ExcelWriter(book, zipfile.ZipFile(content, "w")).save()  # `Workbook.save` would store the current time.
+    with zipfile.ZipFile(content) as saved, zipfile.ZipFile(path, "w") as workbook:
+        for name in saved.namelist():
+            workbook.writestr(zipfile.ZipInfo(name, FIXED_TIMESTAMP), saved.read(name), zipfile.ZIP_DEFLATED)
 
 
 def _create_cell(sheet: Any, value: object) -> Any:
