@@ -21,6 +21,7 @@ from bench.errors import StoreError
 from bench.execution.executors import note_idle_gpus, open_executor
 from bench.execution.executors.pool import Pool
 from bench.execution.executors.scaling import announce_estimate, open_scaled_pool, plan_workers
+from bench.execution.interim_saves import describe_interim_saves
 from bench.execution.reference_phase import compare_with_reference
 from bench.execution.summary import RunSummary, summarize_run
 from bench.planning.changed_files import describe_changed_files
@@ -96,7 +97,8 @@ def execute(work: PreparedWork, progress: Progress | None = None) -> RunSummary:
     if stored_info is not None and not set(info.methods) <= set(stored_info.methods):
         store.open(merge_run_info(info, stored_info))  # A concurrent command has overwritten run.json.
 
-    records = filter(None, map(store.find_without_series, shard.cells))
+    records = list(filter(None, map(store.find_without_series, shard.cells)))
+    warnings += describe_interim_saves(records, load_series=lambda record: store.find_valid(record) or record)
     summary = summarize_run(shard, records, outcomes, [*corruption_notes, *pending.damage], warnings)
     if any(cell.external is None for cell in shard.cells):
         summary = replace(summary, reused=pending.reused, changed_files=describe_changed_files(shard, catalog, store))

@@ -124,7 +124,7 @@ def assign_standalone(videos: Sequence[tuple[VideoEntry, str]], run: RunInfo | N
             prompt_id = ids.setdefault(prompt.text_hash, f"p{len(ids) + 1:03d}")
             sample_counts[method, prompt.text_hash] += 1
         else:  # Videos without a prompt are not samples of a common prompt, so they are not counted.
-            prompt_id = names[method][video.path]
+            prompt_id = escape_text(video.name_without_model) or names[method][video.path]
         assignments.append(Assignment(video, method, replace(prompt, id=prompt_id), seed))
     return assignments
 

@@ -34,6 +34,7 @@ from bench.inputs.folders import (
 from bench.inputs.generator_files import SVI_FILE, SVI_VIDEO_NAME, read_generator_file
 from bench.inputs.manifest import VideoEntry, read_manifest
 from bench.inputs.method_names import group_by_model
+from bench.inputs.models_in_names import attach_named_models, warn_of_pooled_checkpoints
 from bench.inputs.pairing import (
     IN_ORDER,
     Pairing,
@@ -44,6 +45,7 @@ from bench.inputs.pairing import (
     numbers_cover_list,
     pair_videos,
 )
+from bench.inputs.pairing.by_pattern import identifies_prompts
 from bench.inputs.prompt_lists import (
     ListedPrompt,
     attach_score_prompts,
@@ -106,7 +108,9 @@ def collect(
         ConfigError: there are no videos, a glob matches nothing, or the prompts cannot be paired with the videos.
     """
     options = ListOptions(score_prompt, names, bool(switch_every), requirements or VideoRequirements())
-    videos = _collect_videos(paths, prompts, manifest, options)
+    videos = attach_named_models(_collect_videos(paths, prompts, manifest, options), names)
+    if not manifest:
+        warn_of_pooled_checkpoints(videos, names)
     schedules = split_at_bars([video.texts or (TimedText("", video.prompt),) for video in videos], switch_every)
     check_schedules(schedules, switch_every)
     return [
@@ -398,6 +402,8 @@ def _pair_with_list(
     videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str, name_pattern: str
 ) -> list[VideoEntry]:
     """Pair the videos of one or more models with a prompt list. Each model's videos are returned in list order."""
+    if "{model}" in name_pattern and not identifies_prompts(name_pattern):
+        return _pair_each_named_model(videos, prompts, label, name_pattern)
     if len(prompts) == 1:
         paired = [_apply_listed_prompt(video, prompts[0], "one prompt for all", 1) for video in videos]
         check_embedded_prompts(paired, inferred=True)
@@ -424,6 +430,19 @@ def _pair_with_list(
         if any(pairing.by_line for _, pairing in pairings):
             used = {text for _, pairing in pairings for text in pairing.texts}
             check_wrapped_prompts(prompts, [line for line, text in enumerate(texts) if text in used])
+    return paired
+
+
+def _pair_each_named_model(
+    videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str, name_pattern: str
+) -> list[VideoEntry]:
+    """Infer the prompts of each model's videos separately, for a pattern that identifies only the models."""
+    videos_by_model: dict[str, list[VideoEntry]] = {}
+    for video in attach_named_models(videos, name_pattern):
+        videos_by_model.setdefault(video.model_in_name, []).append(video)
+    paired = [video for own in videos_by_model.values() for video in _pair_with_list(own, prompts, label, "")]
+    if "{seed}" in name_pattern:  # The pattern overrides inferred seeds.
+        return [apply_pattern_seed(replace(video, seed=""), name_pattern) for video in paired]
     return paired
 
 

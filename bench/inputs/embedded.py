@@ -40,7 +40,7 @@ def attach_metadata(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
     annotated = []
     for video in videos:
         generation = generations.get(video.path, Generation())
-        named_seed = find_labeled_seed(_get_relative_name(video))
+        named_seed = find_labeled_seed(get_relative_name(video))
         seed = parse_seed(named_seed) if named_seed else generation.seed
         annotated.append(
             replace(
@@ -65,10 +65,10 @@ def apply_pattern_seed(video: VideoEntry, pattern: str) -> VideoEntry:
     """Return a video with the seed that `--names` finds in its name, for prompts that do not come from that name."""
     if "{seed}" not in pattern or not video.prompt or video.seed:
         return video
-    return replace(video, seed=read_fields(_get_relative_name(video), pattern)["seed"])
+    return replace(video, seed=read_fields(get_relative_name(video), pattern)["seed"])
 
 
-def _get_relative_name(video: VideoEntry) -> str:
+def get_relative_name(video: VideoEntry) -> str:
     """Return the path of a video relative to its model's folder, without the file extension."""
     path = absolute_path(video.path)
     name = path.relative_to(video.model_folder) if video.model_folder in path.parents else Path(path.name)

@@ -74,6 +74,8 @@ class VideoEntry:
         style: the phrase that names the prompt's style.
         tags: the prompt's tags in the prompt list.
         folder: the folder that names the model if `method` is empty. Defaults to the video's parent folder.
+        model_in_name: the model that `{model}` in `--names` finds in the file's name.
+        name_without_model: the rest of that name, which pairs the videos of several models if they have no prompt.
         paired_by: a short description of the source of the prompt, for the user.
         listed: the number of distinct prompts in the list that supplied the prompt, or 0 if no list did.
         seed_hint: a seed in the file's name or metadata. It is used if `seed` is empty and the hints are consistent.
@@ -94,6 +96,8 @@ class VideoEntry:
     style: str = ""
     tags: tuple[str, ...] = ()
     folder: Path | None = field(default=None, compare=False)
+    model_in_name: str = ""
+    name_without_model: str = field(default="", compare=False)
     paired_by: str = field(default="", compare=False)
     listed: int = field(default=0, compare=False)
     seed_hint: int | None = field(default=None, compare=False)

@@ -1,4 +1,4 @@
-"""Name the models of external videos after the manifest, `--method`, or their folder.
+"""Name the models of external videos after the manifest, `--method`, their file names or their folder.
 
 A model has a title, which reports show, and a method name, which is used on the command line and on disk.
 
@@ -45,8 +45,8 @@ def choose_model_titles(
     """Return the title of each video's model.
 
     Args:
-        videos: the videos. Their `method`, or else their folder, names the model.
-        method: the value of `--method`, which names all videos.
+        videos: the videos. Their `method`, their `model_in_name`, or else their folder names the model.
+        method: the value of `--method`, which names all videos, or precedes the models in their names.
         taken: the video paths of the models that are already in the results folder, by method name and by title.
         stored_folders: the folders of those models, which the titles must tell apart from the videos' folders.
         known_titles: the titles of the stored models that are named after a folder, by its resolved path.
@@ -56,11 +56,36 @@ def choose_model_titles(
     """
     if method and any(video.method for video in videos):
         raise ConfigError("the manifest already names the models in its `method` column. Remove --method")
+    if any(video.model_in_name for video in videos):
+        return _choose_titles_from_names(videos, method, taken)
     titles = [to_one_line(method or video.method) for video in videos]
     if all(titles):
         return titles
     defaults = _choose_folder_titles(videos, taken, stored_folders, known_titles)
     return [title or default for title, default in zip(titles, defaults, strict=True)]
+
+
+def _choose_titles_from_names(
+    videos: Sequence[VideoEntry], method: str, taken: Mapping[str, Collection[Path]]
+) -> list[str]:
+    """Return the model in each video's name. If another folder has that model too, the folder's title precedes it."""
+    if method:
+        return [to_one_line(f"{method}/{video.model_in_name}") for video in videos]
+    folders = list_model_folders(videos)
+    folder_titles = disambiguate_folders(sorted(set(folders)))
+    models = [(folder, to_one_line(video.model_in_name)) for folder, video in zip(folders, videos, strict=True)]
+    num_folders = Counter(name for _, name in set(models))
+    titles = {}
+    for folder, name in set(models):
+        parts = [*_split_folder(folder), name]
+        path_tails = ["/".join(parts[start:]) for start in reversed(range(len(parts) - 1))]
+        candidates = [name, f"{folder_titles[folder]}/{name}", *path_tails]
+        same_model = [title for title in candidates if any(folder in path.parents for path in taken.get(title, ()))]
+        if num_folders[name] > 1:
+            candidates.remove(name)
+        unused = [title for title in candidates if title not in taken]
+        titles[folder, name] = (same_model or unused or path_tails)[0]
+    return [titles[model] for model in models]
 
 
 def _choose_folder_titles(

@@ -54,14 +54,17 @@ def name_models(videos: Sequence[VideoEntry], options: ScoreOptions, store: Stor
     """Name the model of each video. Raise ConfigError if `--method` or `--title` does not suit the videos."""
     run = store.info_or_none()
     folders = list_model_folders(videos)
-    unnamed = [index for index, video in enumerate(videos) if not (options.method or video.method)]
+    unnamed = [
+        index for index, video in enumerate(videos) if not (options.method or video.method or video.model_in_name)
+    ]
     stored_folders: dict[str, Path] = {}
     renames: list[Rename] = []
     paths: dict[str, set[Path]] = {}
-    if run is not None and unnamed:
+    if run is not None and not options.method:
         # The earlier names of renamed models still work, so other folders must not take them.
         former_names = set(chain(*run.former_names.values())) - set(run.methods)
         paths = _list_video_paths([*store.records_without_series(), *store.records_of_methods(former_names)], videos)
+    if run is not None and unnamed:
         folder_by_video = {absolute_path(videos[index].path): folders[index] for index in unnamed}
         stored_folders = _locate_stored_models(run, paths, folder_by_video)
         renames = _rename_namesakes(run, stored_folders, folders, options.reference, taken=paths.keys())

@@ -17,6 +17,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from bench._system.console import abbreviate, count_noun, escape_text, log_message
+from bench.analysis.inline_code import without_backticks
 from bench.analysis.protocols.imports import (
     ImportedResults,
 )
@@ -29,6 +30,7 @@ from bench.analysis.records.variants import with_common_variant
 from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.analysis.temporal.switch_scores import describe_excused_metrics, with_switch_scores
 from bench.errors import StoreError
+from bench.execution.interim_saves import describe_interim_saves
 from bench.store.files import path_exists
 from bench.store.records import Record
 from bench.store.store import Store
@@ -81,8 +83,8 @@ class Sources(RunRecords):
         return replace(self, info=info, records=records)
 
     def log_warnings(self) -> None:
-        """Warn about imported results, and about external videos that were overwritten after they were scored."""
-        for warning in self.import_warnings:
+        """Warn about imported results, interim saves, and external videos that were overwritten after scoring."""
+        for warning in (*self.import_warnings, *describe_interim_saves(self.records)):
             log_message(f"warning: {warning}")
         places = [self.places[record.key] for record in self.records]
         if paths := [escape_text(stored.source) for store, stored in places if store.is_overwritten(stored)]:
@@ -146,4 +148,5 @@ def gather(
     if methods:
         info, records = select_models(sources.info, sources.records, methods)
         sources = replace(sources, info=info, records=records)
+    sources = replace(sources, notes=(*sources.notes, *map(without_backticks, describe_interim_saves(sources.records))))
     return sources if keep_variants else sources.with_common_variant()

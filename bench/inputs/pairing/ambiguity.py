@@ -11,7 +11,7 @@ from bench._system.console import escape_text
 from bench.errors import ConfigError
 from bench.inputs.file_names import extract_keywords, split_around_prompt, tokenize_name
 from bench.inputs.folders import check_video_path
-from bench.inputs.pairing.numbers import GENERIC_WORDS, NON_PROMPT_LABELS, SAMPLE_LABELS, SMALL_SET_SIZE
+from bench.inputs.pairing.numbers import GENERIC_WORDS, MODEL_LABELS, NON_PROMPT_LABELS, SAMPLE_LABELS, SMALL_SET_SIZE
 from bench.inputs.pairing.types import BY_LIST, Pairing, PromptList, VideoNames
 
 MAX_QUOTED_LENGTH = 40
@@ -28,6 +28,8 @@ def make_ambiguity_error(videos: VideoNames, listing: PromptList, problem: str) 
     remedies = []
     if pattern := _suggest_pattern(videos.names):
         legend = "{n} counts the prompts from 1, {n0} counts from 0, and {_} matches anything"
+        if "{model}" in pattern:
+            legend = "{model} makes each checkpoint or setting a model, " + legend
         options = f"--names {escape_text(pattern)!r}"
         if "{n}" in pattern and len(videos.names) % len(listing.texts):
             from_zero = escape_text(pattern.replace("{n}", "{n0}"))
@@ -120,7 +122,7 @@ def _check_single_model(videos: VideoNames, pairing: Pairing) -> None:
         raise ConfigError(
             f"{escape_text(videos.folder)}: the file names contain {escape_text(first)!r} and "
             f"{escape_text(second) or 'nothing'!r} for the same prompts. If these are different models, put each in "
-            "its own folder"
+            "its own folder, or mark their names with {model} in --names, as in '{prompt}_{model}'"
         )
 
 
@@ -139,6 +141,9 @@ def _suggest_pattern(names: Sequence[str]) -> str:
     if counter is None:
         return ""
     for index in varying:
-        parts[index] = "{seed}" if labels[index] in SAMPLE_LABELS else "{_}"
+        if labels[index] in MODEL_LABELS:
+            parts[index] = "{model}"
+        else:
+            parts[index] = "{seed}" if labels[index] in SAMPLE_LABELS else "{_}"
     parts[counter] = "{n0}" if any(int(value) == 0 for value in values[counter]) else "{n}"
     return "".join(parts)

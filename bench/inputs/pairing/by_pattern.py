@@ -1,4 +1,4 @@
-"""Read prompts and seeds from file names by the pattern that the user gives with `--names`."""
+"""Read prompts, seeds and models from file names by the pattern that the user gives with `--names`."""
 
 from __future__ import annotations
 
@@ -19,8 +19,18 @@ _PLACEHOLDER_REGEXES = {
     "n0": r"(?P<n0>\d+)",
     "seed": r"(?P<seed>\d+)",
     "prompt": "(?P<prompt>.+)",
+    "model": "(.+?)",
     "_": ".*?",
 }
+"""The regular expression of each placeholder. Those with a named group may occur only once."""
+
+_TRAILING_WORD = re.compile(r"[^\W\d_]+[-_ =]?\Z")
+"""The `step_` at the end of `validation_step_`."""
+
+
+def identifies_prompts(pattern: str) -> bool:
+    """Return whether a pattern has a placeholder for the prompt or its number."""
+    return bool({"n", "n0", "prompt"} & set(_PLACEHOLDER.findall(pattern)))
 
 
 def pair_by_pattern(videos: VideoNames, listing: PromptList, pattern: str) -> Pairing:
@@ -29,7 +39,7 @@ def pair_by_pattern(videos: VideoNames, listing: PromptList, pattern: str) -> Pa
     Raises:
         ConfigError: the pattern is invalid, does not fit a name, or refers to a prompt that the list lacks.
     """
-    if not {"n", "n0", "prompt"} & set(_PLACEHOLDER.findall(pattern)):
+    if not identifies_prompts(pattern):
         raise _make_pattern_error(pattern)
     fields = [read_fields(name, pattern) for name in videos.names]
     texts = [_look_up_prompt(values, listing.texts, name) for values, name in zip(fields, videos.names, strict=True)]
@@ -42,8 +52,35 @@ def read_fields(name: str, pattern: str) -> dict[str, str]:
     Raises:
         ConfigError: the pattern is invalid or does not fit the name.
     """
+    return _match_name(name, pattern).groupdict()
+
+
+def split_off_model(name: str, pattern: str) -> tuple[str, str]:
+    """Return the model that `{model}` stands for, and the name without it. A number keeps the word before it.
+
+    Example:
+        >>> split_off_model("val_step_200_video_1", "val_step_{model}_video_{n}")
+        ('step_200', 'val_step__video_1')
+    """
+    match = _match_name(name, pattern)
+    models = []
+    rest = []
+    position = 0
+    for group in range(1, match.re.groups + 1):
+        if group in match.re.groupindex.values():  # Only `{model}` has an unnamed group.
+            continue
+        before = match.string[position : match.start(group)]
+        word = _TRAILING_WORD.search(before)
+        is_number = not any(map(str.isalpha, match[group]))
+        models.append(word[0] + match[group] if word and is_number else match[group])
+        rest.append(before)
+        position = match.end(group)
+    return "_".join(models), "".join(rest) + match.string[position:]
+
+
+def _match_name(name: str, pattern: str) -> re.Match[str]:
     parts = _PLACEHOLDER.split(pattern)  # Literal text and placeholders alternate.
-    named = [placeholder for placeholder in parts[1::2] if placeholder != "_"]
+    named = [placeholder for placeholder in parts[1::2] if placeholder not in ("_", "model")]
     if len(_PLACEHOLDER_REGEXES.keys() & named) < len(named):
         raise _make_pattern_error(pattern)
     regex = "".join(_PLACEHOLDER_REGEXES[part] if index % 2 else re.escape(part) for index, part in enumerate(parts))
@@ -52,12 +89,12 @@ def read_fields(name: str, pattern: str) -> dict[str, str]:
         raise ConfigError(
             f"--names {pattern} does not match {escape_text(name)!r}. Omit the extension; {{_}} matches any text"
         )
-    return match.groupdict()
+    return match
 
 
 def _make_pattern_error(pattern: str) -> ConfigError:
     return ConfigError(
-        f"--names {pattern} is invalid. Use {{n}}, {{n0}} or {{prompt}}, and optionally {{seed}} or {{_}}"
+        f"--names {pattern} is invalid. Use {{n}}, {{n0}} or {{prompt}}, and optionally {{seed}}, {{model}} or {{_}}"
     )
 
 

@@ -14,10 +14,16 @@ SAMPLE_LABELS = frozenset({"attempt", "seed", "take", "trial", "try", "variant",
 BATCH_LABELS = frozenset({"batch", "chunk", "group", "set"})
 """Words that precede the number of a part of the list. A part is one prompt if no other number counts the prompts."""
 
-JOB_LABELS = BATCH_LABELS | {
-    *("cfg", "checkpoint", "ckpt", "cuda", "device", "epoch", "gpu", "iter", "iteration", "job", "node", "part"),
-    *("proc", "process", "rank", "shard", "step", "steps", "worker"),
-}
+MODEL_LABELS = frozenset({"cfg", "checkpoint", "ckpt", "epoch", "iter", "iteration", "step", "steps"})
+"""Words that precede the number of a checkpoint or of a setting."""
+
+JOB_LABELS = (
+    BATCH_LABELS
+    | MODEL_LABELS
+    | {
+        *("cuda", "device", "gpu", "job", "node", "part", "proc", "process", "rank", "shard", "worker"),
+    }
+)
 """Words that precede the number of a machine, a setting or a part of the list."""
 
 NON_PROMPT_LABELS = SAMPLE_LABELS | JOB_LABELS
