@@ -20,6 +20,7 @@ from bench.analysis.hardware import UNKNOWN_HARDWARE
 from bench.analysis.inline_code import split_code, without_backticks
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.ranking.rows import TableRow
+from bench.analysis.scorecard.findings import REFERENCE_TITLES
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.temporal.windows import column_name
@@ -63,7 +64,7 @@ def create_environment(*, autoescape: bool, **options: Any) -> Environment:
         "group_by_hardware": formatting.group_by_hardware,
         "select_cost_headers": formatting.select_cost_headers,
         "block_titles": formatting.BLOCK_TITLES,
-        "reference_titles": formatting.REFERENCE_TITLES,
+        "reference_titles": REFERENCE_TITLES,
         "generation_costs": GENERATION_COSTS,
         "live_costs": LIVE_COSTS,
         "unknown_hardware": UNKNOWN_HARDWARE,
@@ -116,8 +117,6 @@ def _format_score(row: TableRow, column: MetricInfo) -> Markdown:
     number = score.number
     if score.mark == "best":
         number = f"**{number}**"
-    elif score.mark == "second":
-        number = f"<u>{number}</u>"
     parts = (score.bound, number, score.sign, score.annotation)
     return Markdown(" ".join(part for part in parts if part))
 

@@ -79,11 +79,8 @@ def test_markdown_is_one_table_with_marks_counts_and_notes(data: Report, report:
     alpha = next(line for line in text.splitlines() if line.startswith("| Alpha"))
     assert "(2 of 3)" in alpha
     assert "| 28.00 [27.00, 29.00] |" in alpha  # Three prompts cannot give a significant winner.
-    decided = replace(data, rows=tuple(replace(row, beaten=frozenset({"match"})) for row in data.rows))
-    assert re.findall(r"\*\*[\d.]+\*\*|<u>[\d.]+</u>", format_results_markdown(decided)) == [
-        "**28.00**",
-        "<u>26.00</u>",
-    ]
+    leading = tuple(replace(row, leads=frozenset({"match"})) if row.method == "alpha" else row for row in data.rows)
+    assert re.findall(r"\*\*[\d.]+\*\*", format_results_markdown(replace(data, rows=leading))) == ["**28.00**"]
     assert "0/3 (1 failed, 1 skipped, 1 pending)" in text
     heads = text.split("\n\n")[2].splitlines()
     assert len({line.count("|") for line in heads}) == 1
@@ -127,7 +124,7 @@ def test_latex_compiles_without_an_overfull_box(data: Report, tmp_path: Path, pa
     score = Summary(6069.7, 6069.7, 1.0, 5123.4, 7123.4, 4, 0)
     flags = (Flag("frozen 12/50", "of its videos, some are frozen."), Flag("mixed lengths", "it has 24 and 48 frames."))
     rows = tuple(
-        replace(row, title=title, flags=flags, marks={"m1": "best", "m2": "second"}, beaten=frozenset({"m1", "m2"}),
+        replace(row, title=title, flags=flags, marks={"m1": "best", "m2": "second"}, leads=frozenset({"m1", "m2"}),
                 scores={c.name: score for c in columns}, cost=dict.fromkeys(row.cost, 12345.6))
         for row, title in zip(data.rows, TITLES, strict=True)
     )  # fmt: skip

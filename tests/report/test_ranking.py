@@ -683,11 +683,11 @@ def test_every_format_warns_about_toy_models() -> None:
     data = data_of({"svd": [1.0] * 3, "seine": [2.0] * 3})
     settings = {"methods": {"svd": {"weights": "mini:svd"}, "seine": {"weights": "mini:seine"}}}
     new_report = make_report(replace(data.info, settings=settings), data.results.records)
-    assert format_summary(new_report).startswith("Toy models, not the pretrained ones.\n")
-    assert "Toy models, not the pretrained ones." in format_results_latex(new_report)
+    assert format_summary(new_report).startswith("Toy models: not comparable with papers.\n")
+    assert "Toy models: not comparable with papers." in format_results_latex(new_report)
     settings["methods"]["seine"] = {"weights": "hub:seine"}
     new_report = make_report(replace(data.info, settings=settings), data.results.records)
-    assert new_report.caveats[0] == "Svd: toy models, not the pretrained ones."
+    assert new_report.caveats[0] == "Toy models (Svd): not comparable with papers."
 
 
 def test_cuts_that_the_cut_metric_misses_are_reported_as_such() -> None:

@@ -76,6 +76,7 @@ def test_the_caption_counts_the_prompts_that_ran(prompts, count):
 
 def test_the_caption_says_which_networks_are_toys():
     assert "Toy" not in write_caption()
-    assert "pretrained ones for the models, so" in write_caption(model_weights="mini:svd")
-    assert "pretrained ones for CLIP, so" in write_caption(clip_weights="mini:clip_score")
-    assert "for the models and for CLIP, so" in write_caption(model_weights="mini:svd", clip_weights="mini:clip_score")
+    assert "Toy models: not comparable" in write_caption(model_weights="mini:svd")
+    assert "Toy networks in CLIP: not comparable" in write_caption(clip_weights="mini:clip_score")
+    both = write_caption(model_weights="mini:svd", clip_weights="mini:clip_score")
+    assert "Toy models, and toy networks in CLIP: not comparable" in both

@@ -228,8 +228,12 @@ def name_test(comparisons: pd.DataFrame) -> str:
     return f"paired sign-flip test, {correction}-corrected over the {family_size} tested {members}"
 
 
-def has_too_few_prompts(comparisons: pd.DataFrame) -> bool:
-    """Return whether no difference can be significant, however large it is."""
+def count_fewest_prompts(comparisons: pd.DataFrame) -> int:
+    """Return the number of prompts below which no difference can be significant, however large it is."""
     family_size, _ = holm_family_size(comparisons)
-    needed = MIN_PROMPTS if _is_joint_test(comparisons) else fewest_prompts(max(1, family_size))
-    return int(comparisons["prompts"].max()) < needed
+    return MIN_PROMPTS if _is_joint_test(comparisons) else fewest_prompts(max(1, family_size))
+
+
+def has_too_few_prompts(comparisons: pd.DataFrame) -> bool:
+    """Return whether every pair of models shares fewer prompts than `count_fewest_prompts`."""
+    return int(comparisons["prompts"].max()) < count_fewest_prompts(comparisons)

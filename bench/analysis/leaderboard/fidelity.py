@@ -6,8 +6,6 @@ therefore focuses on short windows at the start of the videos. The score of the 
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 import pandas as pd
 
 from bench.analysis.results import Results
@@ -31,16 +29,27 @@ def fidelity_table(results: Results) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=["method", "metric", "start_seconds", "stop_seconds", "value", "videos"])
 
 
-def describe_fidelity(results: Results) -> Iterator[str]:
-    """Yield why videos were not compared with the reference model, and how long each model matches it."""
+def warn_of_uncompared(results: Results) -> list[str]:
+    """Return why some videos were not compared with the reference model."""
+    return list(describe_uncompared(results.records, _get_reference_title(results))) if results.info.reference else []
+
+
+def describe_fidelity(results: Results) -> str:
+    """Return a sentence on how long each model matches the reference model, or "" if none was compared with one."""
     if not results.info.reference:
-        return
+        return ""
     titles = {record.method: record.title for record in results.records}
-    name = titles.get(results.info.reference, results.info.reference)
-    yield from describe_uncompared(results.records, name)
     psnr = results.summary[(results.summary["metric"] == "psnr") & (results.summary["n"] > 0)]
+    clauses = []
     for method, seconds in psnr[psnr["reading"] == "second"].groupby("method", observed=True):
-        yield f"{titles[method]} {_describe_divergence(results, method, seconds, name)}."
+        divergence = _describe_divergence(results, method, seconds, _get_reference_title(results))
+        clauses.append(f"{titles[method]} {divergence}")
+    return f"{'; '.join(clauses)}." if clauses else ""
+
+
+def _get_reference_title(results: Results) -> str:
+    reference = results.info.reference
+    return next((record.title for record in results.records if record.method == reference), reference)
 
 
 def _describe_divergence(results: Results, method: str, seconds: pd.DataFrame, reference_title: str) -> str:

@@ -1,4 +1,4 @@
-"""Decide whether a report opens with StreamingT2V's Table 1."""
+"""Choose the columns with which a report opens, such as those of StreamingT2V's Table 1."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from bench.analysis.leaderboard.protocol_table import find_protocol
 from bench.analysis.protocols.table_1 import TABLE_1, find_published_row
 from bench.analysis.results import Results
 from metrics.api import MetricInfo
+from metrics.registry import BUILT_IN
 
 
 def find_table_1_columns(results: Results, columns: Sequence[MetricInfo]) -> tuple[MetricInfo, ...]:
@@ -27,3 +28,9 @@ def _repeats_table_1(results: Results) -> bool:
         return protocol.columns.keys() >= {*TABLE_1}
     generated = (record for record in results.records if not record.source)
     return any(find_published_row(record.method).values or results.shared_frames(record) for record in generated)
+
+
+def omit_diagnostics(columns: Sequence[MetricInfo]) -> list[MetricInfo]:
+    """Return the ranking metrics and the plugin metrics. Built-in diagnostics stay only if there are no others."""
+    chosen = [column for column in columns if column.better != "neither" or column.name not in BUILT_IN]
+    return chosen or list(columns)

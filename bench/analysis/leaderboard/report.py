@@ -21,22 +21,25 @@ from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.breaks import describe_detector_agreement
 from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.leaderboard import fidelity
+from bench.analysis.leaderboard.main_columns import find_table_1_columns, omit_diagnostics
 from bench.analysis.leaderboard.plugins import load_report_catalog
 from bench.analysis.leaderboard.protocol_table import ProtocolTable, find_protocol, protocol_table
 from bench.analysis.leaderboard.summary import split_headline, write_summary
-from bench.analysis.metric_names import TIME_TO_FAILURE, is_time_to_failure
+from bench.analysis.metric_names import HEADLINE_METRICS, TIME_TO_FAILURE, is_time_to_failure
 from bench.analysis.model_events.pooling import ModelEvent, pool_events
 from bench.analysis.model_events.videos import collect_video_events
 from bench.analysis.ranking.columns import table_columns
 from bench.analysis.ranking.marks import mark_best, sort_rows
 from bench.analysis.ranking.model_tests import compare_models
 from bench.analysis.ranking.rows import BLOCKS, TableRow, ranked_methods, table_rows
-from bench.analysis.ranking.stability import ModelStability, summarize_stability, unmark_stagnant_winners
+from bench.analysis.ranking.stability import ModelStability, summarize_stability, withhold_unearned_leads
 from bench.analysis.records.common_duration import keep_common_duration
 from bench.analysis.records.first_frames import keep_first_frames, keep_first_seconds
 from bench.analysis.records.selection import select_metrics
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
+from bench.analysis.scorecard.build import ScorecardInput, build_scorecard
+from bench.analysis.scorecard.card import Scorecard
 from bench.analysis.sentences.breaks import describe_breaks
 from bench.analysis.sentences.caveats import write_caveats
 from bench.analysis.sentences.checks import describe_checks
@@ -55,8 +58,12 @@ from bench.store.records import Record
 from bench.store.run_info import RunInfo, generated_methods
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
+from metrics.failures.rules import find_degradation_metric
 from metrics.stability import STABLE_TIME
 from metrics.stability.accuracy import DetectorAccuracy
+
+MAX_SCORECARD_COLUMNS = 3
+"""A scorecard shows this many metrics, unless the user chooses them."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -104,6 +111,7 @@ class Report:
         title: The heading of the page. Empty for the name of the run.
         highlight: The method that the PDF figures emphasize, or empty.
         duration_note: The caveat that the videos were cut to their common duration, or empty.
+        warnings: The caveats on the protocol and on outdated scores, which the scorecard repeats.
         uncut_results: The results before that cut, or None if there was no cut.
     """
 
@@ -125,6 +133,7 @@ class Report:
     title: str = ""
     highlight: str = ""
     duration_note: str = ""
+    warnings: tuple[str, ...] = ()
     uncut_results: Results | None = None
 
     @property
@@ -133,13 +142,42 @@ class Report:
         return self if self.uncut_results is None else replace(self, results=self.uncut_results)
 
     def has_winner(self, column: str) -> bool:
-        """Return whether the best model is significantly better than another one. Only then do tables mark a column."""
-        return any(column in row.beaten for row in self.rows)
+        """Return whether some models have a significant lead in a column."""
+        return any(column in row.leads for row in self.rows)
 
     @property
-    def has_marked_ties(self) -> bool:
-        """True if a model is statistically tied with the winner of a column."""
-        return any(self.has_winner(column) for row in self.rows for column in row.tied)
+    def ordered_rows(self) -> tuple[TableRow, ...]:
+        """The rows as people read them: the longest-lasting first, unless the user or a paper gives the order."""
+        if self.has_row_order or not self.leads_with_stability:
+            return self.rows
+        positions = {model.row.method: position for position, model in enumerate(self.stability)}
+        rows = sorted(self.rows, key=lambda row: (BLOCKS.index(row.block), positions.get(row.method, len(positions))))
+        return tuple(rows)
+
+    @cached_property
+    def scorecard(self) -> Scorecard:
+        """The answer of the report: one sentence, one row per model, and a few notes."""
+        source = ScorecardInput(
+            results=self.results,
+            table=self.ordered_rows,
+            columns=self.columns,
+            main_columns=self._choose_scorecard_columns(),
+            comparisons=self.comparisons,
+            events=self.model_events,
+            warnings=(*self.warnings, *fidelity.warn_of_uncompared(self.results)),
+            remarks=(*self.unscored_notes, self.duration_note),
+        )
+        scorecard = build_scorecard(source)
+        return replace(scorecard, verdict=fidelity.describe_fidelity(self.results) or scorecard.verdict)
+
+    def _choose_scorecard_columns(self) -> Sequence[MetricInfo]:
+        if self.leads_with_stability and any(map(is_time_to_failure, self.columns)):
+            return ()
+        scored = [column for column in self.columns if any(row.scores[column.name].n for row in self.rows)]
+        if scored and self.has_column_order:
+            return scored
+        table_1 = [column for column in find_table_1_columns(self.results, self.columns) if column in scored]
+        return table_1 or omit_diagnostics(scored or self.columns)[:MAX_SCORECARD_COLUMNS]
 
     @property
     def notes(self) -> tuple[str, ...]:
@@ -305,8 +343,9 @@ def build_short_report(
     else:
         comparisons = _compare_on_all_columns(all_results, reading, shown=columns)
     rows = mark_best(rows, columns, comparisons)
-    stability = summarize_stability(results, rows) if reading == VIDEO else ()
-    rows = unmark_stagnant_winners(rows, stability)
+    models = summarize_stability(results, rows)
+    rows = withhold_unearned_leads(rows, models)
+    stability = models if reading == VIDEO and _shows_stability(results) else ()
     if sort in (TIME_TO_FAILURE.name, STABLE_TIME):  # A model that never fails comes first, however short it is.
         flawless = {model.row.method for model in stability if _never_fails(model, sort)}
         rows.sort(key=lambda row: (BLOCKS.index(row.block), row.method not in flawless))
@@ -330,6 +369,12 @@ def build_short_report(
         leads_with_stability=summary.leads_with_stability,
         has_row_order=bool(sort) or num_checkpoints > 1,
     )
+
+
+def _shows_stability(results: Results) -> bool:
+    """Return whether degradation was scored, and whether the chosen metrics include one of `HEADLINE_METRICS`."""
+    is_chosen = any(metric.name in HEADLINE_METRICS for metric in results.info.metrics)
+    return is_chosen and any(find_degradation_metric(record.scores) for record in results.records)
 
 
 def _compare_on_all_columns(results: Results, reading: str, shown: Sequence[MetricInfo]) -> pd.DataFrame:
@@ -427,20 +472,29 @@ def build_full_report(sources: Sources, options: ReportOptions) -> Report:
     break_sentences = describe_breaks(results, report.rows)
     lines = report.headline
     if not report.leads_with_stability:
-        lines = (" ".join(fidelity.describe_fidelity(results)), *lines, *break_sentences[:1])
+        matches = " ".join([*fidelity.warn_of_uncompared(results), fidelity.describe_fidelity(results)]).strip()
+        lines = (matches, *lines, *break_sentences[:1])
     details = (*report.findings, *describe_context(whole_results.records), *break_sentences)
     headline, findings = split_headline(lines, details)
 
     outdated = tuple(describe_outdated_scores(results.records))
-    caveats = (*report.caveats, *(note.full_text for note in outdated))
+    warnings = tuple(note.full_text for note in outdated)
+    caveats = (*report.caveats, *warnings)
     published = None
     if protocol is not None:
         published = protocol_table(protocol, whole_results, report.rows, column_titles)
         caveats = (*published.caveats, *caveats)
+        warnings = (*published.caveats, *warnings)
     remarks = (*common.sources.notes, *missing, *describe_detector_agreement(results.records))
     footnotes = (*report.footnotes, *outdated, *_as_notes(remarks))
     return replace(
-        report, protocol=published, caveats=caveats, headline=headline, findings=findings, footnotes=footnotes
+        report,
+        protocol=published,
+        caveats=caveats,
+        headline=headline,
+        findings=findings,
+        footnotes=footnotes,
+        warnings=warnings,
     )
 
 

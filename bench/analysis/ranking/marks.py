@@ -1,4 +1,4 @@
-"""Rank the models on each metric, and mark the best means in the table.
+"""Rank the models on each metric, and mark the leaders. Models that cannot be told apart share the lead.
 
 Example:
     >>> is_same_mean(0.1 + 0.2, 0.3), is_same_mean(0.3, 0.31)
@@ -53,20 +53,33 @@ class Ranking:
         return 0 < len(self.best) <= MAX_TIED_FRACTION * len(self.order)
 
     @property
-    def leader(self) -> str:
-        """The method to name as the winner.
+    def top(self) -> list[str]:
+        """The methods that cannot be told apart from the best one. Without a best one, those that no other beats."""
+        if self.best:
+            return [method for method in self.methods if not self._loses_to(method) >= {*self.best}]
+        return [method for method in self.methods if not self._loses_to(method)]
 
-        Among the methods that beat another method, it has the best mean or the most wins.
-        """
+    @property
+    def leaders(self) -> list[str]:
+        """The methods that share the lead. Empty unless the best method is significantly better than another one."""
+        return self.top if self.best and len(self.top) < len(self.order) else []
+
+    def differ(self, first: str, second: str) -> bool:
+        """Return whether the difference between two methods is significant."""
+        return first in self._loses_to(second) or second in self._loses_to(first)
+
+    def _loses_to(self, method: str) -> set[str]:
+        return {winner for winner, losers in self.beats.items() if method in losers}
+
+    @property
+    def leader(self) -> str:
+        """The method with the best mean or the most wins, among the methods that beat another method."""
         return max(self.beats, key=lambda method: (method in self.best, len(self.beats[method])))
 
     @property
     def unbeaten(self) -> set[str]:
         """The methods that no other method beats significantly."""
-        methods = set(self.methods)
-        for losers in self.beats.values():
-            methods.difference_update(losers)
-        return methods
+        return {method for method in self.methods if not self._loses_to(method)}
 
 
 def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame) -> Ranking:
@@ -135,31 +148,27 @@ def _leads_on_shared_prompts(
 
 
 def mark_best(rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame) -> list[TableRow]:
-    """Return the rows with the best and second-best means marked, and with their statistical ties to the best.
-
-    Equal means share a mark. A column in which no model stands out gets no marks.
-    """
+    """Return the rows with the columns in which they lead, and with the marks of the data files. See `TableRow`."""
+    leads: dict[str, set[str]] = defaultdict(set)
     marks: dict[str, dict[str, str]] = defaultdict(dict)
     tied: dict[str, set[str]] = defaultdict(set)
-    beaten: dict[str, set[str]] = defaultdict(set)
     for column in columns:
         ranking = rank_models(rows, column, comparisons)
+        if column.name not in GUARD_METRICS:
+            for method in ranking.leaders:
+                leads[method].add(column.name)
         if not ranking.stands_out:
             continue
-        for method in ranking.best:
-            marks[method][column.name] = "best"
-        rest = ranking.order[len(ranking.best) :]
-        _, second_best_mean = rest[0]
-        for method, mean in rest:
-            if is_same_mean(mean, second_best_mean):
+        _, second_best_mean = ranking.order[len(ranking.best)]
+        for method, mean in ranking.order:
+            if method in ranking.best:
+                marks[method][column.name] = "best"
+            elif is_same_mean(mean, second_best_mean):
                 marks[method][column.name] = "second"
-            loses_to_every_best = all(method in ranking.beats.get(winner, ()) for winner in ranking.best)
-            if not loses_to_every_best:
-                tied[method].add(column.name)
-            elif column.name not in GUARD_METRICS:
-                beaten[method].add(column.name)
+        for method in {*ranking.top} - {*ranking.best}:
+            tied[method].add(column.name)
     return [
-        replace(row, marks=marks[row.method], tied=frozenset(tied[row.method]), beaten=frozenset(beaten[row.method]))
+        replace(row, leads=frozenset(leads[row.method]), marks=marks[row.method], tied=frozenset(tied[row.method]))
         for row in rows
     ]
 

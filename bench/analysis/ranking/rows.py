@@ -55,9 +55,9 @@ class TableRow:
         with_loading: True if the times of all its videos include loading the weights.
         is_toy: True if its videos come from our toy weights instead of the pretrained ones.
         broken: The kind of each broken video. See `metrics.content.KINDS`.
-        marks: "best" or "second" by column.
-        tied: Columns on which it does not differ significantly from the best model.
-        beaten: Columns on which the best model is significantly better. Guard metrics have no winner.
+        leads: Columns in which it has or shares a significant lead. Tables print these in bold.
+        marks: "best" or "second" by column, whether or not the difference is significant. Only data files have these.
+        tied: Columns in which it does not have the best mean, but is not significantly worse.
         lower_bounds: Columns whose mean is only a lower bound, because some videos end before they degrade.
         has_other_duration: True if its videos last longer or shorter than most models' videos of the same prompt.
     """
@@ -81,9 +81,9 @@ class TableRow:
     with_loading: bool
     is_toy: bool
     broken: tuple[str, ...] = ()
+    leads: frozenset[str] = frozenset()
     marks: Mapping[str, str] = field(default_factory=dict)
     tied: frozenset[str] = frozenset()
-    beaten: frozenset[str] = frozenset()
     lower_bounds: frozenset[str] = frozenset()
     has_other_duration: bool = False
 

@@ -1,9 +1,10 @@
-"""Order the models of a table by how long their videos last."""
+"""Order the models of a table by how long their videos last, and decide which of them may win on that."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from enum import IntEnum, auto
 
 from bench.analysis.metric_names import HEADLINE_METRICS
 from bench.analysis.ranking.flags import FlagKind
@@ -12,8 +13,6 @@ from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.temporal.stability import StabilityStatistics, read_model_stability
 from bench.analysis.temporal.switch_scores import CUTS_MADE, RESPONSE
-from metrics.api import MetricInfo
-from metrics.failures.rules import find_degradation_metric
 
 
 @dataclass(frozen=True)
@@ -31,8 +30,10 @@ class ModelStability(StabilityStatistics):
 
     @property
     def can_win(self) -> bool:
-        """False if the model may last only because it does not move, or because its failures are not counted."""
-        return not self.is_static and not self.moving_rivals and not self.uncounted
+        """False if the model may last only because it does not move, or because some failures are not counted."""
+        if self.is_static or self.moving_rivals or self.uncounted:
+            return False
+        return all(video.has_degradation_score for video in self.videos.values())
 
     @property
     def holds_up(self) -> bool:
@@ -56,15 +57,7 @@ class ModelStability(StabilityStatistics):
 
 
 def summarize_stability(results: Results, rows: Sequence[TableRow]) -> tuple[ModelStability, ...]:
-    """Return the stability of every model that has such scores, the longest-lasting first within each block.
-
-    See `_rank_key` for the order. The result is empty if degradation was not scored, because no model can then be
-    said to hold up. It is also empty if the user's selection of metrics has none of `HEADLINE_METRICS`.
-    """
-    if not any(metric.name in HEADLINE_METRICS for metric in results.info.metrics):
-        return ()
-    if not any(find_degradation_metric(record.scores) for record in results.records):
-        return ()
+    """Return the stability of every model whose videos were checked for failures, the best first within each block."""
     models = []
     for row in rows:
         statistics = read_model_stability(results.finished(row.method))
@@ -74,49 +67,60 @@ def summarize_stability(results: Results, rows: Sequence[TableRow]) -> tuple[Mod
     for index, model in enumerate(models):
         titles = tuple(rival.row.title for rival in rivals if model.stagnates_more_than(rival))
         models[index] = replace(model, moving_rivals=titles)
-    return tuple(sorted(models, key=_rank_key))
+
+    # Each sort keeps the order of the previous one among equal models, so the most important criterion comes last.
+    models.sort(key=_break_tie)
+    models.sort(key=lambda model: round(model.restricted_mean.seconds, 6), reverse=True)
+    models.sort(key=lambda model: (BLOCKS.index(model.row.block), _classify(model)))
+    return tuple(models)
 
 
-def unmark_stagnant_winners(rows: Sequence[TableRow], models: Sequence[ModelStability]) -> list[TableRow]:
-    """Return the rows without any mark in those of `HEADLINE_METRICS` whose best model stagnates where others move."""
+class _Standing(IntEnum):
+    """The groups of models within a block, from top to bottom. The time to failure orders each group."""
+
+    NEVER_FAILS = auto()  # However short the videos are, because their time to failure is only a lower bound.
+    FAILS = auto()
+    FAILS_AND_UNRANKED = auto()
+    OTHER_DETECTOR = auto()
+    STATIC = auto()
+
+
+def _classify(model: ModelStability) -> _Standing:
+    if model.is_static:
+        return _Standing.STATIC
+    if model.has_other_detector:
+        return _Standing.OTHER_DETECTOR
+    if not model.onsets:
+        return _Standing.NEVER_FAILS
+    return _Standing.FAILS if model.row.ranked else _Standing.FAILS_AND_UNRANKED
+
+
+def _break_tie(model: ModelStability) -> tuple[bool, float, float, float]:
+    """Order models that last equally long: first the one that moves, follows prompt switches, and degrades least."""
+    stagnates = bool(model.moving_rivals)
+    requested_cuts = model.row.scores.get(CUTS_MADE.name, NO_SUMMARY).mean or 0.0
+    switch_response = model.row.scores.get(RESPONSE.name, NO_SUMMARY).mean or 0.0
+    return stagnates, -requested_cuts, -switch_response, model.mean_severity
+
+
+def withhold_unearned_leads(rows: Sequence[TableRow], models: Sequence[ModelStability]) -> list[TableRow]:
+    """Take the lead in `HEADLINE_METRICS` from the models that cannot win.
+
+    If such a model has the best mean in a column, no model leads there, because the others are not the best.
+    """
+    excluded = {model.row.method for model in models if not model.can_win}
     unmarked = set()
-    for model in models:
-        if model.moving_rivals:
-            unmarked |= {name for name in HEADLINE_METRICS if model.row.marks.get(name) == "best"}
+    for row in rows:
+        if row.method in excluded:
+            unmarked |= {name for name in HEADLINE_METRICS if row.marks.get(name) == "best"}
     result = []
     for row in rows:
+        lost_leads = {*HEADLINE_METRICS} if row.method in excluded else unmarked
         marks = {name: mark for name, mark in row.marks.items() if name not in unmarked}
-        result.append(replace(row, marks=marks, tied=row.tied - unmarked, beaten=row.beaten - unmarked))
+        result.append(replace(row, leads=row.leads - lost_leads, marks=marks, tied=row.tied - unmarked))
     return result
 
 
 def is_comparable(row: TableRow) -> bool:
     """Return whether a model may be compared with the other models on the time to failure."""
     return not row.is_incomparable and row.incomparable.isdisjoint(HEADLINE_METRICS)
-
-
-def _rank_key(model: ModelStability) -> tuple[float, ...]:
-    """Sort by time to failure. Ties go to the model that moves, that follows prompt switches, and that degrades less.
-
-    Models that never fail come first however short their videos are, because their time to failure is only a lower
-    bound. Within each of the two groups, comparable models precede the others. Models that were scored with another
-    detector come after both groups, and frozen and looping models come last.
-    """
-    row = model.row
-    is_ranked = row.ranked and is_comparable(row)
-    return (
-        BLOCKS.index(row.block),
-        model.is_static,  # False sorts first.
-        model.has_other_detector,
-        bool(model.onsets),
-        not is_ranked,
-        -round(model.restricted_mean.seconds, 6),
-        bool(model.moving_rivals),
-        -_mean_or_zero(row, CUTS_MADE),
-        -_mean_or_zero(row, RESPONSE),
-        model.mean_severity,
-    )
-
-
-def _mean_or_zero(row: TableRow, column: MetricInfo) -> float:
-    return row.scores.get(column.name, NO_SUMMARY).mean or 0.0

@@ -21,6 +21,7 @@ from bench.analysis.ranking.mismatches import (
 from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow
 from bench.analysis.records.first_frames import list_rates
 from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list, format_model_list, format_range
+from bench.analysis.sentences.scope import describe_toys
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
 from bench.planning.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
@@ -49,9 +50,6 @@ FORMAT_FLAGS = {
 }
 """Flags that exclude a model from metrics of adjacent frames, with the property in which its videos differ."""
 
-TOY_MODELS_CAVEAT = "toy models, not the pretrained ones."
-"""The caveat that keeps readers from mistaking scores of toy models for scores of the real ones."""
-
 
 class _Obstacle(NamedTuple):
     """Why some models cannot be compared, and what the user can do about it. Both are clauses without a period."""
@@ -67,13 +65,18 @@ def write_caveats(
 
     With `advise=False`, the warnings leave out file names and commands, as the caption in a paper must.
     """
+    if any(row.is_toy and row.ok for row in rows):
+        yield describe_toys(rows, columns, records)
+    yield from warn_about_scores(rows, columns, records, advise=advise)
+
+
+def warn_about_scores(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record], *, advise: bool = True
+) -> Iterator[str]:
+    """Yield the warnings of `write_caveats`, except the one on toy models."""
     models = [row for row in rows if row.block == "systems" and row.ok]
     methods = {row.method for row in models}
     finished = [record for record in records if record.status == "ok" and record.method in methods]
-    has_toy_models = any(row.is_toy for row in models)
-    if has_toy_models:
-        yield _describe_toy_models(models)
-
     broken_sentences = list(describe_broken_videos(records))
     if broken_sentences:
         yield " ".join(broken_sentences) if advise else HOW_BROKEN_VIDEOS_COUNT
@@ -91,16 +94,9 @@ def write_caveats(
         yield from _format_obstacles(obstacles, advise=advise)
         yield from _warn_of_unchecked_motion(models, columns, finished, advise=advise)
 
-    if not has_toy_models:
+    if not any(row.is_toy for row in models):
         for column in columns:
             yield from _describe_substitute_models(column, finished)
-
-
-def _describe_toy_models(models: Sequence[TableRow]) -> str:
-    titles = [row.title for row in models if row.is_toy]
-    if len(titles) == len(models):
-        return TOY_MODELS_CAVEAT.capitalize()
-    return f"{format_model_list(titles)}: {TOY_MODELS_CAVEAT}"
 
 
 def _format_obstacles(obstacles: Sequence[_Obstacle], *, advise: bool) -> Iterator[str]:

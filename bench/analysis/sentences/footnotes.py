@@ -99,7 +99,7 @@ def write_footnotes(
     scored = [column for column in columns if any(row.scores[column.name].n for row in rows)]
     yield from _explain_marks(rows, records)
     if len(comparisons):
-        yield _explain_ties(comparisons)
+        yield describe_tests(comparisons)
     yield from _warn_of_frozen_winners(scored)
     yield from _explain_settings(rows, columns, records)
     yield from _explain_flags(rows)
@@ -169,13 +169,8 @@ def _explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
         yield Note(NoteKind.FLAG, f"{subject}: {sentence}")
 
 
-def _explain_ties(comparisons: pd.DataFrame) -> Note:
-    text = f"{TIED}: no significant difference from the best ({name_test(comparisons)})."
-    return Note(NoteKind.TESTS, text + _warn_of_few_prompts(comparisons))
-
-
 def describe_tests(comparisons: pd.DataFrame) -> Note:
-    """Return the note on the significance tests for a table that marks no ties."""
+    """Return the note on the significance tests."""
     text = f"Significance: {name_test(comparisons)}."
     return Note(NoteKind.TESTS, text + _warn_of_few_prompts(comparisons))
 

@@ -18,12 +18,12 @@ def format_model_list(titles: Sequence[str]) -> str:
     return join_words(titles) if len(titles) <= MAX_NAMED_MODELS else f"{len(titles)} models"
 
 
-def format_metric_list(columns: Sequence[MetricInfo]) -> str:
+def format_metric_list(columns: Sequence[MetricInfo], last: str = "and") -> str:
     """Join the titles of metrics for a sentence. A long list ends with the number of omitted metrics."""
     titles = [display_title(column) for column in columns]
     if len(titles) <= MAX_NAMED_METRICS + 1:  # "1 more metrics" would be no shorter than the last title.
-        return join_words(titles)
-    return join_words(titles, most=MAX_NAMED_METRICS, rest="more metrics")
+        return join_words(titles, last)
+    return join_words(titles, last, most=MAX_NAMED_METRICS, rest="more metrics")
 
 
 def format_range(low: str, high: str) -> str:

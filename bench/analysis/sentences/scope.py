@@ -41,15 +41,13 @@ def describe_toys(rows: Sequence[TableRow], columns: Sequence[MetricInfo], recor
     models = [row for row in rows if row.block == "systems" and row.ok]
     toy_models = [row.title for row in models if row.is_toy]
     toy_metrics = [column.title for column in columns if _uses_toy_network(column, records)]
-    users = []
+    toys = []
     if toy_models:
-        users.append("the models" if len(toy_models) == len(models) else format_model_list(toy_models))
+        which = "" if len(toy_models) == len(models) else f" ({format_model_list(toy_models)})"
+        toys.append(f"models{which}")
     if toy_metrics:
-        users.append(join_words(toy_metrics))
-    if not users:
-        return ""
-    subjects = " and for ".join(users)
-    return f"Toy networks replace the pretrained ones for {subjects}, so the scores are not comparable with papers."
+        toys.append(f"networks in {join_words(toy_metrics)}")
+    return f"Toy {', and toy '.join(toys)}: not comparable with papers." if toys else ""
 
 
 def _uses_toy_network(column: MetricInfo, records: Sequence[Record]) -> bool:

@@ -126,10 +126,7 @@ def describe_losses(videos: Sequence[Record], other_videos: Sequence[Record]) ->
         videos: The records of the model.
         other_videos: The records of the other model. Videos are paired by prompt and seed.
     """
-    others = {(video.prompt_key, video.seed): video for video in other_videos if not video.broken}
-    paired = [video for video in videos if not video.broken and (video.prompt_key, video.seed) in others]
-    partners = [others[video.prompt_key, video.seed] for video in paired]
-    records = [with_noise_and_blur(record) for record in with_motion_and_contrast([*paired, *partners])]
+    records = _pair_videos(videos, other_videos)
     losses = []
     for metric, noun in ((MOTION, "motion"), (CONTRAST, "contrast")):
         own, other = relative_to_larger(_read_pairs(records, metric))
@@ -139,6 +136,20 @@ def describe_losses(videos: Sequence[Record], other_videos: Sequence[Record]) ->
     if _is_clear_loss(own - other, BLUR):
         losses.append("less sharpness")
     return losses
+
+
+def moves_clearly_more(videos: Sequence[Record], other_videos: Sequence[Record]) -> bool:
+    """Return whether a model moves so much more than another one that `describe_losses` names the other's loss."""
+    own, other = relative_to_larger(_read_pairs(_pair_videos(videos, other_videos), MOTION))
+    return _is_clear_loss(own - other, MOTION)
+
+
+def _pair_videos(videos: Sequence[Record], other_videos: Sequence[Record]) -> list[Record]:
+    """Return the intact videos that have a partner, followed by these partners, with the scores of all qualities."""
+    others = {(video.prompt_key, video.seed): video for video in other_videos if not video.broken}
+    paired = [video for video in videos if not video.broken and (video.prompt_key, video.seed) in others]
+    partners = [others[video.prompt_key, video.seed] for video in paired]
+    return [with_noise_and_blur(record) for record in with_motion_and_contrast([*paired, *partners])]
 
 
 def _read_pairs(records: Sequence[Record], metric: MetricInfo) -> Array:

@@ -44,7 +44,8 @@ class VideoStability:
 
     Attributes:
         length: Duration in seconds.
-        onset: Second of the first failure, or None if the video never fails.
+        onset: Second of the first failure, or None if the video never fails. A later failure than `length`, in a part
+            of the video that the table does not compare, counts at `length`.
         kinds: Kinds of degradation, strongest first. Keys of `metrics.stability.kinds.KINDS`.
         severity: The `degradation` score, or None if only `stable_time` was scored.
         stagnation_onset: Second from which the video shows no progress until its end, or None.
@@ -57,6 +58,7 @@ class VideoStability:
         persistence: Whether the degradation lasts, passes again or rests on the last seconds. None if it is unknown.
         false_alarm_rate: How often the detector of degradation flags clean videos of this length. None if untested.
         uncounted: Kinds of failure that it shows, but for which other videos of the table were not fully checked.
+        has_degradation_score: False if the video was checked only for the other kinds of failure.
     """
 
     length: float
@@ -73,6 +75,7 @@ class VideoStability:
     persistence: Persistence | None = None
     false_alarm_rate: float | None = None
     uncounted: tuple[str, ...] = ()
+    has_degradation_score: bool = True
 
     @property
     def stable_seconds(self) -> float:
@@ -106,7 +109,7 @@ def read_stability(
     onset = _read_onset(failure, fps)
     return VideoStability(
         length=length,
-        onset=onset,
+        onset=None if onset is None else min(onset, length),
         cause="" if onset is None else str(failure.parts.get("cause", DEGRADATION)),
         degradation_onset=_read_onset(degradation, fps),
         kinds=parse_kinds(str(degradation.parts.get("kinds") or "")) if degradation else (),
@@ -115,6 +118,7 @@ def read_stability(
         has_stagnation_score=STAGNATION in with_onset,
         subject_onset=min((change.frame / fps for change in subject_changes), default=None),
         persistence=_read_persistence(degradation, num_frames),
+        has_degradation_score=degradation is not None,
         uncounted=read_uncounted_failures(failure),
         false_alarm_rate=_read_false_alarm_rate(degradation, length),
     )
@@ -210,6 +214,16 @@ class StabilityStatistics:
         return dict(Counter(video.cause for video in self.failed).most_common())
 
     @property
+    def main_cause(self) -> str:
+        """The most frequent kind of first failure among the `failed` videos, or "" if there are none."""
+        return next(iter(self.causes), "")
+
+    @property
+    def main_kind(self) -> str:
+        """The most frequent kind of degradation among the `degraded` videos, or "" if none is known."""
+        return next(iter(self.kinds), "")
+
+    @property
     def uncounted(self) -> dict[str, int]:
         """The number of videos with each kind of failure that the time to failure leaves out."""
         return Counter(kind for video in self.videos.values() for kind in video.uncounted)
@@ -248,7 +262,7 @@ class StabilityStatistics:
     @property
     def is_censored(self) -> bool:
         """True if a video ends before it fails. The mean time to failure is then a lower bound."""
-        return len(self.onsets) < len(self.videos)
+        return any(video.onset is None or video.onset >= video.length for video in self.videos.values())
 
     @property
     def mean_severity(self) -> float:

@@ -6,9 +6,8 @@ import math
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from bench.analysis.leaderboard.main_columns import find_table_1_columns
+from bench.analysis.leaderboard.main_columns import find_table_1_columns, omit_diagnostics
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.metric_names import is_survival_time
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.flags import Flag
 from bench.analysis.ranking.rows import BLOCKS, TableRow
@@ -17,33 +16,25 @@ from bench.analysis.temporal.stability import Outcome
 from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
 from metrics.cards import apply_card
-from metrics.registry import BUILT_IN
 
 MAX_MAIN_COLUMNS = 8
 """Number of metrics that fit side by side on a laptop screen."""
 
 
 def arrange_for_display(report: Report) -> Report:
-    """Return the report with descriptive titles and, unless an order is given, the longest-lasting models first."""
+    """Return the report with descriptive titles, and with the models in the order of its scorecard."""
     columns = [with_display_title(column) for column in report.columns]
-    rows = list(keep_decided_marks(report).rows)
-    if report.leads_with_stability:
-        if not report.has_column_order:
-            columns.sort(key=_get_column_position)
-        if any(map(is_survival_time, columns)) and not report.has_row_order:
-            by_stability = [model.row.method for model in report.stability]
-            rows.sort(key=lambda row: (BLOCKS.index(row.block), _find_position(row.method, by_stability)))
-    return replace(report, columns=tuple(columns), rows=tuple(rows))
+    if report.leads_with_stability and not report.has_column_order:
+        columns.sort(key=_get_column_position)
+    rows = keep_decided_marks(report).ordered_rows
+    methods = [row.method for row in rows]
+    stability = sorted(report.stability, key=lambda model: methods.index(model.row.method))
+    return replace(report, columns=tuple(columns), rows=rows, stability=tuple(stability))
 
 
 def _get_column_position(column: MetricInfo) -> float:
     position = apply_card(column).position
     return math.inf if position is None else position
-
-
-def _find_position(name: str, order: Sequence[str]) -> int:
-    """Return the position of a name in an order. Names that are not listed come last."""
-    return order.index(name) if name in order else len(order)
 
 
 def order_survival_curves(report: Report) -> list[ModelStability]:
@@ -86,12 +77,6 @@ def split_columns(report: Report) -> tuple[Sequence[MetricInfo], Sequence[Metric
     elif len(scored) > MAX_MAIN_COLUMNS:
         main = omit_diagnostics(scored)
     return main, [column for column in scored if column not in main]
-
-
-def omit_diagnostics(columns: Sequence[MetricInfo]) -> list[MetricInfo]:
-    """Return the ranking metrics and the plugin metrics. Built-in diagnostics stay only if there are no others."""
-    chosen = [column for column in columns if column.better != "neither" or column.name not in BUILT_IN]
-    return chosen or list(columns)
 
 
 def has_any_mean(rows: Iterable[TableRow], column: MetricInfo) -> bool:

@@ -16,7 +16,7 @@ from itertools import groupby
 from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.rows import Block, TableRow
-from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, TIED
+from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START
 from bench.analysis.stats.intervals import DECIBELS, Summary
 from metrics.api import MetricInfo
 from metrics.reference.fidelity import IDENTICAL_PSNR
@@ -28,9 +28,6 @@ FEWER_VIDEOS = "§"
 
 BLOCK_TITLES = {"systems": "Models", "floors": "Trivial baselines", "ceiling": "Upper bound"}
 """The heading of each block of rows in the Markdown and LaTeX tables."""
-
-REFERENCE_TITLES = {"floors": "trivial baseline", "ceiling": "upper bound"}
-"""The labels of unranked trivial baselines and upper bounds on the page and in the terminal, by block."""
 
 FOUR_DECIMAL_UNITS = frozenset({"cosine", "cosine, fused", "0..1", "1 - difference / 255", "1 if equal", "0 if equal"})
 """Units of metrics with a maximum of 1, on which models differ in the third or fourth decimal."""
@@ -85,8 +82,8 @@ class FormattedScore:
 
     Attributes:
         number: The mean, or a dash if it is undefined.
-        mark: "best", "second" or empty.
-        sign: `NOT_COMPARED`, `TIED` if the mean is not significantly different from the best, or empty.
+        mark: "best" if the model has or shares a significant lead, otherwise empty.
+        sign: `NOT_COMPARED` or empty.
         interval: The confidence interval as "[low, high]", or empty.
         median: The median if a few outliers dominate the mean, otherwise empty.
         count: The number of videos in the mean, such as "3 of 4". Empty if the mean includes all videos.
@@ -138,9 +135,8 @@ def format_score(row: TableRow, column: MetricInfo) -> FormattedScore:
     sign = ""
     if summary.mean is not None and not row.is_compared_on(column.name):
         sign = NOT_COMPARED
-    elif column.name in row.tied:
-        sign = TIED
-    score = format_mean(summary, row.ok, column.unit, row.marks.get(column.name, ""), sign)
+    mark = "best" if column.name in row.leads else ""
+    score = format_mean(summary, row.ok, column.unit, mark, sign)
     if summary.n and column.name in row.lower_bounds:
         return replace(score, bound=LOWER_BOUND)
     return score

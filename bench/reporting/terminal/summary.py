@@ -5,16 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from bench._system.console import count_noun
+from bench.analysis.leaderboard.main_columns import omit_diagnostics
 from bench.analysis.leaderboard.report import Report, build_run_report
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
+from bench.analysis.scorecard.findings import REFERENCE_TITLES
 from bench.analysis.sentences.detector import advise_on_detector
 from bench.analysis.sentences.outcomes import parenthesize
 from bench.analysis.titles import display_title
-from bench.reporting.tables.display import arrange_for_display, omit_diagnostics, split_columns
-from bench.reporting.tables.formatting import REFERENCE_TITLES, format_header, format_score, format_value
+from bench.reporting.tables.display import arrange_for_display, split_columns
+from bench.reporting.tables.formatting import format_header, format_score, format_value
 from bench.reporting.terminal.text_table import format_text_table
 from bench.store.store import Store
 from metrics.api import MetricInfo

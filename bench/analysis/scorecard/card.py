@@ -1,0 +1,143 @@
+"""The content of a scorecard. The terminal, the page and the README only lay it out."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from bench.analysis.metric_names import TIME_TO_FAILURE
+from bench.analysis.model_events.pooling import ModelEvent
+from bench.analysis.ranking.rows import TableRow
+from bench.analysis.ranking.stability import ModelStability
+from bench.analysis.scorecard.findings import list_findings
+from bench.analysis.scorecard.motion import compare_motion
+from bench.analysis.sentences.footnotes import LOWER_BOUND
+from bench.analysis.temporal.stability import StabilityStatistics
+from bench.store.records import Record
+from metrics.api import MetricInfo
+
+MAX_NOTES = 3
+
+MAX_SHOWN_FINDINGS = 2
+
+NO_VALUE = "–"
+
+
+@dataclass(frozen=True)
+class ScorecardRow:
+    """One model.
+
+    Attributes:
+        model: Its row in the results table, with its title and its scores.
+        stability: How long its videos last, or None if that was not scored.
+        motion: Its motion as a multiple of the average model's on the same prompts, or None if that is unknown.
+        findings: What speaks against it, the most important finding first.
+    """
+
+    model: TableRow
+    stability: ModelStability | None
+    motion: float | None
+    findings: tuple[str, ...]
+
+    @property
+    def holds_up(self) -> bool:
+        """True if every check passes and there is no finding. Only such a row is shown in green."""
+        return self.stability is not None and self.stability.holds_up and not self.findings
+
+    @property
+    def leads(self) -> bool:
+        """True if the model has or shares a significant lead in the time to failure."""
+        return TIME_TO_FAILURE.name in self.model.leads
+
+    @property
+    def failed_text(self) -> str:
+        """The failed videos, such as "2/13"."""
+        return NO_VALUE if self.stability is None else format_failed(self.stability)
+
+    @property
+    def time_text(self) -> str:
+        """The mean time to failure, such as "≥ 54.6 s"."""
+        return NO_VALUE if self.stability is None else format_mean_time(self.stability)
+
+    @property
+    def motion_text(self) -> str:
+        """The relative motion, such as "1.3×"."""
+        return NO_VALUE if self.motion is None else f"{self.motion:.1f}×"
+
+    @property
+    def finding_text(self) -> str:
+        """The main findings, such as "blur, flashes every 60 frames". Empty if there is none."""
+        return ", ".join(self.findings[:MAX_SHOWN_FINDINGS])
+
+
+@dataclass(frozen=True)
+class Scorecard:
+    """The answer of a report. Text between backticks is code.
+
+    Attributes:
+        verdict: One sentence: which model is best, and whether that is significant.
+        columns: The metrics that the verdict is about, such as those of Table 1. They replace the mean time to failure
+            and the motion. Empty if the verdict is about the time to failure.
+        rows: The models, in the order of every table and figure.
+        all_notes: Warnings and remarks, the most important first.
+    """
+
+    verdict: str
+    columns: tuple[MetricInfo, ...]
+    rows: tuple[ScorecardRow, ...]
+    all_notes: tuple[str, ...]
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """The notes that follow the rows."""
+        return self.all_notes[:MAX_NOTES]
+
+    @property
+    def further_notes(self) -> tuple[str, ...]:
+        """The notes that are one step away."""
+        return self.all_notes[MAX_NOTES:]
+
+    @property
+    def shows_failures(self) -> bool:
+        """True if the videos were checked for failures."""
+        return any(row.stability is not None for row in self.rows)
+
+    @property
+    def shows_motion(self) -> bool:
+        """True if the table has a column for the motion."""
+        return not self.columns and any(row.motion is not None for row in self.rows)
+
+    @property
+    def legend(self) -> str:
+        """One line on the signs in the table. Empty if it has none."""
+        entries = []
+        if not self.columns and any(LOWER_BOUND in row.time_text for row in self.rows):
+            entries.append(f"{LOWER_BOUND}: some videos end before failing.")
+        if self.shows_motion:
+            entries.append("Motion: 1× is the average model.")
+        return " ".join(entries)
+
+
+def format_failed(model: StabilityStatistics) -> str:
+    """Return the number of failed videos, including the broken ones, and the number of all videos."""
+    return f"{len(model.onsets)}/{len(model.videos)}"
+
+
+def format_mean_time(model: StabilityStatistics) -> str:
+    """Return the mean time to failure, marked as a lower bound if some videos end before they fail."""
+    seconds = f"{model.restricted_mean.seconds:.1f} s"
+    return f"{LOWER_BOUND} {seconds}" if model.is_censored else seconds
+
+
+def build_rows(
+    table: Sequence[TableRow], models: Sequence[ModelStability], events: Sequence[ModelEvent], records: Sequence[Record]
+) -> tuple[ScorecardRow, ...]:
+    """Return the row of every model, in the order of `table`."""
+    stability = {model.row.method: model for model in models}
+    motion = compare_motion(records, reference={row.method for row in table if row.ranked})
+    rows = []
+    for row in table:
+        model = stability.get(row.method)
+        own_events = [event for event in events if event.method == row.method]
+        rows.append(ScorecardRow(row, model, motion.get(row.method), list_findings(row, model, own_events)))
+    return tuple(rows)

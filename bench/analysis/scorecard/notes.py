@@ -1,0 +1,114 @@
+"""The notes that qualify the verdict of a scorecard: how certain it is, and what would make it more certain."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import combinations
+
+import pandas as pd
+
+from bench._system.console import count_noun, join_words, pluralize
+from bench.analysis.dataframes.comparisons import count_fewest_prompts, has_too_few_prompts
+from bench.analysis.metric_names import GUARD_METRICS, TIME_TO_FAILURE
+from bench.analysis.ranking.marks import Ranking, is_better_mean, rank_models
+from bench.analysis.results import Results
+from bench.analysis.scorecard.card import ScorecardRow
+from bench.analysis.sentences.names import format_metric_list, format_model_list
+from bench.analysis.stats.sample_size import describe_prompts_needed
+from bench.analysis.temporal.paired_qualities import describe_losses
+from metrics.api import MetricInfo
+
+
+def qualify_failures(rows: Sequence[ScorecardRow], comparisons: pd.DataFrame, results: Results) -> Iterator[str]:
+    """Yield what the winner lacks and which other models tie or, without a winner, what would decide it."""
+    ranking = rank_models([row.model for row in rows], TIME_TO_FAILURE, comparisons)
+    by_method = {row.model.method: row for row in rows}
+    top = [by_method[method] for method in ranking.top]
+    if len(top) == 1:
+        yield from describe_losses_of_winners(rows, [TIME_TO_FAILURE], comparisons, results)
+        yield _describe_ties(ranking, by_method)
+    elif top and not any(row.stability and row.stability.onsets for row in top):
+        names = format_model_list([row.model.title for row in top])
+        yield f"{names} never fail. Use longer videos to tell them apart."
+    elif top:
+        yield _advise_on_prompts(top[0], top[1], comparisons[comparisons["metric"] == TIME_TO_FAILURE.name])
+
+
+def describe_losses_of_winners(
+    rows: Sequence[ScorecardRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame, results: Results
+) -> Iterator[str]:
+    """Yield what the sole leader of a column lacks. Slow, pale and blurry videos score well on many metrics."""
+    by_method = {row.model.method: row for row in rows}
+    for column in columns:
+        ranking = rank_models([row.model for row in rows], column, comparisons)
+        if len(ranking.leaders) == 1:
+            winner, *others = (by_method[method] for method in ranking.methods)
+            yield _describe_loss(winner, others, results)
+
+
+def _describe_loss(row: ScorecardRow, rivals: Sequence[ScorecardRow], results: Results) -> str:
+    """Name the first rival that has more motion, contrast or sharpness than a model. Empty if there is none."""
+    for rival in rivals:
+        losses = describe_losses(results.finished(row.model.method), results.finished(rival.model.method))
+        if losses:
+            return f"{row.model.title} has {join_words(losses)} than {rival.model.title}."
+    return ""
+
+
+def _describe_ties(ranking: Ranking, rows: dict[str, ScorecardRow]) -> str:
+    """Name the models from the second place on, as far as no two of them differ significantly."""
+    tied: list[str] = []
+    for method in ranking.methods[1:]:
+        if any(ranking.differ(*pair) for pair in combinations([*tied, method], 2)):
+            break
+        tied.append(method)
+    if len(tied) < 2:
+        return ""
+    return f"{format_model_list([rows[method].model.title for method in tied])} do not differ significantly."
+
+
+def _advise_on_prompts(first: ScorecardRow, second: ScorecardRow, tests: pd.DataFrame) -> str:
+    """Say how many prompts it takes to tell the two best models apart. Empty if there is no estimate.
+
+    The pair with the smallest p-value would give a number that is too low, because it is the luckiest of many pairs.
+    """
+    if len(tests) and has_too_few_prompts(tests):
+        return f"No difference can be significant with fewer than {count_fewest_prompts(tests)} shared prompts."
+    methods = [first.model.method, second.model.method]
+    for test in tests[tests["first"].isin(methods) & tests["second"].isin(methods)].itertuples():
+        estimate = describe_prompts_needed(test.difference, test.std, test.prompts, test.equivalent_tests)
+        if estimate:
+            return f"Telling {first.model.title} from {second.model.title} takes {estimate}."
+    return ""
+
+
+def describe_baseline_wins(
+    rows: Sequence[ScorecardRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame
+) -> str:
+    """Name the trivial baseline that beats every model on the most metrics, which shows that these can be gamed."""
+    table = [row.model for row in rows]
+    won_columns: dict[str, list[MetricInfo]] = {}
+    for column in columns:
+        ranking = rank_models(table, column, comparisons)
+        if column.name in GUARD_METRICS or not ranking.order or ranking.is_outscored:
+            continue
+        _, best_mean = ranking.order[0]
+        for row in table:
+            mean = row.scores[column.name].mean
+            is_baseline = row.block == "floors" and row.is_compared_on(column.name)
+            if is_baseline and mean is not None and is_better_mean(column, mean, best_mean):
+                won_columns.setdefault(row.title, []).append(column)
+    if not won_columns:
+        return ""
+    title = max(won_columns, key=lambda title: len(won_columns[title]))
+    return f"The trivial baseline {title} beats every model on {format_metric_list(won_columns[title])}."
+
+
+def describe_borderline(rows: Sequence[ScorecardRow]) -> str:
+    """Count the videos whose degradation is so close to the threshold that the opposite verdict is plausible."""
+    counts = {row.model.title: row.stability.borderline for row in rows if row.stability and row.stability.borderline}
+    if not counts:
+        return ""
+    total = sum(counts.values())
+    videos = f"{count_noun(total, 'video')} of {format_model_list([*counts])}"
+    return f"{videos} {pluralize(total, 'is', 'are')} borderline: close to the threshold for degradation."

@@ -1,0 +1,156 @@
+"""The one sentence of a scorecard. It names a winner only if the paired tests support that."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import pandas as pd
+
+from bench._system.console import count_noun, pluralize
+from bench.analysis.dataframes.comparisons import has_too_few_prompts
+from bench.analysis.metric_names import GUARD_METRICS, TIME_TO_FAILURE
+from bench.analysis.ranking.marks import rank_models
+from bench.analysis.ranking.rows import TableRow
+from bench.analysis.results import Results
+from bench.analysis.scorecard.card import ScorecardRow
+from bench.analysis.sentences.names import format_metric_list, format_model_list, format_range
+from bench.analysis.sentences.outcomes import describe_video
+from bench.analysis.sentences.scope import describe_prompt_count
+from bench.analysis.temporal.paired_qualities import moves_clearly_more
+from bench.store.external_videos import stated_rate
+from metrics.api import MetricInfo
+
+MAX_NAMED_WINNERS = 3
+"""With more distinct winners than this, the verdict says that no model wins on every metric."""
+
+
+def write_verdict(
+    rows: Sequence[ScorecardRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame, results: Results
+) -> str:
+    """Return the verdict on some columns or, if there are none, on the time to failure."""
+    models = [row for row in rows if row.model.block == "systems" and row.model.ok]
+    if not any(row.model.ok for row in rows):
+        return "No model has a score yet."
+    if not models:
+        return "Trivial baselines and the upper bound are references: none is ranked."
+    if columns:
+        claim = _judge_metrics([row.model for row in models], columns, comparisons)
+    elif len(models) == 1 and models[0].model.ok == 1 and models[0].stability and not models[0].stability.uncounted:
+        (video,) = models[0].stability.videos.values()
+        return describe_video(video, models[0].model.title)
+    else:
+        claim = _judge_failures(models, comparisons, results)
+    return f"{claim} ({_describe_scope(results)})."
+
+
+def _describe_scope(results: Results) -> str:
+    """Return what the verdict rests on, such as "13 prompts, 59.8 s"."""
+    prompts = describe_prompt_count(results)
+    timed = [record for record in results.records if record.status == "ok" and stated_rate(record)]
+    seconds = [round(record.num_frames / stated_rate(record), 1) for record in timed]
+    if not seconds:
+        return prompts
+    return f"{prompts}, {format_range(f'{min(seconds):g}', f'{max(seconds):g}')} s"
+
+
+def _judge_failures(models: Sequence[ScorecardRow], comparisons: pd.DataFrame, results: Results) -> str:
+    ranking = rank_models([row.model for row in models], TIME_TO_FAILURE, comparisons)
+    if len(ranking.order) < 2:
+        return _describe_without_ranking(models)
+    top = [row for row in models if row.model.method in ranking.top]
+    names = format_model_list([row.model.title for row in top])
+    among = " among the comparable models" if ranking.is_outscored else ""
+
+    if len(top) == 1 and top[0].leads:
+        return f"{names} lasts significantly longest{among}"
+    if len(top) == 1:
+        return f"No clear winner: {_explain_lost_lead(top[0])}"
+    tests = comparisons[comparisons["metric"] == TIME_TO_FAILURE.name]
+    if not _count_failed(models):
+        claim = "No video fails"
+    elif all(row.leads for row in top):
+        claim = f"{names} tie for the lead{among}"
+    elif len(tests) and has_too_few_prompts(tests):
+        claim = f"{_describe_failed(models)}; too few prompts to rank the models"
+    else:
+        claim = f"No clear difference between {names}"
+    return claim + _describe_motion(top, results)
+
+
+def _describe_without_ranking(models: Sequence[ScorecardRow]) -> str:
+    """Describe the only model that can be ranked, or else count the failures of all models."""
+    usable = [row for row in models if row.model.ranked or row.model.is_incomparable] or models
+    if len(usable) > 1:
+        return f"{_describe_failed(models)}; the models cannot be ranked"
+    (row,) = usable
+    title = row.model.title
+    if row.holds_up:
+        return f"{title} holds up in every video"
+    claim = _describe_failed(usable, f" of {title}")
+    return f"{claim}; main finding: {row.findings[0]}" if row.findings else claim
+
+
+def _explain_lost_lead(row: ScorecardRow) -> str:
+    """Say why a model is not the winner, although it is significantly better than the other models."""
+    if row.stability is not None and row.stability.moving_rivals:
+        return f"{row.model.title} lasts longest, but hardly changes"
+    if row.stability is not None and not row.stability.can_win:
+        return f"not all failures of {row.model.title} are counted"
+    return "the models differ in their prompts or durations"
+
+
+def _count_failed(models: Sequence[ScorecardRow]) -> int:
+    return sum(len(row.stability.onsets) for row in models if row.stability is not None)
+
+
+def _describe_failed(models: Sequence[ScorecardRow], owner: str = "") -> str:
+    """Return a clause such as "6 of 12 videos fail". `owner` follows the word "videos"."""
+    num_failed = _count_failed(models)
+    if not num_failed:
+        return f"No video{owner} fails"
+    num_videos = sum(len(row.stability.videos) for row in models if row.stability is not None)
+    return f"{num_failed} of {count_noun(num_videos, 'video')}{owner} {pluralize(num_failed, 'fails', 'fail')}"
+
+
+def _describe_motion(tied: Sequence[ScorecardRow], results: Results) -> str:
+    """Return a clause on the one of some tied models that moves clearly more than the others, or that stagnates."""
+    stagnant = [row.model.title for row in tied if row.stability is not None and row.stability.moving_rivals]
+    if stagnant:
+        return f", but {format_model_list(stagnant)} hardly {pluralize(len(stagnant), 'changes', 'change')}"
+    fastest, *others = sorted(tied, key=lambda row: row.motion or 0.0, reverse=True)
+    videos = results.finished(fastest.model.method)
+    if all(moves_clearly_more(videos, results.finished(other.model.method)) for other in others):
+        return f", but {fastest.model.title} moves clearly more"
+    return ""
+
+
+def _judge_metrics(models: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame) -> str:
+    """Name the models that are significantly better than all others in a column."""
+    contests = [column for column in columns if column.better != "neither" and column.name not in GUARD_METRICS]
+    if len(models) == 1:
+        return f"{models[0].title} has no other model to be compared with"
+    if not contests:
+        return "These metrics are diagnostic, and name no winner"
+    tests = comparisons[comparisons["metric"].isin([column.name for column in contests])]
+    if not tests["prompts"].any():
+        return "The models cannot be ranked"
+
+    won_columns: dict[str, list[MetricInfo]] = {}
+    is_outscored = False
+    for column in contests:
+        ranking = rank_models(models, column, comparisons)
+        for row in models:
+            if ranking.top == [row.method] and column.name in row.leads:
+                won_columns.setdefault(row.title, []).append(column)
+                is_outscored |= ranking.is_outscored
+    if has_too_few_prompts(tests):
+        return "Too few prompts to name a winner"
+    if not won_columns:
+        return f"No clear winner on {format_metric_list(contests, 'or')}"
+    if len(won_columns) > MAX_NAMED_WINNERS:
+        return "No model wins on every metric"
+    (winner, won), *others = won_columns.items()
+    among = " among the comparable models" if is_outscored else ""
+    clauses = [f"{winner} is significantly best{among} on {format_metric_list(won)}"]
+    clauses += [f"{title} on {format_metric_list(won)}" for title, won in others]
+    return "; ".join(clauses)
