@@ -88,7 +88,7 @@ def _match_beginnings(series: Sequence[NDArray[np.float64]]) -> Iterator[tuple[i
     for part, values in enumerate(series):
         max_total_error = MAX_RELATIVE_ERROR * np.abs(values - values.mean()).sum()  # Constant series match nothing.
         head_errors = np.abs(heads - heads[part]).sum(axis=1)
-        for whole in np.flatnonzero((lengths > len(values)) & (head_errors < max_total_error)):
+        for whole in np.flatnonzero((lengths > len(values)) & (head_errors < max_total_error)).tolist():
             if np.abs(series[whole][: len(values)] - values).sum() < max_total_error:
-                yield part, int(whole)
+                yield part, whole
                 break
