@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -46,6 +46,8 @@ class AnimateDiffSettings(ImageVaeSettings):
         motion_adapter: Location of a `MotionAdapter` folder.
         scheduler: Class name of a diffusers scheduler; empty for the one in `weights`.
         linear_betas: Override the noise schedule in `weights` with AnimateDiff's linear schedule.
+        per_frame_norm: Normalize each frame in the motion modules, as the official code does. Enable it for the
+            official weights. Otherwise they normalize the whole clip, as in diffusers.
     """
 
     weights: str = "hub:stable-diffusion-v1-5/stable-diffusion-v1-5"
@@ -53,11 +55,14 @@ class AnimateDiffSettings(ImageVaeSettings):
     motion_adapter: str = "hub:guoyww/animatediff-motion-adapter-v1-5-3"
     scheduler: str = "DDIMScheduler"
     linear_betas: bool = True
+    per_frame_norm: bool = field(default=False, metadata={"added": "0.8.0"})
 
 
-def load_animatediff(pipeline_class: Any, settings: AnimateDiffSettings, extra: Mapping[str, object]) -> Any:
-    """Load an AnimateDiff pipeline with the `extra` components. The caller moves it to the device."""
+def load_animatediff(pipeline_class: Any, settings: AnimateDiffSettings, extra: Mapping[str, torch.nn.Module]) -> Any:
+    """Load an AnimateDiff pipeline with the `extra` networks. The caller moves it to the device."""
     from diffusers import MotionAdapter, UNet2DConditionModel
+
+    from baselines.animatediff.frame_norm import use_frame_norm
 
     def load(network_class: Any, location: str) -> Any:
         return load_network(network_class, resolve_weights(location, settings.weights_dir), settings)
@@ -74,6 +79,9 @@ def load_animatediff(pipeline_class: Any, settings: AnimateDiffSettings, extra: 
     pipeline = load_pipeline(
         pipeline_class, resolve_weights(settings.weights, settings.weights_dir), settings, networks
     )
+    if settings.per_frame_norm:
+        for network in (pipeline.unet, *extra.values()):
+            use_frame_norm(network)
     if settings.linear_betas:
         use_scheduler(pipeline, settings.scheduler, LINEAR_BETAS, DDIM_SETTINGS)
     else:

@@ -54,7 +54,8 @@ class OpenSora(VideoTransformer):
             other lengths are known to give frozen videos.
         conditioning_frames: 17 (5 latents) as in the official continuation loop, or 1 for image-to-video. The
             StreamingT2V paper says only "video-to-video", so the default is 17.
-        height: Native height in pixels; 0 uses the requested height, since the model supports any resolution.
+        height: Native height in pixels; 0 uses the requested height. The model accepts any resolution, but was
+            trained on a fixed set, whose squares include 640 and 960 but not the paper profile's 720.
         fps: Frame rate that the model is conditioned on.
         prompt_suffix: Text appended to every prompt. The official default requests an aesthetic score.
     """

@@ -36,6 +36,7 @@ def load_inpaint_transformer(folder: Path, device: str, dtype: torch.dtype) -> I
 def load_causal_vae(folder: Path, device: str, dtype: torch.dtype) -> CausalVAE:
     """Load the autoencoder from a folder with `config.json` and a checkpoint, frozen and in evaluation mode."""
     tensors = read_tensors(folder, "ema_state_dict", "state_dict", "gen_model")  # modeling_causalvae.py, init_from_ckpt
+    tensors = {name: tensor for name, tensor in tensors.items() if "loss" not in name}  # It ignores these too.
     return load_pretrained(lambda config: CausalVAE(CausalVAEConfig.from_json(config)), folder, tensors, device, dtype)
 
 

@@ -11,8 +11,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from bench._system.console import escape_text
+from bench.config.catalog import Catalog
 from bench.config.profile import Settings
 from bench.config.provenance import current_release
+from bench.config.settings import get_added_defaults
 from bench.planning.grid import Grid
 from bench.store.store import Store
 
@@ -49,6 +51,15 @@ LAUNCH_CORRECTIONS: Corrections = {
 }
 """The corrections of release 0.5.0."""
 
+NORM_CORRECTIONS: Corrections = {
+    "sparsectrl": {"per_frame_norm": (None, True)},
+    "freenoise_animatediff": {"per_frame_norm": (None, True)},
+}
+"""The corrections of release 0.8.0."""
+
+ALL_CORRECTIONS = (NORM_CORRECTIONS, LAUNCH_CORRECTIONS, CORRECTIONS)
+"""The corrections of every release, the newest first."""
+
 SAME_FRAMES = {"causvid": CORRECTIONS, **dict.fromkeys(("longlive", "longlive2", "magi1"), LAUNCH_CORRECTIONS)}
 """The corrections that do not affect a method's frames: the name of a checkpoint directory, and the choice of ports."""
 
@@ -56,7 +67,7 @@ _MAX_VALUE_LENGTH = 40
 
 
 def revert_corrections(
-    method: str, settings: Settings, releases: Sequence[Corrections] = (LAUNCH_CORRECTIONS, CORRECTIONS)
+    method: str, settings: Settings, releases: Sequence[Corrections] = ALL_CORRECTIONS
 ) -> dict[str, Any]:
     """Return a method's settings as they were before the corrections. Values that the user chose stay as they are.
 
@@ -85,16 +96,17 @@ def _revert_setting(table: dict[str, Any], name: str, old: Any, corrected: Any) 
             table[name] = old
 
 
-def explain_regenerated_videos(grid: Grid, store: Store) -> Iterator[str]:
+def explain_regenerated_videos(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
     """Yield a note for each method whose finished videos from an earlier release no longer match its settings."""
     run = store.info_or_none()
     if run is None or run.release == current_release():
         return
-    changes = {
-        method: described
-        for method, stored in run.settings.get("methods", {}).items()
-        if method in grid.methods and (described := list(_describe_changes(stored, grid.methods[method])))
-    }
+    changes = {}
+    for method, stored in run.settings.get("methods", {}).items():
+        if method in grid.methods:
+            earlier = {**get_added_defaults(catalog.methods[method].cls), **stored}
+            if described := list(_describe_changes(earlier, grid.methods[method])):
+                changes[method] = described
     missing = {(cell.method, cell.seed, cell.prompt.text) for cell in grid.cells if not store.has_record(cell)}
     if not changes or not missing:
         return

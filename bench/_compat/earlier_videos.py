@@ -18,7 +18,7 @@ from dataclasses import replace
 from typing import Any
 
 from bench._compat.corrected_settings import (
-    LAUNCH_CORRECTIONS,
+    ALL_CORRECTIONS,
     SAME_FRAMES,
     explain_regenerated_videos,
     revert_corrections,
@@ -111,9 +111,10 @@ def default_folder(grid: Grid, catalog: Catalog) -> str:
         name: drop_added_defaults(catalog.methods[name].cls, grid.methods[name]) for name in registered or grid.methods
     }
     start = drop_added_defaults(first_chunk_class(catalog, grid.profile), grid.first_chunk)
-    uncorrected = {name: revert_corrections(name, settings) for name, settings in methods.items()}
-    old_launch = {name: revert_corrections(name, settings, [LAUNCH_CORRECTIONS]) for name, settings in methods.items()}
-    names = [run_name(grid, settings, start) for settings in (methods, old_launch, uncorrected)]
+    names = [run_name(grid, methods, start)]
+    for corrections in ALL_CORRECTIONS:
+        methods = {name: revert_corrections(name, settings, [corrections]) for name, settings in methods.items()}
+        names.append(run_name(grid, methods, start))
     converted = {name: first_release_settings(name, settings) for name, settings in methods.items()}
     earlier_methods = {name: settings for name, settings in converted.items() if settings is not None}
     earlier_start = first_release_settings(FIRST_CHUNK, start)
@@ -154,7 +155,7 @@ def with_earlier_videos(grid: Grid, catalog: Catalog, store: Store) -> tuple[Gri
             "weights and defaults. Pass --redo all to regenerate them"
         )
     grid = replace(grid, cells=tuple(cells))
-    return grid, (*notes, *explain_regenerated_videos(grid, store))
+    return grid, (*notes, *explain_regenerated_videos(grid, catalog, store))
 
 
 def earlier_cell(grid: Grid, catalog: Catalog, cell: Cell) -> Cell | None:

@@ -369,6 +369,7 @@ def t5_tokenizer_files() -> Files:
 def opensora_plan() -> Files:
     sized = {"_class_name": "OpenSoraInpaint", "use_rope": True, "norm_type": "ada_norm_single"}
     averaged = {f"module.{name}": value for name, value in read_state(TOY_WEIGHTS / "opensora_plan/vae").items()}
+    averaged["module.loss.logvar"] = torch.zeros(())
     return flatten_folders(
         {
             "93x480p_i2v": {

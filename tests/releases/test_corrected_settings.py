@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from bench._compat.corrected_settings import CORRECTIONS, SAME_FRAMES, revert_corrections
+from bench._compat.corrected_settings import CORRECTIONS, NORM_CORRECTIONS, SAME_FRAMES, revert_corrections
 from bench._compat.earlier_videos import default_folder, earlier_cell, with_earlier_videos
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
@@ -28,6 +28,16 @@ LAUNCH_KEYS = {
 }
 
 
+def write_run(folder, grid, catalog, release):
+    for cell in grid.cells:
+        record = empty_record(grid, cell, "ok", "")
+        record = replace(record, num_frames=2, height=8, width=8, fps=8.0, video_bytes=1, video_sha256="0" * 64)
+        (folder / "cells" / cell.method).mkdir(parents=True)
+        (folder / "cells" / cell.method / f"{record.key}.mkv").write_bytes(b"0")
+        write_record(folder / "cells" / cell.method / f"{record.key}.json", record)
+    write_info(folder / "run.json", replace(run_info(grid, catalog, folder.name), release=release))
+
+
 @pytest.fixture
 def earlier_run(tmp_path, monkeypatch):
     """Write the records of release 0.2.0 into its default directory, and return the current grid and catalog."""
@@ -37,15 +47,8 @@ def earlier_run(tmp_path, monkeypatch):
     catalog = find_plugins().with_sections(profile.methods)
     folder = Path("results", RELEASED["name"])
     cells = tuple(replace(cell, key=RELEASED["keys"][cell.method]) for cell in grid.cells)
-    for cell in cells:
-        record = empty_record(grid, cell, "ok", "")
-        record = replace(record, num_frames=2, height=8, width=8, fps=8.0, video_bytes=1, video_sha256="0" * 64)
-        (folder / "cells" / cell.method).mkdir(parents=True)
-        (folder / "cells" / cell.method / f"{record.key}.mkv").write_bytes(b"0")
-        write_record(folder / "cells" / cell.method / f"{record.key}.json", record)
     settings = {method: revert_corrections(method, own) for method, own in grid.methods.items()}
-    info = run_info(replace(grid, methods=settings, cells=cells), catalog, RELEASED["name"])
-    write_info(folder / "run.json", replace(info, release="0.2.0"))
+    write_run(folder, replace(grid, methods=settings, cells=cells), catalog, "0.2.0")
     return grid, catalog
 
 
@@ -73,3 +76,23 @@ def test_videos_of_release_0_4_survive_the_correction_of_ports_and_limits(method
     if method in SAME_FRAMES:
         cell = earlier_cell(grid, find_plugins().with_sections(profile.methods), cell)
     assert cell.key == LAUNCH_KEYS[method]
+
+
+def test_only_the_pretrained_animatediff_videos_of_release_0_7_are_generated_again(tmp_path, monkeypatch):
+    """The keys and the folders are those that release 0.7.0 planned."""
+    monkeypatch.chdir(tmp_path)
+    catalog = find_plugins()
+    selection = {"methods": "sparsectrl,freenoise_animatediff,svd", "prompts": "1"}
+    toy_grid = plan(catalog, load_profile("mini"), **selection)
+    assert [cell.key for cell in toy_grid.cells] == ["4e104a887fd728f4", "e6a66ac14a6827e6", "e7a8e05d2a85f746"]
+    assert default_folder(toy_grid, catalog) == "results/mini-e1f3f4ba"
+
+    overrides = [f"methods.{method}.per_frame_norm=false" for method in NORM_CORRECTIONS]
+    earlier = plan(catalog, load_profile("paper", overrides), **selection)
+    assert [cell.key for cell in earlier.cells] == ["318aaa1a9c149399", "4dae36635e8145fb", "cb82a8adbe62b85b"]
+    folder = Path("results/paper-e22b2ed7")
+    write_run(folder, earlier, catalog, "0.7.0")
+    grid = plan(catalog, load_profile("paper"), **selection)
+    assert default_folder(grid, catalog) == str(folder)
+    _, notes = with_earlier_videos(grid, catalog, Store(folder))
+    assert ["per_frame_norm from False to True" in note for note in notes] == [True, True]

@@ -10,6 +10,7 @@ import numpy as np
 import pytest
 import torch
 from diffusers import MotionAdapter, UNet2DConditionModel
+from diffusers.models.unets.unet_motion_model import AnimateDiffTransformer3D
 
 from baselines.animatediff import training as animatediff_training
 from baselines.freenoise.animatediff import FreeNoiseAnimateDiff
@@ -204,3 +205,16 @@ def test_freenoise_generates_the_background_of_the_prompt() -> None:
     ]
     assert means[0][1] > means[0][2]  # grass is greener than blue
     assert means[1][2] > means[1][1]  # the sea is bluer than green
+
+
+@pytest.mark.parametrize("per_frame_norm", [False, True])
+@pytest.mark.parametrize("name", ["sparsectrl", "freenoise_animatediff"])
+def test_per_frame_norm_reaches_every_motion_module(name: str, per_frame_norm: bool) -> None:
+    pipeline = METHODS[name](**load_profile("mini").methods[name], per_frame_norm=per_frame_norm)._pipeline
+    for network in [pipeline.unet, *([pipeline.controlnet] if name == "sparsectrl" else [])]:
+        norms = [module.norm for module in network.modules() if isinstance(module, AnimateDiffTransformer3D)]
+        assert norms
+        for norm in norms:
+            video = torch.randn(2, norm.num_channels, 3, 4, 4, generator=torch.Generator().manual_seed(0))
+            is_independent = torch.allclose(norm(video)[:, :, :1], norm(video[:, :, :1]), atol=1e-5)
+            assert is_independent == per_frame_norm

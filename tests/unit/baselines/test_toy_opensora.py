@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import shutil
 import zlib
 from dataclasses import replace
 from pathlib import Path
@@ -25,6 +26,7 @@ from baselines.opensora_plan.method import OpenSoraPlan
 from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig
 from baselines.train import TASKS
 from generators.api import InitialChunk, Request
+from generators.checkpoints import CheckpointError, read_tensors
 from generators.frames import to_tensor
 from generators.mini.denoising import WEIGHTS_DIR
 from generators.mini.grammar import caption, random_scene
@@ -189,6 +191,16 @@ def test_the_temporal_autoencoder_is_trained_and_exported(tmp_path: Path) -> Non
     channel_std, channel_mean = torch.std_mean(latents, dim=(0, 2, 3, 4))
     torch.testing.assert_close(channel_std, torch.ones(4), atol=0.01, rtol=0)
     torch.testing.assert_close(channel_mean, torch.zeros(4), atol=0.01, rtol=0)
+
+
+def test_the_causal_autoencoder_ignores_only_the_tensors_of_the_training_loss(tmp_path: Path) -> None:
+    shutil.copy(WEIGHTS_DIR / "opensora_plan/vae/config.json", tmp_path)
+    tensors = read_tensors(WEIGHTS_DIR / "opensora_plan/vae") | {"loss.logvar": torch.zeros(())}
+    torch.save({"state_dict": tensors}, tmp_path / "checkpoint.ckpt")
+    load_causal_vae(tmp_path, "cpu", torch.float32)
+    torch.save({"state_dict": tensors | {"other.weight": torch.zeros(())}}, tmp_path / "checkpoint.ckpt")
+    with pytest.raises(CheckpointError, match=r"1 extra: other\.weight"):
+        load_causal_vae(tmp_path, "cpu", torch.float32)
 
 
 def test_the_causal_autoencoder_is_trained_and_exported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
