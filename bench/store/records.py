@@ -300,7 +300,7 @@ def write_record(path: Path, record: Record) -> None:
     checked = parse_as(content, Record, path)
     if problem := _find_inconsistency(checked):
         raise schema_error(path, problem)
-    write_text(path, _serialize({"format": RECORD_FORMAT, **content}))
+    write_text(path, append_checksum(serialize_record(content)))
 
 
 def with_finished_scores(record: Record, earlier: Record) -> Record:
@@ -353,15 +353,21 @@ def _compute_checksum(content: Mapping[str, Any]) -> str:
     return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()
 
 
-def _serialize(content: Mapping[str, Any]) -> str:
-    """Return the text of a record file, including its checksum."""
+def serialize_record(content: Mapping[str, Any]) -> str:
+    """Return the text of a record file without its checksum. `content` is the record after `nan_to_none`."""
     scores = {name: _join_object(_encode_values(score), ",\n ") for name, score in content["scores"].items()}
-    text = _join_object({**_encode_values(content), "scores": _join_object(scores, ", ")}, ",\n ")
-    return f"{text[:-1]}{CHECKSUM_LINE}{_compute_checksum(content)}{END}"
+    fields = _encode_values({**content, "format": RECORD_FORMAT, "scores": {}})
+    return _join_object({**fields, "scores": _join_object(scores, ", ")}, ",\n ")
+
+
+def append_checksum(text: str) -> str:
+    """Return the result of `serialize_record` with the checksum as its last field."""
+    checksum = hashlib.sha256(text.replace("\n", "").encode()).hexdigest()
+    return f"{text[:-1]}{CHECKSUM_LINE}{checksum}{END}"
 
 
 def _has_valid_checksum(text: bytes) -> bool:
-    """Return whether a file is exactly as `_serialize` wrote it."""
+    """Return whether a file is exactly as `write_record` wrote it."""
     content, _, end = text.rpartition(CHECKSUM_LINE.encode())
     checksum = hashlib.sha256(content.replace(b"\n", b"") + b"}").hexdigest()
     return end == f"{checksum}{END}".encode()

@@ -1,76 +1,102 @@
 """Measure how the CPU time and peak memory of commands, and the size of the report, grow with the number of videos.
 
-Only ten videos are actually scored. Larger runs consist of copies of these videos, each with a few bytes appended and
-with randomly perturbed scores.
+The runs consist of copies of the published records of five models, whose videos last one minute. There are no video
+files, so reports have no previews. To measure another release in the same sitting, pass its tree with `--source`.
+
+`--resumed` measures a `score` command that has nothing left to do. It needs video files, so it uses copies of ten tiny
+videos. `--planned` measures a dry run.
 
 Example:
-    $ python -m bench.studies.scale --videos 100 1000 10000 --planned 100000
+    $ python -m bench.studies.scale --videos 65 650 4730 --resumed 10000 --planned 100000
 """
 
 from __future__ import annotations
 
 import argparse
-import json
 import shutil
-import subprocess
-import sys
 import tempfile
-from collections.abc import Sequence
 from dataclasses import replace
+from itertools import cycle
 from pathlib import Path
 
-import numpy as np
 import pandas as pd
 
-from bench.analysis.human_eval.judgements import JUDGEMENT_FORMAT
-from bench.config.prompt import serialize_prompt
+from bench.config.prompt import Prompt, serialize_prompt
 from bench.inputs.collection import collect
 from bench.planning.grid import run_info
 from bench.planning.options import ScoreOptions
 from bench.planning.prepare import prepare_scoring
+from bench.store.bundles import open_records
 from bench.store.external_videos import video_digest
-from bench.store.records import Record, write_record
+from bench.store.files import make_folders, nan_to_none
+from bench.store.records import Record, append_checksum, serialize_record, write_record
 from bench.store.store import Store
+from bench.studies.report_speed import SOURCE_TREE, Usage, measure_command, measure_megabytes
 from bench.studies.speed import moving_texture
 from bench.validation.invariances import write_h264
 from bench.validation.markdown import markdown_table
 
-NUM_MODELS = 10
+FIVE_MODELS = SOURCE_TREE / "results" / "published" / "five-models.zip"
+
+PLACEHOLDER = "NUMBER_OF_THE_COPY"
+
+NUM_TINY_MODELS = 10
 NUM_SEEDS = 5
-FRAMES = 64
-SIDE = 64
-
-SCORE_NOISE = 0.1
-"""Standard deviation of the random factor applied to the scores of a copy."""
-
-LAUNCHER = """
-import resource, subprocess, sys
-code = subprocess.call([sys.executable, *sys.argv[1:]], stdout=sys.stderr)
-spent = resource.getrusage(resource.RUSAGE_CHILDREN)
-kilobytes = spent.ru_maxrss / (1024 if sys.platform == "darwin" else 1)  # macOS reports bytes
-print(f"{spent.ru_utime + spent.ru_stime:.1f} s, {kilobytes / 1e6:.2f} GB")
-sys.exit(code)
-"""
-"""Script that starts a command from a small process, because a child inherits its parent's peak memory."""
+TINY_FRAMES = 64
+TINY_SIDE = 64
 
 
-def measure_command(arguments: Sequence[str], folder: Path) -> str:
-    """Run Python with the given arguments in `folder`. Return its CPU time and peak memory as text."""
-    command = [sys.executable, "-c", LAUNCHER, *arguments]
-    result = subprocess.run(command, cwd=folder, capture_output=True, text=True)  # noqa: S603 - runs this package
-    if result.returncode:
-        raise SystemExit(result.stderr)
-    return result.stdout.strip()
+def replicate_run(original: Store, run: Path, videos: int) -> Store:
+    """Write a results folder in which each model's records are repeated under new prompts, `videos` in total."""
+    info = original.info()
+    records = original.records()
+    numbers = [f"{number:05}" for number in range(videos // len(info.methods))]
+    cells = []
+    for method in info.methods:
+        templates = [_serialize_template(record) for record in records if record.method == method]
+        make_folders(run, f"cells/{method}")
+        for number, template in zip(numbers, cycle(templates)):
+            cell = f"{method}/{number}-{method}"
+            (run / "cells" / f"{cell}.json").write_text(append_checksum(template.replace(PLACEHOLDER, number)))
+            cells.append(cell)
+    store = Store(run)
+    store.open(replace(info, prompts=tuple(map(_make_prompt, numbers)), cells=tuple(cells)))
+    return store
+
+
+def _serialize_template(record: Record) -> str:
+    """Return the text of a record with `PLACEHOLDER` for the number of a copy. Serializing each copy takes minutes."""
+    name = f"{PLACEHOLDER}-{record.method}"
+    template = replace(record, key=name, prompt=_make_prompt(PLACEHOLDER), content=name, video_sha256=name)
+    return serialize_record(nan_to_none(template))
+
+
+def _make_prompt(number: str) -> Prompt:
+    return Prompt(f"p{number}", f"Prompt {number}")
+
+
+def measure_commands(store: Store, source: Path) -> dict[str, str]:
+    """Return the cost of each command that reads a results folder, and the size of the report."""
+    run = str(store.path)
+    first, second, *_ = store.info().methods
+    report = measure_command(["-m", "bench", "report", run], source)
+    return {
+        "report, until the summary": f"{report.seconds_to_output:.1f} s",
+        "report": str(report),
+        "compare": str(measure_command(["-m", "bench", "compare", f"{run}:{first}", f"{run}:{second}"], source)),
+        "load": str(measure_command(["-c", f"import bench; bench.load({run!r})"], source)),
+        "report folder": f"{measure_megabytes(store.path / 'report'):.0f} MB",
+    }
 
 
 def make_videos(folder: Path, videos: int) -> Path:
-    """Write `videos` video files, divided among ten models, and return the path of their manifest."""
+    """Write `videos` tiny video files, divided among ten models, and return the path of their manifest."""
     entries = []
     manifest = folder / f"{videos}.csv"
-    for model in range(NUM_MODELS):
+    for model in range(NUM_TINY_MODELS):
         original = folder / f"row{model}.mp4"
-        write_h264(original, moving_texture(FRAMES, SIDE, SIDE + 2 * model))
-        for number in range(videos // NUM_MODELS):
+        write_h264(original, moving_texture(TINY_FRAMES, TINY_SIDE, TINY_SIDE + 2 * model))
+        for number in range(videos // NUM_TINY_MODELS):
             path = folder / f"row{model}-{number}.mp4"
             # Appending an MP4 `free` box changes the file's hash but not its frames.
             path.write_bytes(original.read_bytes() + (16).to_bytes(4) + b"free" + number.to_bytes(8))
@@ -84,10 +110,9 @@ def build_score_command(manifest: Path, run: Path) -> list[str]:
     return ["-m", "bench", "score", "--manifest", str(manifest), "--out", str(run), "--profile", "mini"]
 
 
-def copy_scores(scored: Sequence[Record], manifest: Path, run: Path) -> None:
-    """Write the results folder that `score` would produce, with perturbed copies of each model's real scores."""
-    originals = {record.method: record for record in scored}
-    rng = np.random.default_rng(0)
+def copy_scores(scored: Store, manifest: Path, run: Path) -> None:
+    """Write the results folder that `score` would produce, with copies of each model's real scores."""
+    originals = {record.method: record for record in scored.records()}
     work = prepare_scoring(collect((), "", str(manifest)), ScoreOptions(out=str(run), profile="mini"))
     store = Store(run)
     store.open(run_info(work.grid, work.catalog, run.name))
@@ -96,68 +121,53 @@ def copy_scores(scored: Sequence[Record], manifest: Path, run: Path) -> None:
         original = originals[cell.method]
         path = Path(cell.external.path)
         text = serialize_prompt(cell.prompt.scored_text)
-        scores = {
-            name: replace(
-                score,
-                value=score.value * rng.normal(1, SCORE_NOISE) if score.value else score.value,
-                text=text if score.text else "",
-            )
-            for name, score in original.scores.items()
-        }
+        scores = {name: replace(score, text=text if score.text else "") for name, score in original.scores.items()}
         record = replace(original, key=cell.key, prompt=cell.prompt, seed=cell.seed, scores=scores)
         record = replace(record, source=str(path), content=cell.external.content, video_bytes=path.stat().st_size)
         write_record(store.record_path(record), replace(record, video_sha256=video_digest(path)))
 
 
-def write_judgment(run: Path, file: Path) -> None:
-    """Write a human judgment of one pair of videos, in the format that the report page exports."""
-    keys = dict(cell.split("/") for cell in reversed(Store(run).info().cells))  # the first video of each model
-    judgment = {"a": keys["row0"], "b": keys["row1"], "answer": "a", "id": "1"}
-    file.write_text(json.dumps({"format": JUDGEMENT_FORMAT, "answers": [judgment]}))
+def measure_resuming(folder: Path, videos: int, source: Path) -> Usage:
+    """Return the cost of repeating `score` on `videos` videos that are all scored."""
+    measure_command(build_score_command(make_videos(folder, NUM_TINY_MODELS), folder / "scored"), source)
+    manifest = make_videos(folder, videos)
+    copy_scores(Store(folder / "scored"), manifest, folder / "resumed")
+    command = build_score_command(manifest, folder / "resumed")
+    measure_command(command, source)  # builds the index that a real run would have
+    return measure_command(command, source)
 
 
-def measure_planning(folder: Path, videos: int) -> str:
-    """Return the CPU time and peak memory of `run --dry-run` for `videos` videos."""
+def measure_planning(folder: Path, videos: int, source: Path) -> Usage:
+    """Return the cost of `run --dry-run` for `videos` videos."""
     prompts = folder / "prompts.txt"
     prompts.write_text("".join(f"A paper crane over sea {number}\n" for number in range(videos // (2 * NUM_SEEDS))))
     seeds = ",".join(map(str, range(NUM_SEEDS)))
-    command = ["-m", "bench", "run", "--methods", "still,pan", "--prompts", str(prompts), "--seeds", seeds, "--dry-run"]
-    return measure_command(command, folder)
-
-
-def measure_commands(folder: Path, scored: Sequence[Record], videos: int) -> dict[str, str]:
-    """Return the cost of each command, and the size of the report, for a run of `videos` videos."""
-    run = folder / f"run-{videos}"
-    judgments_file = folder / "answers.json"
-    manifest = make_videos(folder, videos)
-    copy_scores(scored, manifest, run)
-    measure_command(build_score_command(manifest, run), folder)  # builds the index that a real run would have
-    write_judgment(run, judgments_file)
-    commands = {
-        "report": ["-m", "bench", "report", "--out", str(run), "--quiet"],
-        "score again, all done": build_score_command(manifest, run),
-        "load": ["-c", f"import bench; bench.load({str(run)!r})"],
-        "judge": ["-m", "bench", "judge", str(judgments_file), "--out", str(run)],
-    }
-    costs = {name: measure_command(command, folder) for name, command in commands.items()}
-    sizes = {path.relative_to(run).as_posix(): path.stat().st_size / 1e6 for path in run.glob("report/**/*.*")}
-    shutil.rmtree(run)
-    return costs | {"report folder": f"{sum(sizes.values()):.0f} MB", "page": f"{sizes['report/index.html']:.2f} MB"}
+    options = ["--methods", "still,pan", "--prompts", str(prompts), "--seeds", seeds, "--out", str(folder / "planned")]
+    return measure_command(["-m", "bench", "run", *options, "--dry-run"], source)
 
 
 def main() -> None:
     """Print the measurements as a Markdown table."""
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--videos", type=int, nargs="+", default=[100, 1000, 10_000], help="run sizes to measure")
-    parser.add_argument("--planned", type=int, default=100_000, help="number of videos in the dry run")
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--videos", type=int, nargs="+", default=[65, 650], help="run sizes to measure")
+    parser.add_argument("--records", default=str(FIVE_MODELS), help="the results folder or bundle to copy")
+    parser.add_argument("--source", type=Path, default=SOURCE_TREE, help="default: this source tree")
+    parser.add_argument("--resumed", type=int, help="number of videos in the repeated `score`")
+    parser.add_argument("--planned", type=int, help="number of videos in the dry run")
     options = parser.parse_args()
+    original = open_records(options.records)
     with tempfile.TemporaryDirectory() as scratch:
         folder = Path(scratch)
-        measure_command(build_score_command(make_videos(folder, NUM_MODELS), folder / "scored"), folder)
-        scored = Store(folder / "scored").records()
-        columns = {f"{videos:,} videos": measure_commands(folder, scored, videos) for videos in options.videos}
+        columns = {}
+        for videos in options.videos:
+            store = replicate_run(original, folder / f"run-{videos}", videos)
+            columns[f"{videos:,} videos"] = measure_commands(store, options.source)
+            shutil.rmtree(store.path)
         print(markdown_table(pd.DataFrame(columns)))
-        print(f"planning {options.planned:,} videos: {measure_planning(folder, options.planned)}")
+        if options.resumed:
+            print(f"resuming {options.resumed:,} videos: {measure_resuming(folder, options.resumed, options.source)}")
+        if options.planned:
+            print(f"planning {options.planned:,} videos: {measure_planning(folder, options.planned, options.source)}")
 
 
 if __name__ == "__main__":

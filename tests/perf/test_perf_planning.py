@@ -18,7 +18,7 @@ from bench.config.catalog import find_plugins
 from bench.planning.grid import plan, run_info
 from bench.planning.task import find_pending_work
 from bench.config.profile import load_profile
-from bench.store.records import Record, StoredScore, _serialize
+from bench.store.records import Record, StoredScore, append_checksum, serialize_record
 from bench.config.settings import score_settings
 from bench.store.store import Store
 
@@ -42,7 +42,7 @@ if phase == "fill":
                         video_sha256="0" * 64, video_bytes=4, scores=scores)
         path = store.record_path(record)
         if template := templates.get(kind := (cell.method, cell.prompt.id)):
-            path.write_text(_serialize(template | {"key": cell.key, "seed": cell.seed}))
+            path.write_text(append_checksum(serialize_record(template | {"key": cell.key, "seed": cell.seed})))
         else:
             store.save(record)
             templates[kind] = {k: v for k, v in json.loads(path.read_text()).items() if k != "checksum"}
