@@ -25,7 +25,7 @@ from typing import Any, ClassVar
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from metrics.api import Frames, MetricInfo, Part, Score, Series, row_means
+from metrics.api import Frames, Metric, MetricInfo, Part, Score, Series, row_means
 from metrics.errors import MetricError
 from metrics.features.base import FrameBuffer, to_json_list
 from metrics.features.buffers import FrameRows
@@ -54,6 +54,13 @@ class WindowedMetric(ABC):
         columns = {name: np.array([values], dtype=np.float64) for name, values in series.items()}
         value = float(self.windows(columns, start, stop)[0])
         return value if np.isfinite(value) else None
+
+
+def window_each_video(metric: Metric, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
+    """Compute `windows` with one call of `window` per video, for series that cannot be processed as a batch."""
+    videos = zip(*(column.tolist() for column in series.values()), strict=True)
+    scores = [metric.window(dict(zip(series, video, strict=True)), start, stop) for video in videos]
+    return np.array(scores, dtype=np.float64)
 
 
 class SeriesMean(WindowedMetric):

@@ -129,11 +129,10 @@ def theil_sen(x: Sequence[float], y: Sequence[float]) -> float | None:
     stride = -(-len(x) // MAX_SLOPE_POINTS) or 1
     xs, ys = np.asarray(x[::stride], dtype=np.float64), np.asarray(y[::stride], dtype=np.float64)
     i, j = _pair_indices(len(xs))
-    distinct = xs[i] != xs[j]
-    if not distinct.any():
-        return None
-    i, j = i[distinct], j[distinct]
-    return float(np.median((ys[j] - ys[i]) / (xs[j] - xs[i])))
+    rises, runs = ys[j] - ys[i], xs[j] - xs[i]
+    if not runs.all():
+        rises, runs = rises[runs != 0], runs[runs != 0]
+    return float(np.median(rises / runs, overwrite_input=True)) if len(runs) else None
 
 
 def why_undefined(definition: DriftDefinition, num_frames: int, fps: float) -> str:

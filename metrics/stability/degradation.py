@@ -17,14 +17,18 @@ from abc import abstractmethod
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+import numpy as np
+from numpy.typing import NDArray
+
 from metrics.api import Part, Prefix, Score, Series, metric, onset_parts
 from metrics.decoding import DEFAULT_FPS
 from metrics.features.base import Arrays, Feature, VideoFacts
+from metrics.per_frame import Columns, window_each_video
 from metrics.stability.assessment import Assessment, VideoChanges
 from metrics.stability.calibration import load_calibration
 from metrics.stability.features.embeddings import EmbeddingReader, Embeddings
 from metrics.stability.features.image_statistics import ImageStatistics
-from metrics.stability.severity import find_onset, summarize_severity
+from metrics.stability.severity import can_measure_batch, find_onset, measure_batch_levels, summarize_severity
 from metrics.stability.variants import BUNDLED, TEXTURE, attach_variants, list_simpler_variants, variant_of
 
 __all__ = ["Degradation"]
@@ -102,6 +106,11 @@ class Degradation(SeverityReader):
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
         return summarize_severity(series, start, stop)
+
+    def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
+        if stop <= start or not can_measure_batch(series):
+            return window_each_video(self, series, start, stop)
+        return np.asarray(measure_batch_levels(series, start, stop).max(axis=1))
 
     def score_prefix(self, prefix: Prefix) -> Score:
         onset = find_onset(prefix.series, 0, prefix.num_frames)

@@ -14,11 +14,13 @@ from __future__ import annotations
 
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
+from numpy.typing import NDArray
 
 from metrics._compat import severity_version_1
 from metrics.api import Series
 from metrics.features.base import to_json_list
-from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve, window_values
+from metrics.per_frame import Columns
+from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve, share_samples, window_values
 
 CLEAR = 1.5
 """Minimum severity of clear degradation: halfway between the labels 1 (slight) and 2 (clear)."""
@@ -55,15 +57,15 @@ def measure_severity_level(severity: Curve, fps: float) -> Curve:
 
     In the last `LASTING_SECONDS`, it is unknown whether damage would last. A sample there counts up to the mean of
     the last `FINAL_MEAN_SECONDS`. One sample more or less therefore moves the highest level by at most a seventh of the
-    curve's range.
+    curve's range. `severity` has the shape [samples] or [videos, samples].
     """
     rate = min(fps, SAMPLES_PER_SECOND)
     num_averaged = int(FINAL_MEAN_SECONDS * rate) + 1
-    final_mean = severity[-num_averaged:].mean()
-    first_undecided = max(0, len(severity) - int(LASTING_SECONDS * rate))
+    final_mean = severity[..., -num_averaged:].mean(axis=-1, keepdims=True)
+    first_undecided = max(0, severity.shape[-1] - int(LASTING_SECONDS * rate))
 
     level = measure_lasting_level(severity, fps, LASTING_SECONDS, final_seconds=0)
-    level[first_undecided:] = np.minimum(severity[first_undecided:], final_mean)
+    level[..., first_undecided:] = np.minimum(severity[..., first_undecided:], final_mean)
     return level
 
 
@@ -72,14 +74,20 @@ def measure_lasting_level(values: Curve, fps: float, seconds: float, final_secon
 
     One lower sample is tolerated. Near the end, the level must be kept to the end, and the samples of the last
     `final_seconds` (at most half of all samples) have no level of their own: they get negative infinity.
+    `values` has the shape [samples] or [videos, samples].
     """
     rate = min(fps, SAMPLES_PER_SECOND)
     ahead = int(seconds * rate)
-    windows = np.sort(sliding_window_view(np.pad(values, (0, ahead), constant_values=np.inf), ahead + 1), axis=1)
-    tolerates_one = np.isfinite(windows[:, -1]) & (rate == SAMPLES_PER_SECOND)
-    level = np.minimum(values, windows[np.arange(len(values)), tolerates_one.astype(int)])
-    undecided = min(max(int(final_seconds * rate) - 1, 0), len(values) // 2)
-    level[len(values) - undecided :] = -np.inf
+    num_samples = values.shape[-1]
+    padded = np.concatenate([values, np.full((*values.shape[:-1], ahead), np.inf)], axis=-1)
+    windows = np.sort(sliding_window_view(padded, ahead + 1, axis=-1), axis=-1)
+    kept = windows[..., 0]
+    if rate == SAMPLES_PER_SECOND:
+        is_complete = np.isfinite(windows[..., -1])
+        kept = np.where(is_complete, windows[..., 1], kept)
+    level = np.minimum(values, kept)
+    undecided = min(max(int(final_seconds * rate) - 1, 0), num_samples // 2)
+    level[..., num_samples - undecided :] = -np.inf
     return np.asarray(level)
 
 
@@ -123,9 +131,32 @@ def find_onset(series: Series, start: int = 0, stop: int | None = None) -> int |
     return start if clear[0] == 0 else int(frames[frames >= start][clear[0]])
 
 
+def can_measure_batch(series: Columns) -> bool:
+    """Return whether `measure_batch_levels` and `find_batch_onsets` apply. They do not read series of version 1."""
+    return "degraded" in series and share_samples(series)
+
+
+def measure_batch_levels(series: Columns, start: int, stop: int) -> NDArray[np.float64]:
+    """Return the lasting severity of several videos in frames start <= i < stop, with shape [videos, samples]."""
+    values = window_values(series["frame"][0], series["severity"], start, stop)
+    return _measure_level(values, series["fps"][0, 0], has_version="version" in series)
+
+
+def find_batch_onsets(series: Columns, start: int, stop: int) -> NDArray[np.float64]:
+    """Return the result of `find_onset` for several videos, with NaN for a video that has no onset."""
+    is_clear = measure_batch_levels(series, start, stop) >= CLEAR
+    frames = series["frame"][0]
+    onset_by_sample = np.concatenate([[start], frames[frames >= start][1:]])
+    return np.where(is_clear.any(axis=1), onset_by_sample[is_clear.argmax(axis=1)], np.nan)
+
+
 def _measure_window(series: Series, start: int, stop: int) -> Curve:
     values = window_values(np.array(series["frame"], float), np.array(series["severity"], float), start, stop)
-    fps = series["fps"][0] or SAMPLES_PER_SECOND
-    if "version" not in series:
-        return measure_lasting_level(values, fps, LASTING_SECONDS, VERSION_3_FINAL_SECONDS)
-    return measure_severity_level(values, fps)
+    return _measure_level(values, series["fps"][0], has_version="version" in series)
+
+
+def _measure_level(severity: Curve, stored_fps: float | None, *, has_version: bool) -> Curve:
+    fps = stored_fps or SAMPLES_PER_SECOND
+    if not has_version:
+        return measure_lasting_level(severity, fps, LASTING_SECONDS, VERSION_3_FINAL_SECONDS)
+    return measure_severity_level(severity, fps)

@@ -10,11 +10,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+import numpy as np
+from numpy.typing import NDArray
+
 from metrics.api import AssumedFps, Part, Prefix, Score, Series, metric, onset_parts
 from metrics.features.base import VideoFacts
+from metrics.per_frame import Columns, window_each_video
 from metrics.stability.assessment import Assessment
 from metrics.stability.degradation import SeverityReader
-from metrics.stability.severity import find_onset
+from metrics.stability.severity import can_measure_batch, find_batch_onsets, find_onset
 
 __all__ = ["StableTime"]
 
@@ -47,6 +51,12 @@ class StableTime(SeverityReader):
             return None
         onset = find_onset(series, start, stop)
         return ((stop if onset is None else onset) - start) / fps
+
+    def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
+        if stop <= start or not can_measure_batch(series):
+            return window_each_video(self, series, start, stop)
+        ends = np.nan_to_num(find_batch_onsets(series, start, stop), nan=stop)
+        return np.asarray((ends - start) / series["fps"][:, 0])
 
     def score_prefix(self, prefix: Prefix) -> Score:
         onset = find_onset(prefix.series, 0, prefix.num_frames)

@@ -22,6 +22,7 @@ from numpy.typing import NDArray
 from metrics.api import AssumedFps, Prefix, Score, Series, metric, onset_parts
 from metrics.decoding import DEFAULT_FPS
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
+from metrics.per_frame import Columns, window_each_video
 from metrics.stability.calibration import load_calibration
 from metrics.stability.features.image_statistics import (
     THUMBNAIL_SIZE,
@@ -29,7 +30,7 @@ from metrics.stability.features.image_statistics import (
     ImageStatistics,
     list_picture_notes,
 )
-from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve, window_values
+from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve, share_samples, window_values
 from metrics.stability.layout import layout_vectors
 
 __all__ = ["Stagnation"]
@@ -120,6 +121,11 @@ class Stagnation(FeatureReader):
             return None
         values = window_values(np.array(series["frame"], float), np.array(series["stagnant"], float), start, stop)
         return 100 * float(values.mean())
+
+    def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
+        if stop <= start or not share_samples(series):
+            return window_each_video(self, series, start, stop)
+        return np.asarray(100 * window_values(series["frame"][0], series["stagnant"], start, stop).mean(axis=1))
 
     def score_prefix(self, prefix: Prefix) -> Score:
         if prefix.num_frames < MIN_SECONDS * prefix.fps:

@@ -12,15 +12,17 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 import numpy as np
+from numpy.typing import NDArray
 
 from metrics.api import Prefix, Score, Series, metric, onset_parts
 from metrics.decoding import DEFAULT_FPS
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, VideoFacts, to_json_list
+from metrics.per_frame import Columns, window_each_video
 from metrics.stability.calibration import load_calibration
 from metrics.stability.features.embeddings import EmbeddingReader, Embeddings
 from metrics.stability.features.image_statistics import ImageStatistics
-from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve, window_values
+from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve, share_samples, window_values
 from metrics.stability.severity import measure_lasting_level
 from metrics.stability.subject_distance import measure_subject_distance
 from metrics.stability.variants import DINOV2, variant_of
@@ -82,6 +84,13 @@ class SubjectDrift(EmbeddingReader):
         if stop <= start or not series.get("distance"):
             return None
         return float(_measure_level(series, start, stop).max())
+
+    def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
+        if stop <= start or not share_samples(series):
+            return window_each_video(self, series, start, stop)
+        distances = window_values(series["frame"][0], series["distance"], start, stop)
+        fps = series["fps"][0, 0] or SAMPLES_PER_SECOND
+        return np.asarray(measure_lasting_level(distances, fps, LASTING_SECONDS, FINAL_SECONDS).max(axis=1))
 
     def score_prefix(self, prefix: Prefix) -> Score:
         if prefix.num_frames < MIN_SECONDS * prefix.fps:

@@ -13,6 +13,7 @@ from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
 from metrics.api import Frames
+from metrics.per_frame import Columns
 
 SAMPLES_PER_SECOND = 2
 SAMPLE_SIZE = 224
@@ -91,9 +92,21 @@ def normalize_exposure(image: Image) -> NDArray[np.float32]:
 def window_values(
     frames: NDArray[np.float64], values: NDArray[np.float64], start: int, stop: int
 ) -> NDArray[np.float64]:
-    """Return the values of the samples in frames start <= i < stop, or one interpolated value if there is no sample."""
-    inside = values[(frames >= start) & (frames < stop)]
-    return inside if len(inside) else np.interp([(start + stop - 1) / 2], frames, values)
+    """Return the values of the samples in frames start <= i < stop, or one interpolated value if there is no sample.
+
+    `values` has the shape [samples], or [videos, samples] for videos that were sampled at the same `frames`.
+    """
+    is_inside = (frames >= start) & (frames < stop)
+    if is_inside.any():
+        return values.compress(is_inside, axis=-1)
+    interpolated = [np.interp((start + stop - 1) / 2, frames, curve) for curve in np.atleast_2d(values)]
+    return np.reshape(interpolated, (*values.shape[:-1], 1))
+
+
+def share_samples(series: Columns) -> bool:
+    """Return whether several videos have samples, at the same frames and the same frame rate."""
+    timing = [series[name] for name in ("frame", "fps") if name in series]
+    return "frame" in series and all(column.size and (column == column[0]).all() for column in timing)
 
 
 def running_median(values: NDArray[np.float64]) -> NDArray[np.float64]:

@@ -10,6 +10,11 @@ from metrics.appearance.exposure import Exposure
 from metrics.continuity.repetition import SinkCollapse
 from metrics.motion.mawe import Mawe
 from metrics.motion.stillness import Stillness
+from metrics.stability.degradation import Degradation
+from metrics.stability.severity import build_series
+from metrics.stability.stable_time import StableTime
+from metrics.stability.stagnation import Stagnation
+from metrics.stability.subject_drift import SubjectDrift
 from metrics.vbench.consistency import SubjectConsistency
 from metrics.vbench.flickering import Flickering
 from metrics.vbench.quality import AestheticQuality, ImagingQuality
@@ -59,3 +64,26 @@ def test_undefined_value_affects_only_windows_that_contain_it(metric) -> None:
         (result,), alone = reader.values(*window), metric.window(series, *window)
         assert np.isnan(result) if alone is None else result == alone
     assert np.isfinite(reader.values(0, 8)).all()
+
+
+def make_sampled_series(rng, fps, omitted):
+    """Return the series of all stability metrics for 20 s of video, in which the severity rises and falls."""
+    frames = [round(sample * max(1, fps / 2)) for sample in range(40)]
+    severity = (rng.uniform(0, 3, 8).repeat(5) + rng.normal(0, 0.3, 40)).clip(0, 3)
+    series = build_series(frames, severity, fps) | {name: rng.random(40).tolist() for name in ("stagnant", "distance")}
+    return {name: values for name, values in series.items() if name not in omitted}
+
+
+@pytest.mark.parametrize(
+    "metric", [Degradation(), StableTime(), Stagnation(), SubjectDrift()], ids=lambda metric: metric.info.name
+)
+@pytest.mark.parametrize("omitted", [(), ("version",), ("version", "degraded")], ids=["current", "version 3", "1"])
+@pytest.mark.parametrize("rates", [(16, 16, 16), (59.94, 59.94), (1, 1), (16, 24)], ids=str)
+def test_batched_stability_windows_equal_single_windows(metric, omitted, rates) -> None:
+    rng = np.random.default_rng(0)
+    videos = [make_sampled_series(rng, fps, omitted) for fps in rates]
+    columns = {name: np.array([video[name] for video in videos], float) for name in videos[0]}
+    end = videos[0]["frame"][-1] + 1
+    for start, stop in ((0, end), (0, end // 2), (end // 3, end), (9, 25), (3, 4), (7, 7), (end, end + 5)):
+        alone = np.array([metric.window(video, start, stop) for video in videos], float)
+        np.testing.assert_array_equal(metric.windows(columns, start, stop), alone)
