@@ -9,7 +9,7 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from functools import cached_property
 from types import MappingProxyType
 from typing import Any
@@ -26,6 +26,7 @@ from bench.analysis.records.seeds import use_name_as_prompt, with_paired_seeds
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.stats.intervals import Array
+from bench.analysis.temporal.windows import WINDOW_READINGS
 from bench.store.records import Record
 from generators.api import MethodInfo
 
@@ -60,6 +61,8 @@ class Results:
         if self.info.reference:
             records = [use_name_as_prompt(record) for record in records]
         self.records, self._seed_notes = with_paired_seeds(records)
+        self._scores_and_notes: dict[frozenset[str], tuple[pd.DataFrame, tuple[str, ...]]] = {}
+        self._summaries: dict[frozenset[str], pd.DataFrame] = {}
 
     @cached_property
     def videos(self) -> pd.DataFrame:
@@ -69,16 +72,33 @@ class Results:
     @property
     def scores(self) -> pd.DataFrame:
         """One row per video, metric, reading and window."""
-        return self._scores_and_notes[0]
+        return self.scores_with(WINDOW_READINGS)
 
-    @cached_property
-    def _scores_and_notes(self) -> tuple[pd.DataFrame, tuple[str, ...]]:
-        return build_scores_table(self.records, self.info.metrics, self.classes, self.shared_frames)
-
-    @cached_property
+    @property
     def summary(self) -> pd.DataFrame:
         """One row per method, metric, reading and window."""
-        return build_summary_table(self.scores, self.records, self.info.metrics)
+        return self.summary_with(WINDOW_READINGS)
+
+    def scores_with(self, readings: Collection[str]) -> pd.DataFrame:
+        """Return a part of `scores` that includes some readings. Whole videos take a hundredth of the time of all."""
+        needed = WINDOW_READINGS.intersection(readings)
+        if needed and WINDOW_READINGS in self._scores_and_notes:
+            needed = WINDOW_READINGS
+        return self._build_scores(needed)[0]
+
+    def summary_with(self, readings: Collection[str]) -> pd.DataFrame:
+        """Return a part of `summary` that includes some readings. See `scores_with`."""
+        needed = WINDOW_READINGS.intersection(readings)
+        if needed not in self._summaries:
+            self._summaries[needed] = build_summary_table(self.scores_with(needed), self.records, self.info.metrics)
+        return self._summaries[needed]
+
+    def _build_scores(self, readings: frozenset[str]) -> tuple[pd.DataFrame, tuple[str, ...]]:
+        if readings not in self._scores_and_notes:
+            self._scores_and_notes[readings] = build_scores_table(
+                self.records, self.info.metrics, self.classes, self.shared_frames, readings
+            )
+        return self._scores_and_notes[readings]
 
     @cached_property
     def breaks(self) -> pd.DataFrame:
@@ -87,8 +107,13 @@ class Results:
 
     @property
     def notes(self) -> tuple[str, ...]:
-        """Notes on paired seeds and on series that could not be read."""
-        return (*self._seed_notes, *self._scores_and_notes[1])
+        """Notes on paired seeds and on series of incompatible versions."""
+        return (*self._seed_notes, *self._build_scores(frozenset())[1])
+
+    @property
+    def series_errors(self) -> tuple[str, ...]:
+        """Notes on the metrics that failed on their own series. Only computing all of `scores` reveals these."""
+        return tuple(note for note in self._build_scores(WINDOW_READINGS)[1] if note not in self.notes)
 
     @property
     def seeds(self) -> tuple[int, ...]:

@@ -20,7 +20,7 @@ Columns:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -33,6 +33,7 @@ from bench.analysis.inline_code import without_backticks
 from bench.analysis.temporal.windows import (
     VBENCH,
     VIDEO,
+    WINDOW_READINGS,
     Window,
 )
 from bench.analysis.titles import display_title
@@ -50,6 +51,7 @@ def build_scores_table(
     metrics: Sequence[MetricInfo],
     classes: Mapping[str, type[Any]],
     count_shared_frames: Callable[[Record], int],
+    readings: Collection[str] = WINDOW_READINGS,
 ) -> tuple[pd.DataFrame, tuple[str, ...]]:
     """Return the `scores` DataFrame, and notes on metrics whose stored series cannot be read.
 
@@ -58,6 +60,7 @@ def build_scores_table(
         metrics: The metrics of the run.
         classes: Metric classes by name, needed to compute scores over time. Empty for whole-video scores only.
         count_shared_frames: A function that returns the length of a video's shared first chunk.
+        readings: The readings to compute from the series. The stored values are always included.
     """
     records = [fail_if_broken(record) for record in records]
     names = [metric.name for metric in metrics]
@@ -71,9 +74,11 @@ def build_scores_table(
         if metric_class is None or metric.better == "neither":  # A diagnostic metric has no scores over time.
             continue
         notes += describe_unreadable_series(records, metric_class.info)
+        if not readings:
+            continue
         try:
             with wrap_errors(PluginError, f"metric {metric.name} on its own series"):
-                blocks += list(score_windows(records, metric.name, metric_class, count_shared_frames))
+                blocks += list(score_windows(records, metric.name, metric_class, count_shared_frames, readings))
         except PluginError as error:
             notes.append(f"No scores over time for {without_backticks(display_title(metric_class.info))}: {error}.")
 

@@ -5,7 +5,7 @@ Videos that have the same windows and metric settings form a batch, which a metr
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from bench.analysis.dataframes.score_blocks import ScoreBlock
@@ -36,19 +36,23 @@ class _BatchKey(NamedTuple):
     settings: str
     layout: Layout
     fps: float
-    series_lengths: tuple[int, ...]
+    series_lengths: tuple[tuple[str, int], ...]
     is_complete: bool
 
 
 def score_windows(
-    records: Sequence[Record], metric: str, metric_class: type[Any], count_shared_frames: Callable[[Record], int]
+    records: Sequence[Record],
+    metric: str,
+    metric_class: type[Any],
+    count_shared_frames: Callable[[Record], int],
+    readings: Collection[str],
 ) -> Iterator[ScoreBlock]:
-    """Yield the scores on all windows, for the videos whose series are compatible with the current metric version."""
+    """Yield the scores of some readings, for the videos whose series are compatible with the current metric version."""
     lengths = [record.num_frames for record in records if record.status == "ok"]
     prefixes = prefix_lengths(min(lengths, default=0), max(lengths, default=0))
     for batch, videos in _group_into_batches(records, metric_class.info, count_shared_frames).items():
         scores = [records[video].scores[metric] for video in videos]
-        for reading, windows, values in _score_batch(batch, scores, metric_class, prefixes):
+        for reading, windows, values in _score_batch(batch, scores, metric_class, prefixes, readings):
             yield ScoreBlock(metric, reading, videos, windows, values)
 
 
@@ -64,7 +68,7 @@ def _group_into_batches(
             settings=repr(score.settings),
             layout=video_layout(record, count_shared_frames(record)),
             fps=record.fps,
-            series_lengths=tuple(map(len, score.series.values())),
+            series_lengths=tuple((name, len(values)) for name, values in score.series.items()),
             is_complete=is_complete(score.series),
         )
         videos_by_batch.setdefault(batch, []).append(video)
@@ -72,17 +76,21 @@ def _group_into_batches(
 
 
 def _score_batch(
-    batch: _BatchKey, scores: Sequence[StoredScore], metric_class: type[Any], prefixes: Sequence[int]
+    batch: _BatchKey,
+    scores: Sequence[StoredScore],
+    metric_class: type[Any],
+    prefixes: Sequence[int],
+    names: Collection[str],
 ) -> list[Reading]:
-    """Return every reading of one metric's scores on a batch of videos."""
+    """Return the named readings of one metric's scores on a batch of videos."""
     metric = restore_metric(scores[0], metric_class)
     series = [score.series for score in scores]
     reader = WindowReader(metric, series, all_defined=batch.is_complete)
-    readings = list(read_windows(reader, len(scores), batch.layout, prefixes))
+    readings = list(read_windows(reader, len(scores), batch.layout, prefixes, names))
     if metric_class.info.unit == DECIBELS:
         # Identical frames have an infinite PSNR, which has no meaningful drift. Drifts leave these windows out.
         finite_reader = WindowReader(metric, series, all_defined=batch.is_complete, upper_limit=IDENTICAL_PSNR)
-        finite_readings = read_windows(finite_reader, len(scores), batch.layout, prefixes)
+        finite_readings = read_windows(finite_reader, len(scores), batch.layout, prefixes, names)
         for index, (name, windows, values) in enumerate(finite_readings):
             if name in DIFFERENCES:
                 readings[index] = (name, windows, values)

@@ -182,7 +182,7 @@ class Report:
     @property
     def notes(self) -> tuple[str, ...]:
         """The text of every note under the table."""
-        return tuple(note.full_text for note in self.footnotes)
+        return (*(note.full_text for note in self.footnotes), *self.results.series_errors)
 
     @property
     def detector(self) -> str:

@@ -41,7 +41,7 @@ def build_segment_tables(results: Results) -> list[SegmentTable]:
     finished = [record for record in results.records if record.status == "ok"]
     if not any(Switches.of(record).frames for record in finished):
         return []
-    means = index_summaries(results.summary, ["segment"])
+    means = index_summaries(results.summary_with(["segment"]), ["segment"])
     scored = {column for (column, _, _), summary in means.items() if summary.n}
     metrics = {metric.name: metric for metric in results.info.metrics if column_name(metric.name, "segment") in scored}
     headers = _name_segments(finished)

@@ -24,7 +24,7 @@ def compare_models(results: Results, rows: Sequence[TableRow], columns: Sequence
     return compare_pairs(
         ranked_methods(rows, columns),
         columns,
-        results.scores,
+        results.scores_with({column_reading(column.name) for column in columns}),
         durations=results.durations,
         derive_scores=partial(_derive_scores, results) if has_plain_scores else None,
     )

@@ -130,7 +130,8 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
     records = results.records
     incomparable = find_incomparable_metrics(records, [metric.name for metric in info.metrics])
     flags = collect_flags(info.methods, records, results.method_infos)
-    means = index_summaries(results.summary, {column_reading(column.name) for column in columns})
+    readings = {column_reading(column.name) for column in columns}
+    means = index_summaries(results.summary_with(readings), readings)
     other_duration = find_mismatched_models(records, "duration")
     has_shared_start = any(record.start for record in records)
     rows = []

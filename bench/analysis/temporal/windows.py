@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import dataclasses
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from itertools import pairwise
 from typing import Any, NamedTuple
 
@@ -52,6 +52,9 @@ READINGS = (
     *("span", "second", *DRIFTS),
 )
 """All readings, in table order."""
+
+WINDOW_READINGS = frozenset(READINGS) - {VIDEO, VBENCH, "seam"}
+"""The readings that a metric computes from its series. The others are stored values."""
 
 SPANS = ((0.0, 2.0), (2.0, 5.0), (5.0, 10.0))
 """The time windows, in seconds, in which videos are compared with their reference videos."""
@@ -181,8 +184,11 @@ class WindowReader:
         self._metric = metric
         self._series = series
         self._upper_limit = upper_limit
+        self._batched_metric: SupportsBatchedWindows | None = None
         self._columns: dict[str, Array] = {}
-        if (all_defined or isinstance(metric, WindowedMetric)) and _offers_windows(metric):  # `Windowed` handles NaN
+        can_read_batch = all_defined or isinstance(metric, WindowedMetric)  # `WindowedMetric` handles NaN.
+        if can_read_batch and isinstance(metric, SupportsBatchedWindows) and _offers_windows(metric):
+            self._batched_metric = metric
             for name in series[0]:
                 self._columns[name] = np.array([video[name] for video in series], dtype=np.float64)
         self._array_cache: dict[tuple[int, int], Array] = {}
@@ -192,8 +198,8 @@ class WindowReader:
         """Return each video's score on the frames start <= i < stop, with NaN where it is undefined."""
         scores = self._array_cache.get((start, stop))
         if scores is None:
-            if self._columns and isinstance(self._metric, SupportsBatchedWindows):
-                scores = self._metric.windows(self._columns, start, stop)
+            if self._batched_metric is not None:
+                scores = self._batched_metric.windows(self._columns, start, stop)
             else:
                 one_by_one = [window_value(self._metric, series, start, stop) for series in self._series]
                 scores = np.array(one_by_one, dtype=np.float64)
@@ -226,8 +232,10 @@ def _offers_windows(metric: Metric) -> bool:
     return "windows" in vars(owner)
 
 
-def read_windows(reader: WindowReader, videos: int, layout: Layout, prefixes: Sequence[int]) -> Iterator[Reading]:
-    """Yield every reading of a group of videos with the same layout.
+def read_windows(
+    reader: WindowReader, videos: int, layout: Layout, prefixes: Sequence[int], readings: Collection[str]
+) -> Iterator[Reading]:
+    """Yield the requested readings of a group of videos with the same layout.
 
     - "prefix": the first n frames.
     - "sliding": windows of `SLIDING_FRAMES` frames.
@@ -242,34 +250,34 @@ def read_windows(reader: WindowReader, videos: int, layout: Layout, prefixes: Se
         videos: The number of videos.
         layout: Their layout.
         prefixes: The prefix lengths in frames. Prefixes longer than the videos are undefined.
+        readings: The names of the readings to compute.
     """
     frames = layout.num_frames
     whole = [Window(0, 0, frames)]
     missing = np.full(videos, np.nan)
-
-    prefix_windows = [Window(number, 0, stop) for number, stop in enumerate(prefixes)]
-    prefix_values = [reader.values(0, stop) if stop <= frames else missing for stop in prefixes]
-    yield "prefix", prefix_windows, np.array(prefix_values)
-
     starts = range(0, frames - SLIDING_FRAMES + 1, SLIDING_STEP)
     sliding = [Window(number, start, start + SLIDING_FRAMES) for number, start in enumerate(starts)]
-    sliding_values = reader.read(sliding)
-    yield "sliding", sliding, sliding_values
-
-    own = [Window(0, layout.shared, frames)]
-    yield "own", own, reader.read(own)
-    yield from _read_ends(reader, layout, missing)
-
-    middles = np.array(starts) + SLIDING_FRAMES / 2
-    yield "slope", whole, _fit_slopes(middles, sliding_values)[None]
-
     edges = pairwise([*layout.segments, frames])
     segments = [Window(number, start, stop) for number, (start, stop) in enumerate(edges)]
-    yield "segment", segments, reader.read(segments)
 
+    if "prefix" in readings:
+        prefix_windows = [Window(number, 0, stop) for number, stop in enumerate(prefixes)]
+        prefix_values = [reader.values(0, stop) if stop <= frames else missing for stop in prefixes]
+        yield "prefix", prefix_windows, np.array(prefix_values)
+    for name, windows in (("sliding", sliding), ("own", [Window(0, layout.shared, frames)])):
+        if name in readings:
+            yield name, windows, reader.read(windows)
+    if any(name in readings for name in ("first", "last", "change")):
+        yield from _read_ends(reader, layout, missing)
+    if "slope" in readings:
+        middles = np.array(starts) + SLIDING_FRAMES / 2
+        yield "slope", whole, _fit_slopes(middles, reader.read(sliding))[None]
+    if "segment" in readings:
+        yield "segment", segments, reader.read(segments)
     for name, definition in DRIFTS.items():
-        drifts = [definition.read(reader.for_video(index), frames, layout.fps) for index in range(videos)]
-        yield name, whole, np.array([drifts], dtype=np.float64)
+        if name in readings:
+            drifts = [definition.read(reader.for_video(index), frames, layout.fps) for index in range(videos)]
+            yield name, whole, np.array([drifts], dtype=np.float64)
 
 
 def first_seconds(reader: WindowReader, frames: int, fps: float) -> Iterator[Reading]:

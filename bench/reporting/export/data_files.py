@@ -254,7 +254,8 @@ def tabulate_worst_windows(report: Report) -> pd.DataFrame:
     """
     results = report.results
     shared_frames = np.array([results.shared_frames(record) for record in results.records], dtype=int)
-    windows = results.scores[(results.scores["reading"] == "sliding") & results.scores["value"].notna()]
+    scores = results.scores_with(["sliding"])
+    windows = scores[(scores["reading"] == "sliding") & scores["value"].notna()]
     windows = windows[windows["start"] >= shared_frames[windows["video"]]]
     worst = [windows[:0]]  # The empty table supplies the columns if no metric has a window.
     for metric in report.by_name.values():
@@ -274,7 +275,8 @@ def tabulate_worst_windows(report: Report) -> pd.DataFrame:
 def tabulate_segments(report: Report) -> pd.DataFrame:
     """Return `segments.csv`: the score of every segment of every video, in table order. Segments count from 1."""
     results = report.results
-    segments = results.scores[results.scores["reading"] == "segment"]
+    scores = results.scores_with(["segment"])
+    segments = scores[scores["reading"] == "segment"]
     segments = report.sort_like_table(segments, ["metric", "method", "video", "window"])
     prompts = [results.sources.records[video].prompt for video in segments["video"]]
     texts = [get_segment_prompt(prompt, number) for prompt, number in zip(prompts, segments["window"], strict=True)]

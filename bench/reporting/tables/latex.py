@@ -185,7 +185,7 @@ def _select_notes(report: Report, cells: Sequence[FormattedScore]) -> list[Note]
             notes.append(describe_tests(report.comparisons))  # The same facts, without the sign for a tie.
         elif occurs.get(note.kind, True):
             notes.append(note)
-    return notes
+    return [*notes, *(Note(NoteKind.OTHER, error) for error in report.results.series_errors)]
 
 
 def _build_first_seconds_tables(report: Report, main_label: str) -> list[TexTable]:
