@@ -53,6 +53,12 @@ plugin_option = grouped_option(
     metavar="FILE.py",
     help="Load methods or metrics from a Python file. Repeatable.",
 )
+details_option = grouped_option(
+    OUTPUT,
+    "--details",
+    is_flag=True,
+    help="Also print the wide tables and all notes, before the scorecard. Pipes and files always get them.",
+)
 import_option = grouped_option(
     SETTINGS,
     "--import",
