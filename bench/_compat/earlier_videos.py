@@ -47,6 +47,7 @@ ADDED_SETTINGS: dict[str, dict[str, tuple[Any, ...]]] = {
     "naive": _REFINER,
     "streaming_t2v": {**_REFINER, "refiner_dtype": ("", "float16")},
     **{name: {"text_fill": ("zero",)} for name in ("dynamicrafter_xl", "freenoise", "i2vgen_xl")},
+    **{name: {"per_frame_norm": (False,)} for name in ("freenoise_animatediff", "sparsectrl")},
     "svd": {
         "pipeline": ("StableVideoDiffusionPipeline",),
         "start_frames": (16,),

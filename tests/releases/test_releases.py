@@ -144,10 +144,21 @@ def test_a_bundle_and_judgements_open(sample: Path) -> None:
     assert "1 judgement" in bench("judge", "judgements.json", "--out", "run").output
 
 
+def find_earlier_keys(profile, methods, overrides=()):
+    catalog = find_plugins()
+    spec = plan(catalog, load_profile(profile, overrides), methods=",".join(methods), prompts="1")
+    found = {cell.method: earlier_cell(spec, catalog, cell) for cell in spec.cells}
+    return {method: cell and cell.key for method, cell in found.items()}
+
+
 @pytest.mark.parametrize("keys", sorted(HERE.glob("*/keys.json")), ids=lambda path: path.parent.name)
 def test_every_method_of_a_release_keeps_its_cache_key(keys: Path) -> None:
-    catalog = find_plugins()
-    for profile, known in json.loads(keys.read_text()).items():
-        spec = plan(catalog, load_profile(profile), methods=",".join(known), prompts="1")
-        found = {cell.method: earlier_cell(spec, catalog, cell) for cell in spec.cells}
-        assert {method: cell and cell.key for method, cell in found.items()} == known
+    known = json.loads(keys.read_text())
+    assert known.keys() == {"mini", "paper"}
+    assert find_earlier_keys("mini", known["mini"]) == known["mini"]
+
+    # Before 0.8.0, these pretrained networks ran with the wrong normalization. Their videos are reused only on request.
+    corrected = ["freenoise_animatediff", "sparsectrl"]
+    assert find_earlier_keys("paper", known["paper"]) == known["paper"] | dict.fromkeys(corrected, None)
+    earlier_norm = [f"methods.{method}.per_frame_norm=false" for method in corrected]
+    assert find_earlier_keys("paper", known["paper"], earlier_norm) == known["paper"]
