@@ -18,7 +18,7 @@ from bench.config.prompt import Prompt
 from bench.config.protocol import Protocol
 from bench.errors import ConfigError
 from bench.store.records import Record
-from bench.store.run_info import RunInfo, settings_of_runs
+from bench.store.run_info import RunInfo, list_aliases, settings_of_runs
 from metrics.api import MetricInfo
 
 
@@ -49,6 +49,7 @@ def parse_selection(text: str, known: Mapping[str, str], option: str) -> dict[st
 def select_models(info: RunInfo, records: Sequence[Record], text: str) -> tuple[RunInfo, tuple[Record, ...]]:
     """Keep the models named by `--methods`. Published models are filtered only if it names some of them, too."""
     known = {name: name for name in _list_published_models(info)}
+    known |= list_aliases(info)
     known |= {record.title: record.method for record in records}
     known |= {name: name for name in info.methods}
     titles = {}

@@ -28,7 +28,7 @@ from bench.store.bundles import open_records
 from bench.store.external_videos import stated_rate
 from bench.store.files import CREATE_RUN_HINT
 from bench.store.records import Record
-from bench.store.run_info import external_method_info
+from bench.store.run_info import external_method_info, list_aliases
 from bench.store.store import find_latest_run, open_store
 
 SIDES = OLD, NEW = "old", "new"
@@ -63,7 +63,7 @@ def _locate_version(argument: str) -> tuple[str, str]:
         return location, model  # Opening it raises an error that names the argument.
     name = location.rstrip("/")
     run = gather([open_records(latest)], keep_variants=True)
-    if name in run.info.methods or any(record.title == name for record in run.records):
+    if name in run.info.methods or name in _list_other_names(run):
         return latest, name
     raise StoreError(
         f"{argument} is neither a results folder nor a model of the latest run, {latest} (which has "
@@ -182,12 +182,16 @@ def pair_videos(results: Results) -> list[tuple[Record, Record]]:
     )
 
 
+def _list_other_names(run: Sources) -> dict[str, str]:
+    """Return the method name for each title, and for each name that a renamed model had."""
+    return list_aliases(run.info) | {record.title: record.method for record in run.records}
+
+
 def _resolve_method(run: Sources, model: str, location: str) -> str:
     """Resolve a model's name or title to its method name. Without one, return the run's only method, or ""."""
     if not model:
         return run.info.methods[0] if len(run.info.methods) == 1 else ""
-    titles = {record.title: record.method for record in run.records}
-    method = titles.get(model, model)
+    method = _list_other_names(run).get(model, model)
     if method not in run.info.methods:
         raise ConfigError(f"{location}:{model}: unknown model. Available: {', '.join(run.info.methods) or 'none'}")
     return method
