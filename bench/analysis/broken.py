@@ -104,7 +104,7 @@ def list_broken_videos(broken: Sequence[Record]) -> str:
     """Name broken videos with their kinds, such as "1.mp4 and 5.mp4 (blank); 9.mp4 (noise)"."""
     names_by_kind: dict[str, list[str]] = {}
     for record in broken:
-        names_by_kind.setdefault(KINDS[str(record.broken)], []).append(_name_video(record))
+        names_by_kind.setdefault(KINDS[str(record.broken)], []).append(name_video(record))
     return "; ".join(f"{join_words(names, most=MAX_NAMED_VIDEOS)} ({kind})" for kind, names in names_by_kind.items())
 
 
@@ -113,7 +113,7 @@ def describe_suspect_videos(records: Sequence[Record]) -> Iterator[str]:
     clauses_by_title: dict[str, list[str]] = {}
     for record in records:
         if warnings := record.list_content_warnings():
-            clauses_by_title.setdefault(record.title, []).append(f"{_name_video(record)} {join_words(warnings)}")
+            clauses_by_title.setdefault(record.title, []).append(f"{name_video(record)} {join_words(warnings)}")
     for title, clauses in clauses_by_title.items():
         listed = clauses[:MAX_NAMED_VIDEOS]
         if num_omitted := len(clauses) - len(listed):
@@ -123,7 +123,8 @@ def describe_suspect_videos(records: Sequence[Record]) -> Iterator[str]:
         yield HOW_SUSPECT_VIDEOS_COUNT
 
 
-def _name_video(record: Record) -> str:
+def name_video(record: Record) -> str:
+    """Return the name of a video's file or, for a generated video, its prompt and seed."""
     if record.source:
         name = PurePath(record.source).name
     elif record.seed:

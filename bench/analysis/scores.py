@@ -25,6 +25,8 @@ from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.curves import plot_model_curves, tabulate_curves
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries, is_lower_bound
 from bench.analysis.dataframes.videos import EXTRA_PREFIX, build_videos_table, seed_type
+from bench.analysis.leaderboard.plugins import load_report_catalog
+from bench.analysis.records.common_duration import find_common_lengths, keep_common_duration
 from bench.analysis.records.sources import Sources, gather
 from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.results import Results
@@ -132,7 +134,8 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         """Return each model's summary of the videos and metrics in this table, as `score` and `report` compute it.
 
         Unlike a plain mean of `value`, it penalizes broken videos, averages PSNR as a mean squared error, and takes the
-        mean stable time from the survival curve. The scores are read from the results folders again.
+        mean time to failure from the survival curve. Models whose videos differ slightly in length are summarized on
+        their common duration. The scores are read from the results folders again.
 
         Returns:
             A DataFrame with the columns method, title, metric, mean, median, std, low and high (the 95 % confidence
@@ -178,7 +181,12 @@ def _summarize_rows(rows: pd.DataFrame, sources: Sources) -> pd.DataFrame:
     metric_names = set(rows["metric"])
     metrics = tuple(metric for metric in sources.info.metrics if metric.name in metric_names)
     records = tuple(compress(sources.records, is_selected))
-    results = Results(replace(sources, info=replace(sources.info, metrics=metrics), records=records))
+    selected = replace(sources, records=records)
+    if find_common_lengths(records):
+        catalog, _ = load_report_catalog(sources.info, ())
+        classes = {name: plugin.cls for name, plugin in catalog.metrics.items()}
+        selected = keep_common_duration(selected, classes).sources
+    results = Results(replace(selected, info=replace(selected.info, metrics=metrics)))
     summaries = index_summaries(results.summary, [VIDEO])
     lines = []
     for method, title in {record.method: record.title for record in records}.items():

@@ -76,10 +76,12 @@ def test_the_shortest_video_needs_nine_tenths_of_the_longest(frames, is_cut):
     assert bool(keep_common_duration(make_run((100, 10.0, None), (frames, 10.0, None)), {}).note) is is_cut
 
 
-def test_a_failure_after_the_common_duration_counts_only_for_the_whole_video():
+def test_a_failure_after_the_common_duration_counts_at_its_end():
     report = build_full_report(make_run((120, 2.0, None), (132, 2.0, 61.0)), ReportOptions())
     assert report.duration_note.endswith("on the first 60 s. Quality covers the whole videos.")
     assert [row.scores["stable_time"].mean for row in report.rows] == [60, 60]
+    assert [row.scores["time_to_failure"].mean for row in report.rows] == [60, 60]
+    assert {model.row.method: model.kinds for model in report.stability} == {"model0": {}, "model1": {"blur": 7}}
     assert not any(row.flags for row in report.rows)
     assert report.results.breaks.empty
     assert {*report.with_whole_videos.results.breaks["seconds"]} == {61.0}

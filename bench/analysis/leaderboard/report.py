@@ -37,6 +37,7 @@ from bench.analysis.records.common_duration import keep_common_duration
 from bench.analysis.records.first_frames import keep_first_frames, keep_first_seconds
 from bench.analysis.records.selection import select_metrics
 from bench.analysis.records.sources import Sources
+from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.results import Results
 from bench.analysis.scorecard.build import ScorecardInput, build_scorecard
 from bench.analysis.scorecard.card import Scorecard
@@ -454,6 +455,7 @@ def build_full_report(sources: Sources, options: ReportOptions) -> Report:
         log_message(f"note: {note}")
     classes = {name: plugin.cls for name, plugin in catalog.metrics.items()}
     method_infos = {name: plugin.info for name, plugin in catalog.methods.items()}
+    sources = with_time_to_failure(sources)
     common = keep_common_duration(sources, classes)
     all_results = Results(common.sources, classes, method_infos)
     whole_results = Results(sources, classes, method_infos) if common.note else all_results

@@ -1,7 +1,8 @@
 """Compare videos of nearly equal lengths on the duration that all of them have.
 
 Models generate whole chunks, so their videos of "60 s" rarely have the same length. The user did not ask for this cut,
-and so loses no score by it: a metric whose series cannot be cut keeps its score of the whole video.
+and so loses no score by it: a metric whose series cannot be cut keeps its score of the whole video. Nor does the cut
+hide a failure: failures are found on the whole videos, and only their times are capped.
 """
 
 from __future__ import annotations
@@ -11,18 +12,23 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from bench._system.console import join_words, log_message, pluralize
+from bench.analysis.broken import name_video
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.first_frames import MIN_FRAMES, count_frames, list_rates, shorten_sources
 from bench.analysis.records.sources import Sources
+from bench.analysis.records.time_to_failure import cap_time_to_failure, with_time_to_failure
 from bench.analysis.titles import display_title
 from bench.errors import PluginError
 from bench.planning.common_format import nearly_equal
 from bench.store.external_videos import stated_rate
-from bench.store.records import Record
+from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
 
 MIN_DURATION_RATIO = 0.9
 """Videos are cut only if the shortest one has at least this fraction of the longest one's duration."""
+
+MAX_TRUNCATED_FRACTION = 0.25
+"""Up to this fraction of pairs may differ more. Beyond it, two versions were generated with different lengths."""
 
 
 @dataclass(frozen=True)
@@ -45,11 +51,44 @@ def keep_common_duration(sources: Sources, classes: Mapping[str, type[Any]]) -> 
         sources: The runs, with the stability scores already in one variant.
         classes: The metric classes by name.
     """
-    finished = [record for record in sources.records if record.status == "ok"]
-    limits = _find_limits(finished)
-    if not limits or all(record.num_frames <= limits[record.key] for record in finished):
+    sources = with_time_to_failure(sources)
+    limits = find_common_lengths(sources.records)
+    if not limits:
         return CommonDuration(sources)
+    return _cut_videos(sources, limits, classes, _describe_cut(_list_finished(sources.records)))
 
+
+def find_common_lengths(records: Sequence[Record]) -> dict[str, int]:
+    """Return the number of frames on which a table compares its videos, by record key. Empty if none is cut."""
+    finished = _list_finished(records)
+    if len({record.method for record in finished}) < 2:
+        return {}
+    return _find_limits(finished, MIN_DURATION_RATIO)
+
+
+def keep_pair_durations(
+    sources: Sources, pairs: Sequence[Sequence[Record]], classes: Mapping[str, type[Any]]
+) -> CommonDuration:
+    """Cut the longer video of each pair to the shorter one. See `keep_common_duration` for the other arguments."""
+    unequal = [pair for pair in pairs if len(_list_finished(pair)) == 2 and _find_limits(pair, min_ratio=0)]
+    similar = [pair for pair in unequal if _find_limits(pair, MIN_DURATION_RATIO)]
+    if len(unequal) - len(similar) > max(1, MAX_TRUNCATED_FRACTION * len(pairs)):
+        unequal = similar
+    if not unequal:
+        return CommonDuration(sources)
+    limits: dict[str, int] = {}
+    for pair in unequal:
+        limits |= _find_limits(pair, min_ratio=0)
+    return _cut_videos(sources, limits, classes, _describe_short_videos(unequal))
+
+
+def _list_finished(records: Sequence[Record]) -> list[Record]:
+    return [record for record in records if record.status == "ok"]
+
+
+def _cut_videos(
+    sources: Sources, limits: Mapping[str, int], classes: Mapping[str, type[Any]], reason: str
+) -> CommonDuration:
     errors: list[PluginError] = []
     shortened = shorten_sources(sources, limits, classes, errors)
     for message in dict.fromkeys(map(str, errors)):
@@ -61,16 +100,17 @@ def keep_common_duration(sources: Sources, classes: Mapping[str, type[Any]]) -> 
         if cut.num_frames == whole.num_frames:
             records.append(whole)
             continue
-        lost_scores = {name: whole.scores[name] for name in _list_lost_metrics(whole, cut)}
+        scores = {**cut.scores, **cap_time_to_failure(whole, cut.num_frames)}
+        lost_scores = {name: whole.scores[name] for name in _list_lost_metrics(whole, scores)}
         uncut_metrics.update(lost_scores)
         # The note replaces a flag on every model. A generated video needs the flag for the name of its preview.
         flags = whole.flags if whole.source else cut.flags
-        records.append(replace(cut, scores={**cut.scores, **lost_scores}, flags=flags))
+        records.append(replace(cut, scores=scores | lost_scores, flags=flags))
 
     uncut = [metric for metric in sources.info.metrics if metric.name in uncut_metrics]
     ranking = [metric for metric in uncut if metric.better != "neither"]
     diagnostic = [metric for metric in uncut if metric.better == "neither"]  # Most tables leave these out.
-    note = " ".join([_describe_cut(finished), *_describe_uncut(ranking)])
+    note = " ".join([reason, *_describe_uncut(ranking)])
     footnotes = (*sources.notes, *_describe_uncut(diagnostic))
     return CommonDuration(replace(sources, records=tuple(records), notes=footnotes), note)
 
@@ -82,36 +122,57 @@ def _describe_uncut(metrics: Sequence[MetricInfo]) -> list[str]:
     return [f"{join_words(titles)} {pluralize(len(titles), 'covers', 'cover')} the whole videos."]
 
 
-def _find_limits(finished: Sequence[Record]) -> dict[str, int]:
-    """Return the number of frames to keep by record key, or an empty dict if the videos have no common duration."""
-    if len({record.method for record in finished}) < 2:
-        return {}
+def _find_limits(finished: Sequence[Record], min_ratio: float) -> dict[str, int]:
+    """Return the number of frames to keep by record key. Empty if the lengths are equal, or differ too much."""
     rates = list_rates(finished)
     if not rates or nearly_equal(rates[0], rates[-1]):
         lengths = [record.num_frames for record in finished]
-        return {record.key: min(lengths) for record in finished} if _are_close(lengths) else {}
-    if not all(map(stated_rate, finished)):
+        if not _are_close(lengths, min_ratio):
+            return {}
+        limits = {record.key: min(lengths) for record in finished}
+    elif all(map(stated_rate, finished)):
+        durations = [record.num_frames / stated_rate(record) for record in finished]
+        if not _are_close(durations, min_ratio) or min(durations) * rates[0] < MIN_FRAMES:
+            return {}
+        limits = count_frames(finished, min(durations), "the common duration")
+    else:
         return {}
-    durations = [record.num_frames / stated_rate(record) for record in finished]
-    if not _are_close(durations) or min(durations) * rates[0] < MIN_FRAMES:
-        return {}
-    return count_frames(finished, min(durations), "the common duration")
+    return limits if any(record.num_frames > limits[record.key] for record in finished) else {}
 
 
-def _are_close(lengths: Sequence[float]) -> bool:
-    return round(min(lengths) / max(lengths), 9) >= MIN_DURATION_RATIO
+def _are_close(lengths: Sequence[float], min_ratio: float) -> bool:
+    return round(min(lengths) / max(lengths), 9) >= min_ratio
 
 
-def _list_lost_metrics(whole: Record, cut: Record) -> list[str]:
+def _list_lost_metrics(whole: Record, cut_scores: Mapping[str, StoredScore]) -> list[str]:
     """Return the metrics that have a value for the whole video, but not for its first frames."""
-    kept = {name for name, score in cut.scores.items() if score.value is not None}
+    kept = {name for name, score in cut_scores.items() if score.value is not None}
     return [name for name, score in whole.scores.items() if score.value is not None and name not in kept]
 
 
+def _measure_lengths(videos: Sequence[Record]) -> tuple[list[float], str]:
+    """Return the length of each video and its unit, which is seconds if all frame rates are known."""
+    if all(map(stated_rate, videos)):
+        return [record.num_frames / stated_rate(record) for record in videos], "s"
+    return [record.num_frames for record in videos], "frames"
+
+
 def _describe_cut(finished: Sequence[Record]) -> str:
-    if all(map(stated_rate, finished)):
-        seconds = min(record.num_frames / stated_rate(record) for record in finished)
-        extent = f"{seconds:.4g} s"
-    else:
-        extent = f"{min(record.num_frames for record in finished)} frames"
-    return f"The videos differ slightly in length, so all models are compared on the first {extent}."
+    lengths, unit = _measure_lengths(finished)
+    return f"The videos differ slightly in length, so all models are compared on the first {min(lengths):.4g} {unit}."
+
+
+def _describe_short_videos(pairs: Sequence[Sequence[Record]]) -> str:
+    """Name the video that shortens its pair most, and count the other pairs."""
+
+    def length_ratio(pair: Sequence[Record]) -> float:
+        lengths, _ = _measure_lengths(pair)
+        return min(lengths) / max(lengths)
+
+    pair = min(pairs, key=length_ratio)
+    lengths, unit = _measure_lengths(pair)
+    video = pair[lengths.index(min(lengths))]
+    fact = f"{name_video(video)} of {video.title} ends after {min(lengths):.4g} of {max(lengths):.4g} {unit}"
+    if len(pairs) == 1:
+        return f"{fact}, so its pair is compared on that length."
+    return f"{len(pairs)} pairs are compared on the length of their shorter video. For example, {fact}."

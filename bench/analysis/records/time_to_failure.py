@@ -1,7 +1,7 @@
 """Add the column `time_to_failure` to the records of a table. Every command and function gets the column from here.
 
 `metrics.failures` finds the failures of each video. The column is never stored, because it depends on the table: it
-counts only the checks that every video allows.
+counts only the checks that every video allows. It describes whole videos, until `common_duration` caps their times.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
 from metrics.failures.rules import BROKEN, FAILURE_KINDS, Failures, ScoredVideo, find_degradation_metric, find_failures
 from metrics.failures.switches import Switches
-from metrics.failures.time_to_failure import TIME_TO_FAILURE, score_failures
+from metrics.failures.time_to_failure import TIME_TO_FAILURE, read_checks, score_failures
 from metrics.stability import DEGRADATION, ONSET_METRICS
 
 MAIN_CHECKS = (DEGRADATION, "reset")
@@ -63,6 +63,24 @@ def add_time_to_failure(
         score = _select_template(without_scores(record, ignored_metrics)).with_score(score_failures(found, checks))
         extended[index] = replace(record, scores={**record.scores, name: score})
     return (*metrics, TIME_TO_FAILURE), tuple(extended)
+
+
+def cap_time_to_failure(whole: Record, num_frames: int) -> dict[str, StoredScore]:
+    """Return the column's score, if the video has one, for a table that compares only its first frames.
+
+    A later failure keeps its cause and its frame. A later degradation also keeps its `kinds` and its `severity`, which
+    the other scores of the first frames no longer show.
+    """
+    score = whole.scores.get(TIME_TO_FAILURE.name)
+    if score is None or score.value is None or not read_checks(score):
+        return {}
+    parts = dict(score.parts)
+    detector = find_degradation_metric(whole.scores)
+    if detector and parts["cause"] == DEGRADATION:
+        parts["kinds"] = whole.scores[detector].parts.get("kinds")
+        parts["severity"] = whole.scores[detector].value if detector == DEGRADATION else None
+    seconds = min(score.value, num_frames / stated_rate(whole))
+    return {TIME_TO_FAILURE.name: replace(score, value=seconds, parts=parts)}
 
 
 def _share_one_detector(records: Sequence[Record]) -> bool:

@@ -154,8 +154,7 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     Raises:
         ConfigError: No videos can be paired, or a requested metric is unknown or diagnostic.
     """
-    versions = runs.cut_to_common_duration(versions)
-    versions = with_time_to_failure(versions, paired=True)
+    versions = runs.cut_to_common_duration(with_time_to_failure(versions, paired=True))
     results = Results(add_derived_metrics(versions))
     runs.pair_videos(results)  # raises if the versions have no video in common
     selected, notes = drop_unusable(results, choose_metrics(results, options), options.named)

@@ -14,7 +14,7 @@ from pathlib import Path
 from bench._system.console import count_noun, join_words
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.ranking import mismatches
-from bench.analysis.records.common_duration import keep_common_duration
+from bench.analysis.records.common_duration import keep_pair_durations
 from bench.analysis.records.seeds import use_name_as_prompt
 from bench.analysis.records.sources import Sources, gather
 from bench.analysis.regression.added_metrics import is_added
@@ -141,14 +141,14 @@ def combine_versions(*versions: tuple[Sources, str, str], named: Collection[str]
 
 
 def cut_to_common_duration(versions: Sources) -> Sources:
-    """Cut videos of nearly equal lengths to their common duration, as `report` does, and add a note if any was cut."""
+    """Cut the longer video of each pair to the shorter one. If any was cut, the first note names the shorter video."""
     if len({(record.num_frames, record.fps) for record in versions.records if record.status == "ok"}) < 2:
         return versions  # This saves importing every metric.
     classes = {name: plugin.cls for name, plugin in find_plugins().metrics.items()}
-    common = keep_common_duration(versions, classes)
+    common = keep_pair_durations(versions, pair_videos(Results(versions)), classes)
     if not common.note:
         return versions
-    return replace(common.sources, notes=(*common.sources.notes, common.note))
+    return replace(common.sources, notes=(common.note, *common.sources.notes))
 
 
 def version_title(results: Results, side: str) -> str:

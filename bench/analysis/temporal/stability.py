@@ -107,13 +107,16 @@ def read_stability(
     with_onset = {name: score for name, score in scores.items() if score.value is not None and reports_onset(score)}
     subject_changes = find_declared_onsets(with_onset).get("identity", [])
     onset = _read_onset(failure, fps)
+    # The time to failure describes a degradation itself if the other scores end before it.
+    kinds = failure.parts.get("kinds") or (degradation.parts.get("kinds") if degradation else None)
+    severity = failure.parts.get("severity", with_onset[DEGRADATION].value if DEGRADATION in with_onset else None)
     return VideoStability(
         length=length,
         onset=None if onset is None else min(onset, length),
         cause="" if onset is None else str(failure.parts.get("cause", DEGRADATION)),
         degradation_onset=_read_onset(degradation, fps),
-        kinds=parse_kinds(str(degradation.parts.get("kinds") or "")) if degradation else (),
-        severity=with_onset[DEGRADATION].value if DEGRADATION in with_onset else None,
+        kinds=parse_kinds(str(kinds or "")),
+        severity=None if severity is None else float(severity),
         stagnation_onset=_read_onset(with_onset.get(STAGNATION), fps),
         has_stagnation_score=STAGNATION in with_onset,
         subject_onset=min((change.frame / fps for change in subject_changes), default=None),
