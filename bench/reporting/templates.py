@@ -26,7 +26,6 @@ from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.temporal.windows import column_name
 from bench.analysis.titles import display_unit, with_display_title
 from bench.reporting.tables import formatting
-from bench.reporting.tables.display import keep_decided_marks
 from bench.reporting.tables.first_seconds import build_first_seconds_table
 from metrics.aggregation.drift import DRIFTS, SEGMENT_SECONDS
 from metrics.api import MetricInfo
@@ -103,9 +102,9 @@ def _to_markdown(value: object) -> Markup:
 
 
 def format_results_markdown(report: Report) -> str:
-    """Return `table1.md`: the findings, the results table, the costs and the notes."""
+    """Return `table1.md`: the verdict, the results table, the costs and the notes."""
     return load_markdown_template("table1.md.j2").render(
-        report=keep_decided_marks(report),
+        report=report,
         display_unit=display_unit,
         format_marked_score=_format_score,
         first_seconds=build_first_seconds_table(report),

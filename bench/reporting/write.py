@@ -64,7 +64,7 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     _write_tables(report, tables, options, folder)
 
     progress.show_step("figures")
-    figures = draw_figures(label_toy_models(report), folder)
+    figures = draw_figures(replace(report, rows=for_figures.rows), folder)
     figures |= draw_time_curves(for_figures, tables[TIME_WINDOWS_FILE], folder)
     if report.stability:
         figures["survival"] = draw_survival(for_figures, folder)

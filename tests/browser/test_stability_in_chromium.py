@@ -1,4 +1,4 @@
-"""Test the survival chart, the filmstrips and the sorted table in a browser."""
+"""Test the scorecard, the filmstrips and the sorted table in a browser."""
 
 from __future__ import annotations
 
@@ -49,15 +49,11 @@ def center(page, selector):
 @pytest.mark.parametrize("width", [1400, 820, 390])
 def test_the_first_screen_names_the_best_and_the_worst_model_and_when_it_fails(browser, index, width):
     page = open_page(browser, index, width=width)
-    assert texts(page, ".lane[data-method] .who b") == ["Steady", "Garish", "Blurry"]
-    assert texts(page, ".lane .outcome b") == [
-        "Makes no progress",  # Half of its videos stagnate, and the other models move.
-        "Degrades after 8.0 s",
-        "2 of 2 degrade after 3.0 to 6.0 s",
-    ]
-    assert (
-        page.execute_script("return document.querySelector('.survival > .axis').getBoundingClientRect().bottom") < 700
-    )
+    assert texts(page, ".model .who") == ["Steady", "Garish", "Blurry"]
+    assert texts(page, ".model [data-header=Failed]") == ["0/2", "2/2", "2/2"]
+    assert texts(page, ".model [data-header^=Mean]") == ["≥ 12.0 s", "8.0 s", "4.5 s"]
+    assert texts(page, ".model .finding") == ["hardly changes", "oversaturation", "blur"]
+    assert page.execute_script("return document.querySelector('.lanes').getBoundingClientRect().bottom") < 550
     assert page.execute_script("return document.documentElement.scrollWidth") <= width
 
 
@@ -69,7 +65,7 @@ def test_a_much_longer_video_runs_off_the_time_axis_and_says_so(browser, tmp_pat
     for record in records:
         store.save(replace(record, video_bytes=1, num_frames=480 if record.method == "long" else NUM_FRAMES))
     page = open_page(browser, write_report(store), width=width)
-    assert texts(page, ".survival > .axis span")[-1] == "14 s"
+    assert texts(page, ".axis span")[-1] == "14 s"
     assert texts(page, ".continues") == ["continues to 240 s →"]
     assert page.execute_script("return document.documentElement.scrollWidth") <= width
 

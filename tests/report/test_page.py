@@ -67,7 +67,7 @@ def test_the_combined_contact_sheet_shows_all_models_on_the_first_prompt(report:
 def test_headline_table_videos_and_curves_are_visible_without_a_click(report: Path) -> None:
     """A default run may show at most 900 words without a click. This run has four models."""
     page = Links((report / "index.html").read_text())
-    assert page.sections == ["table", "compare", "curves", "paper", "details"]
+    assert page.sections == ["scorecard", "table", "compare", "curves", "paper", "details"]
     assert len(page.open_words) < 200
 
 
@@ -205,5 +205,5 @@ def test_a_video_without_a_prompt_is_listed_by_its_id() -> None:
 
 
 def test_a_command_in_a_caveat_is_set_as_code(data: Report) -> None:
-    page = render_page(replace(data, caveats=("Run `report` on <b>.",)), {}, Previews({}, ()), ((), ""), {})
-    assert '<p class="caveat">Run <code>report</code> on &lt;b&gt;.</p>' in page
+    page = render_page(replace(data, warnings=("Run `report` on <b>.",)), {}, Previews({}, ()), ((), ""), {})
+    assert "<li>Run <code>report</code> on &lt;b&gt;.</li>" in page

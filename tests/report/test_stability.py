@@ -13,7 +13,7 @@ from bench.analysis.ranking.flags import Flag, FlagKind
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.reporting.figures.survival_chart import choose_survival_axis, trace_survival
-from bench.reporting.tables.display import arrange_for_display, find_shared_flags, order_survival_curves
+from bench.reporting.tables.display import arrange_for_display, find_shared_flags
 from bench.reporting.tables.latex import format_results_latex, format_scores_latex
 from bench.reporting.templates import format_results_markdown
 from bench.reporting.terminal.summary import format_summary
@@ -156,7 +156,7 @@ def test_scores_of_another_version_variant_or_checkpoint_are_never_ranked_with_t
     failing = [stability_scores(2.0)] * 8
     report = stability_report({"other": [other] * 8, "a": failing, "b": failing}, sort=sort)
     assert [row.method for row in arrange_for_display(report).rows] == ["a", "b", "other"]
-    assert order_survival_curves(report)[-1].row.method == "other"
+    assert arrange_for_display(report).stability[-1].row.method == "other"
     assert "other" not in {*report.comparisons["first"], *report.comparisons["second"]}
     assert not any(report.has_winner(column.name) for column in report.columns)
     assert report.caveats[0].startswith(
@@ -192,11 +192,11 @@ def test_the_headline_does_not_give_one_number_of_prompts_for_models_with_differ
     )
 
 
-def test_the_chart_ends_with_the_model_that_the_headline_names_as_the_first_to_fail():
-    report = stability_report({"early": [stability_scores(2.5), HOLDS] * 2, "late": [stability_scores(5.0)] * 4})
-    assert report.headline[1] == "Early blurs after 2.5 s (median; 2 of 4 videos); Late blurs after 5.0 s (median)."
-    assert [model.row.method for model in order_survival_curves(report)] == ["late", "early"]
-    assert [row.method for row in arrange_for_display(report).rows] == ["early", "late"]  # sorted by the mean
+def test_the_table_and_the_chart_are_both_sorted_by_the_mean():
+    report = stability_report({"late": [stability_scores(5.0)] * 4, "early": [stability_scores(2.5), HOLDS] * 2})
+    displayed = arrange_for_display(report)
+    assert [model.row.method for model in displayed.stability] == ["early", "late"]  # The median says the opposite.
+    assert [row.method for row in displayed.rows] == ["early", "late"]
 
 
 @pytest.mark.parametrize(("onset", "axis_seconds"), [(None, 14.4), (6.0, 14.4), (100.0, 110.0)])
@@ -226,7 +226,7 @@ def test_no_model_is_praised_for_a_guard_metric(stability):
     report = make_report(*run)
     sentences = [sentence for sentence in (*report.headline, *report.findings) if "Frozen frames" in sentence]
     assert sentences == ["On Frozen frames, B is significantly worse than A."]
-    assert not any(row.marks for row in arrange_for_display(report).rows)
+    assert not any(row.leads for row in report.rows)
 
 
 def test_videos_without_a_frame_rate_have_no_survival_curve():
@@ -371,7 +371,7 @@ def test_the_page_states_a_note_on_all_models_once_and_shows_curves_per_window_f
     page = (folder / "index.html").read_text()
     visible = page.partition('<section id="details">')[0]
     assert visible.count(truncation_flag(NUM_FRAMES)) == 1
-    assert re.findall(r'<section id="(\w+)"', visible) == ["survival", "compare", "table", "curves", "paper"]
+    assert re.findall(r'<section id="(\w+)"', visible) == ["scorecard", "compare", "table", "curves", "paper"]
     assert "window-degradation.svg" in visible
 
 

@@ -81,7 +81,7 @@ def test_the_page_shows_three_columns_and_their_curves_without_a_click():
     figures = {name: SavedFigure(f"{name}.svg", 1, 1, "", "") for name in names}
     page = render_page(arrange_for_display(report), figures, Previews({}, ()), ((), ""), {})
     visible = re.sub(r"<details.*?</details>", "", page, flags=re.DOTALL)
-    assert re.findall(r'<section id="(\w+)"', visible)[:2] == ["table", "curves"]
+    assert re.findall(r'<section id="(\w+)"', visible)[:3] == ["scorecard", "curves", "table"]
     assert re.findall(r'class="head">(\w+)', visible) == ["MAWE", "SCuts", "CLIP"]
     assert re.findall(r'<img src="(.*?)"', visible) == ["curve-mawe.svg"]
     assert "ratio; 1 = invisible" in page

@@ -16,7 +16,6 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.timelines import choose_axis_end
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.stats.survival import SurvivalStep
-from bench.analysis.temporal.stability import Outcome
 from bench.reporting.figures.curves import (
     describe_cut_videos,
 )
@@ -31,7 +30,6 @@ from bench.reporting.figures.style import (
     report_style,
 )
 from bench.reporting.folder import ReportFolder
-from bench.reporting.tables.display import order_survival_curves
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -99,10 +97,10 @@ def trace_survival(model: ModelStability, axis_seconds: float) -> SurvivalPaths:
 
 
 def choose_survival_axis(models: Sequence[ModelStability]) -> float:
-    """Return the last second of the time axis. It may cut off a few long videos, but never a model's typical onset."""
+    """Return the last second of the time axis. It may cut off a few long videos, but not a model that fails late."""
     lengths = _list_lengths(models)
-    typical_onsets = [model.typical_seconds for model in models if model.outcome is Outcome.DEGRADES]
-    end = max(choose_axis_end(lengths), 1.1 * max(typical_onsets, default=0.0))
+    means = [model.restricted_mean.seconds for model in models if model.onsets]
+    end = max(choose_axis_end(lengths), 1.1 * max(means, default=0.0))
     return min(end, max(lengths))
 
 
@@ -193,7 +191,7 @@ def _draw_panels(report: Report) -> Figure:
     height = PANEL_HEIGHT * panel_rows + 0.4
     figure = create_figure(PANEL_WIDTH * columns, height)
     figure.subplots_adjust(left=0.09, right=0.98, bottom=0.5 / height, top=1 - 0.35 / height, hspace=1.0, wspace=0.12)
-    for position, model in enumerate(order_survival_curves(report)):
+    for position, model in enumerate(report.stability):
         axes = figure.add_subplot(panel_rows, columns, position + 1)
         _plot_curve(axes, report, model, None)
         _format_axes(axes, report)

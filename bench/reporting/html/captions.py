@@ -6,14 +6,7 @@ from collections.abc import Sequence
 
 from bench.analysis.dataframes.comparisons import significant_pairs
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.sentences.footnotes import (
-    LOWER_BOUND,
-    MEDIAN_NOTE,
-    NOT_COMPARED,
-    OWN_START,
-    TIED,
-    describe_intervals,
-)
+from bench.analysis.sentences.footnotes import LOWER_BOUND, MEDIAN_NOTE, NOT_COMPARED, OWN_START, describe_intervals
 from bench.reporting.tables.formatting import format_all_scores
 from metrics.api import MetricInfo
 
@@ -23,8 +16,8 @@ def write_score_caption(report: Report, columns: Sequence[MetricInfo]) -> str:
     intervals = describe_intervals(report.rows, report.results.records)
     sentences = [f"Means over videos [{intervals}]." if intervals else "Means over videos."]
     cells = format_all_scores(report.rows, columns)
-    if any(cell.sign == TIED for cell in cells):
-        sentences.append(f"{TIED} marks scores that are not significantly different from the best.")
+    if any(cell.mark == "best" for cell in cells):
+        sentences.append("Bold scores have or share a significant lead.")
     elif not report.comparisons.empty and significant_pairs(report.comparisons).empty:
         sentences.append("No difference is significant.")
     if any(cell.sign == NOT_COMPARED for cell in cells):

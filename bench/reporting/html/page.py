@@ -26,33 +26,25 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.protocols.table_1 import TABLE_1
-from bench.analysis.sentences.footnotes import NOT_COMPARED
-from bench.analysis.sentences.outcomes import format_length
 from bench.analysis.temporal.breaks import KINDS
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_unit
 from bench.reporting.figures.model_plot import has_small_multiples
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import get_method_style
-from bench.reporting.figures.survival_chart import choose_survival_axis, choose_ticks, trace_survival
 from bench.reporting.figures.time_curves import MAX_LINES
 from bench.reporting.html.captions import write_score_caption
 from bench.reporting.html.failures import list_failure_entries, read_public_url
 from bench.reporting.html.filmstrips import Filmstrip, FilmstripGroup, build_filmstrips
 from bench.reporting.html.page_data import build_viewer_data, describe_broken, to_script_json
 from bench.reporting.html.previews import STRIP_FRAMES, Previews
+from bench.reporting.html.scorecard import describe_scorecard
 from bench.reporting.tables import formatting, protocol
 from bench.reporting.tables.breaks import describe_evidence
 from bench.reporting.tables.causes import count_first_failures, name_first_failure
-from bench.reporting.tables.display import (
-    find_shared_flags,
-    opens_with_table_1,
-    order_survival_curves,
-    split_columns,
-)
+from bench.reporting.tables.display import find_shared_flags, opens_with_table_1, split_columns
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
 from bench.reporting.templates import create_environment
-from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.cards import load_cards
 
@@ -132,7 +124,6 @@ def render_page(
         "colors": {row.method: get_method_style(report, row.method)[0] for row in report.rows},
         "figures": group_figures(figures, with_table_1=opens_with_table_1(report)),
         "has_small_multiples": has_small_multiples(report),
-        "survival": describe_survival_chart(report),
         "paper_files": paper_files or {},
         "css": _read_asset("page.css"),
         "scripts": [_read_asset(script) for script in SCRIPTS],
@@ -148,6 +139,7 @@ def render_page(
         "viewer": to_script_json(build_viewer_data(report, previews)),
         # The other parts of the page
         **_describe_header(report),
+        **describe_scorecard(report.scorecard),
         **_describe_score_tables(report),
         **_describe_details(report),
     }
@@ -158,32 +150,27 @@ def _describe_header(report: Report) -> dict[str, object]:
     """Return the variables of `index.html.j2`."""
     rows = report.rows
     num_models = sum(row.block == "systems" for row in rows)
-    prompt_keys = {record.prompt_key for record in report.results.records if record.prompt.text}
     counts = {
         "models": num_models,
         "references": len(rows) - num_models,
-        "prompts": len(prompt_keys),
         "planned": sum(row.planned for row in rows),
         "finished": sum(row.ok for row in rows),
         "pending": sum(row.pending for row in rows),
     }
     return {
         "counts": counts,
-        "lengths": _describe_lengths(report),
         "has_long_names": any(len(row.title) > MAX_SHORT_NAME_LENGTH for row in rows),
     }
 
 
 def _describe_score_tables(report: Report) -> dict[str, object]:
     """Return the variables of `table.html.j2` and `segments.html.j2`."""
-    cells = formatting.format_all_scores(report.rows, report.columns)
     main_columns, other_columns = split_columns(report)
     return {
         "opens_with_table_1": opens_with_table_1(report),
         "main_columns": main_columns,
         "other_columns": other_columns,
         "shared_flags": find_shared_flags(report.rows),
-        "has_incomparable_scores": any(cell.sign == NOT_COMPARED for cell in cells),
         "write_score_caption": partial(write_score_caption, report),
         "first_seconds": build_first_seconds_table(report),
         "segment_tables": build_segment_tables(report.results),
@@ -215,26 +202,6 @@ def _group_by_model(report: Report, keys: Collection[str]) -> dict[str, list[Rec
     for row in report.rows:
         by_method[row.method] = [record for record in records if record.method == row.method]
     return by_method
-
-
-def describe_survival_chart(report: Report) -> dict[str, object] | None:
-    """Return the template variables of the survival chart, or None if stability was not scored."""
-    if not report.stability:
-        return None
-    axis_seconds = choose_survival_axis(report.stability)
-    lines = []
-    for model in order_survival_curves(report):
-        longest = max(model.lengths)
-        lines.append(
-            {
-                "model": model,
-                "paths": trace_survival(model, axis_seconds),
-                "length": format_length(model.lengths),
-                "longest": format_length([longest]) if longest > axis_seconds else "",
-            }
-        )
-    ticks = [(seconds, round(100 * seconds / axis_seconds, 2)) for seconds in choose_ticks(axis_seconds)]
-    return {"lines": lines, "ticks": ticks}
 
 
 def _list_strips(groups: Sequence[FilmstripGroup]) -> list[Filmstrip]:
@@ -277,25 +244,13 @@ def format_inline_code(sentence: str) -> Markup:
 
 
 def keep_together(text: str) -> str:
-    r"""Prevent line breaks between a number and the unit "s", and before the arrow of a column header.
+    r"""Prevent line breaks between a number and its "≥" or its unit "s", and before the arrow of a column header.
 
     Example:
         >>> keep_together("2 stagnate after 4.5 s, MAWE ↓").split(" ")
         ['2', 'stagnate', 'after', '4.5\xa0s,', 'MAWE\xa0↓']
     """
-    return re.sub(r"(?<=\d) (?=s\b)| (?=[↑↓])", "\N{NO-BREAK SPACE}", text)
-
-
-def _describe_lengths(report: Report) -> str:
-    """Return the range of the videos' durations, or "" if no video states a frame rate."""
-    lengths = []
-    for record in report.results.records:
-        if record.status != "ok":
-            continue
-        rate = stated_rate(record)
-        if rate:
-            lengths.append(record.num_frames / rate)
-    return format_length(lengths) if lengths else ""
+    return re.sub(r"(?<=\d) (?=s\b)|(?<=≥) | (?=[↑↓])", "\N{NO-BREAK SPACE}", text)
 
 
 def _format_timestamp(time: str) -> str:

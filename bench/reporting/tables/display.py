@@ -10,9 +10,7 @@ from bench.analysis.leaderboard.main_columns import find_table_1_columns, omit_d
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.flags import Flag
-from bench.analysis.ranking.rows import BLOCKS, TableRow
-from bench.analysis.ranking.stability import ModelStability
-from bench.analysis.temporal.stability import Outcome
+from bench.analysis.ranking.rows import TableRow
 from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
 from metrics.cards import apply_card
@@ -26,7 +24,7 @@ def arrange_for_display(report: Report) -> Report:
     columns = [with_display_title(column) for column in report.columns]
     if report.leads_with_stability and not report.has_column_order:
         columns.sort(key=_get_column_position)
-    rows = keep_decided_marks(report).ordered_rows
+    rows = report.ordered_rows
     methods = [row.method for row in rows]
     stability = sorted(report.stability, key=lambda model: methods.index(model.row.method))
     return replace(report, columns=tuple(columns), rows=rows, stability=tuple(stability))
@@ -35,23 +33,6 @@ def arrange_for_display(report: Report) -> Report:
 def _get_column_position(column: MetricInfo) -> float:
     position = apply_card(column).position
     return math.inf if position is None else position
-
-
-def order_survival_curves(report: Report) -> list[ModelStability]:
-    """Return the models in the order of the survival chart, which is the user's order if there is one.
-
-    The chart and the headline give each model's median time to failure, so the earliest median comes last. The
-    score table is sorted by the mean instead, which one lasting video can raise considerably.
-    """
-    if report.has_row_order:
-        positions = {row.method: position for position, row in enumerate(report.rows)}
-        return sorted(report.stability, key=lambda model: positions[model.row.method])
-
-    def rank(model: ModelStability) -> tuple[int, bool, bool, float]:
-        seconds = model.typical_seconds if model.outcome is Outcome.DEGRADES else math.inf
-        return BLOCKS.index(model.row.block), model.is_static, model.has_other_detector, -seconds
-
-    return sorted(report.stability, key=rank)
 
 
 def select_scored_columns(report: Report) -> tuple[MetricInfo, ...]:
@@ -91,13 +72,3 @@ def find_shared_flags(rows: Sequence[TableRow]) -> list[Flag]:
         return []
     first, *others = with_videos
     return [flag for flag in first.flags if all(flag in row.flags for row in others)]
-
-
-def keep_decided_marks(report: Report) -> Report:
-    """Return the report with marks and ties only in the columns that have a winner. Every table applies this rule."""
-    decided = {column.name for column in report.columns if report.has_winner(column.name)}
-    rows = []
-    for row in report.rows:
-        marks = {name: mark for name, mark in row.marks.items() if name in decided}
-        rows.append(replace(row, marks=marks, tied=row.tied & decided))
-    return replace(report, rows=tuple(rows))

@@ -23,14 +23,9 @@ from bench.analysis.ranking.flags import Flag
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.results_folder import STORED_LABELS
 from bench.analysis.sentences.caveats import write_caveats
-from bench.analysis.sentences.footnotes import NOT_COMPARED, TIED, Note, NoteKind, describe_tests
+from bench.analysis.sentences.footnotes import NOT_COMPARED, Note, NoteKind
 from bench.analysis.temporal.windows import column_metric
-from bench.reporting.tables.display import (
-    arrange_for_display,
-    find_shared_flags,
-    keep_decided_marks,
-    select_scored_columns,
-)
+from bench.reporting.tables.display import arrange_for_display, find_shared_flags, select_scored_columns
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
 from bench.reporting.tables.formatting import (
     BLOCK_TITLES,
@@ -97,7 +92,6 @@ def build_score_table(report: Report, label: str, *, with_units: bool = False) -
 
     Metrics for which no model has a value are left out, unless that would leave no column.
     """
-    report = keep_decided_marks(report)
     columns = select_scored_columns(report)
     layout = _choose_layout(report.rows, columns)
     groups = []
@@ -137,7 +131,7 @@ def _choose_layout(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> _
 
 def _format_model(row: TableRow, layout: _ScoreLayout) -> list[TexRow]:
     """Return a model's row of means, followed by its rows in small print."""
-    cells = [format_latex_score(row, column) for column in layout.columns]
+    cells = [format_score(row, column) for column in layout.columns]
     means = [escape_latex(format_model_name(row)), *map(format_marked_mean, cells)]
     if layout.show_counts:
         means.append(f"{row.ok}/{row.planned}")
@@ -155,7 +149,7 @@ def _format_model(row: TableRow, layout: _ScoreLayout) -> list[TexRow]:
 
 def _list_printed_scores(report: Report, layout: _ScoreLayout) -> list[FormattedScore]:
     """Return every cell of a score table, without the parts that the layout omits."""
-    cells = [format_latex_score(row, column) for row in report.rows for column in layout.columns]
+    cells = [format_score(row, column) for row in report.rows for column in layout.columns]
     if layout.show_intervals:
         return cells
     return [replace(cell, interval="", median="") for cell in cells]
@@ -179,12 +173,7 @@ def _select_notes(report: Report, cells: Sequence[FormattedScore]) -> list[Note]
         NoteKind.LOWER_BOUND: any(cell.bound for cell in cells),
         NoteKind.NOT_COMPARED: any(cell.sign == NOT_COMPARED for cell in cells),
     }
-    notes = []
-    for note in report.footnotes:
-        if note.kind is NoteKind.TESTS:
-            notes.append(describe_tests(report.comparisons))  # The same facts, without the sign for a tie.
-        elif occurs.get(note.kind, True):
-            notes.append(note)
+    notes = [note for note in report.footnotes if occurs.get(note.kind, True)]
     return [*notes, *(Note(NoteKind.OTHER, error) for error in report.results.series_errors)]
 
 
@@ -236,14 +225,6 @@ def _list_small_print(flags: str, cells: Sequence[FormattedScore], show_interval
     intervals_and_counts = [replace(cell, median="").annotation for cell in cells]
     medians = [f"median {cell.median}" if cell.median else "" for cell in cells]
     return [[flags, *intervals_and_counts], ["", *medians]]
-
-
-def format_latex_score(row: TableRow, column: MetricInfo) -> FormattedScore:
-    """Return a cell whose only mark is a share of the lead."""
-    cell = format_score(row, column)
-    if cell.sign == TIED:
-        return replace(cell, mark="best", sign="")
-    return cell if cell.mark == "best" else replace(cell, mark="")
 
 
 def format_marked_mean(cell: FormattedScore) -> str:
@@ -324,7 +305,7 @@ def has_detector_column(columns: Sequence[MetricInfo]) -> bool:
 
 def explain_bold(report: Report, columns: Sequence[MetricInfo]) -> str:
     """Return what bold means in these columns, or that nothing is bold. Empty if no models were tested."""
-    has_leader = [any(row.marks.get(column.name) == "best" for row in report.rows) for column in columns]
+    has_leader = [report.has_winner(column.name) for column in columns]
     if not any(has_leader):
         return "No column has a significant leader." if len(report.comparisons) else ""
     best = "the best model" if all(row.ranked for row in report.rows) else "the best ranked model"

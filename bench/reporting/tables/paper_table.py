@@ -24,13 +24,7 @@ from bench.reporting.tables.formatting import (
     format_model_name,
     format_score,
 )
-from bench.reporting.tables.latex import (
-    explain_bold,
-    format_latex_score,
-    format_marked_mean,
-    has_detector_column,
-    list_comments,
-)
+from bench.reporting.tables.latex import explain_bold, format_marked_mean, has_detector_column, list_comments
 from bench.reporting.tables.tex_source import TexRow, TexTable, escape_latex, render_tex_tables
 from metrics.api import MetricInfo
 
@@ -129,7 +123,7 @@ def _format_row(row: TableRow, columns: Sequence[MetricInfo], causes: Mapping[st
 
 def _format_cell(row: TableRow, column: MetricInfo) -> FormattedScore:
     """Return the parts of a score that this table prints. It has no confidence intervals or medians."""
-    return replace(format_latex_score(row, column), interval="", median="")
+    return replace(format_score(row, column), interval="", median="")
 
 
 def _format_mean(cell: FormattedScore) -> str:

@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from itertools import zip_longest
 
 from bench._system.console import escape_text, to_one_line
-from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, TIED
+from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START
 from bench.reporting.tables.formatting import FEWER_VIDEOS
 
 PREAMBLE = r"% \usepackage[T1]{fontenc} \usepackage{booktabs,graphicx,textcomp}"
@@ -60,7 +60,6 @@ _LATEX_ESCAPES = str.maketrans(
         "×": r"$\times$",
         OWN_START: r"\textdagger{}",
         "‡": r"\textdaggerdbl{}",
-        TIED: r"$\approx$",
         LOWER_BOUND: r"$\geq$",
         NOT_COMPARED: r"$\neq$",
         FEWER_VIDEOS: r"\textsuperscript{\S}",
