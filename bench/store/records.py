@@ -33,6 +33,7 @@ from metrics.api import Score, check_switches
 from metrics.content import CHECK_VERSION, BrokenKind, ContentFindings, SuspectKind
 from metrics.decoding import FrameFormat
 from metrics.errors import SettingError
+from metrics.packed_series import PackedSeries
 
 Status = Literal["ok", "failed", "skipped"]
 
@@ -91,7 +92,7 @@ class StoredScore:
     Attributes:
         value: The score, or None if it is undefined.
         parts: Named scalar details of the score.
-        series: Per-frame, per-pair or per-event values.
+        series: Per-frame, per-pair or per-event values. See also `Record.with_packed_series`.
         reason: The explanation if there is no value.
         settings: The metric's settings, including fingerprints of its weights.
         status: "ok" (even if the value is undefined), "failed" if the metric raised an error, or "skipped" if its
@@ -119,8 +120,9 @@ class StoredScore:
     switches: str = ""
 
     def with_score(self, score: Score) -> Self:
-        """Return a copy with the value, parts, series and reason of a computed score."""
-        return replace(self, value=score.value, parts=score.parts, series=score.series, reason=score.reason)
+        """Return a copy with the value, parts, series and reason of a computed score. Packed series stay packed."""
+        series = PackedSeries(score.series, self.series) if isinstance(self.series, PackedSeries) else score.series
+        return replace(self, value=score.value, parts=score.parts, series=series, reason=score.reason)
 
 
 @dataclass(frozen=True)
@@ -225,6 +227,11 @@ class Record:
             blank_spans=findings.blank_spans,
             check_version=CHECK_VERSION,
         )
+
+    def with_packed_series(self) -> Self:
+        """Return an equal record that takes a quarter of the memory. Use it to hold all records of a run."""
+        scores = {name: replace(score, series=PackedSeries(score.series)) for name, score in self.scores.items()}
+        return replace(self, scores=scores)
 
     def list_content_warnings(self) -> list[str]:
         """Return the warnings of the check for broken videos, as far as they concern the first `num_frames` frames."""

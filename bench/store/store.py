@@ -54,7 +54,7 @@ class Store:
     """The files of one run. Reading never creates files.
 
     `find` and `records` return complete records. `find_without_series` and `records_without_series` are faster, because
-    they omit per-frame values.
+    they omit per-frame values. Methods that return lists of records pack their series; see `metrics.packed_series`.
 
     Methods raise CorruptFileError for a file that is certainly corrupt and must be regenerated. They raise StoreError
     if a file could not be read or written, in which case the file may still be valid.
@@ -163,7 +163,7 @@ class Store:
             if find_file(path) is None:
                 continue
             try:
-                record = read_record(path)
+                record = read_record(path).with_packed_series()
             except CorruptFileError as error:
                 errors.append(str(error))
             else:
@@ -192,7 +192,7 @@ class Store:
         records = []
         for file in sorted(files, key=lambda file: (self._files.modification_time(file), file)):
             with suppress(CorruptFileError):  # `verify` reports corrupt records.
-                records.append(read_record(self.path / file))
+                records.append(read_record(self.path / file).with_packed_series())
         return records
 
     def has_record(self, cell: Cell) -> bool:

@@ -8,6 +8,8 @@ from typing import Final, Literal, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from metrics.packed_series import to_array
+
 Array = NDArray[np.float64]
 
 Kind = Literal[
@@ -68,5 +70,7 @@ class Finding(NamedTuple):
 
 def read_series(series: SeriesByMetric, metric: str, name: str) -> Array | None:
     """Return a stored series as an array with NaN for undefined values, or None if it is missing or empty."""
-    values = series.get(metric, {}).get(name)
-    return np.array(values, dtype=np.float64) if values else None
+    if name not in series.get(metric, {}):
+        return None
+    values = to_array(series[metric], name)
+    return values if len(values) else None

@@ -18,7 +18,6 @@ from bench.analysis.temporal.windows import (
     WindowReader,
     can_read_series,
     first_seconds,
-    is_complete,
     prefix_lengths,
     read_windows,
     restore_metric,
@@ -27,6 +26,7 @@ from bench.analysis.temporal.windows import (
 from bench.analysis.titles import display_title
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
+from metrics.packed_series import count_values, is_complete
 from metrics.reference.fidelity import IDENTICAL_PSNR
 
 
@@ -68,7 +68,7 @@ def _group_into_batches(
             settings=repr(score.settings),
             layout=video_layout(record, count_shared_frames(record)),
             fps=record.fps,
-            series_lengths=tuple((name, len(values)) for name, values in score.series.items()),
+            series_lengths=tuple(count_values(score.series).items()),
             is_complete=is_complete(score.series),
         )
         videos_by_batch.setdefault(batch, []).append(video)

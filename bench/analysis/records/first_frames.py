@@ -195,14 +195,15 @@ def _shorten_score(score: StoredScore, cls: type[Any] | None, record: Record, fr
     undefined = replace(score, value=None, parts=parts, series={}, reason=NOT_DERIVABLE.format(frames))
     if cls is None or not score.series or not can_read_series(cls.info, score):
         return undefined
-    series = _cut_series(score.series, record.num_frames, frames)
+    whole_series = dict(score.series)
+    series = _cut_series(whole_series, record.num_frames, frames)
     with wrap_errors(PluginError, f"metric {cls.info.name} on its own series"):
         metric = restore_metric(score, cls)
-        value = window_value(metric, score.series, 0, frames)
+        value = window_value(metric, whole_series, 0, frames)
         if value is None:
             return replace(undefined, reason=score.reason or undefined.reason)
         fps = stated_rate(record) or AssumedFps(record.fps)
-        full_score = Score(score.value, score.parts, score.series, score.reason)
+        full_score = Score(score.value, score.parts, whole_series, score.reason)
         prefix = Prefix(frames, fps, value, series, full_score, record.num_frames)
         if isinstance(metric, SupportsPrefix):
             shortened = validate_score(metric.score_prefix(prefix), "score_prefix")
@@ -210,7 +211,7 @@ def _shorten_score(score: StoredScore, cls: type[Any] | None, record: Record, fr
             shortened = Score(value, _keep_earlier_onset(prefix), series)
         if shortened.series and window_value(metric, shortened.series, 0, frames) != shortened.value:
             # The series have a layout that `_cut_series` does not know. `window` still reads the whole ones.
-            shortened = replace(shortened, series=score.series)
+            shortened = replace(shortened, series=whole_series)
     return score.with_score(replace(shortened, parts={**parts, **shortened.parts}))
 
 

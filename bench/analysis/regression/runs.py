@@ -82,7 +82,8 @@ def open_versions(*arguments: str, named: Collection[str] = ()) -> Sources:
         StoreError: A run does not exist or cannot be read.
     """
     locations, models = zip(*map(_locate_version, arguments), strict=True)
-    runs = [gather([open_records(location)], keep_variants=True) for location in locations]
+    opened = {location: gather([open_records(location)], keep_variants=True) for location in dict.fromkeys(locations)}
+    runs = [opened[location] for location in locations]
     methods = list(map(_resolve_method, runs, models, locations))
     if locations[0] != locations[-1]:
         methods = [methods[0] or methods[1], methods[1] or methods[0]]

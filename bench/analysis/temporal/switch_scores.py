@@ -82,7 +82,7 @@ def _average_within_shots(cls: type[Metric], record: Record, score: StoredScore,
     values = []
     lengths = []
     for start, stop in zip(starts, stops, strict=True):
-        value = metric.window(score.series, start, stop) if start < stop else None
+        value = metric.window(dict(score.series), start, stop) if start < stop else None
         if value is not None:
             values.append(value)
             lengths.append(stop - start)

@@ -36,6 +36,7 @@ from metrics.aggregation.drift import (
     window_value,
 )
 from metrics.api import Metric, MetricInfo, Series, SupportsBatchedWindows
+from metrics.packed_series import to_array
 from metrics.per_frame import WindowedMetric
 
 SLIDING_FRAMES = 16
@@ -163,11 +164,6 @@ def can_read_series(info: MetricInfo, score: StoredScore) -> bool:
     return strip_file_hash(score.version) in (info.version, *info.same_series)
 
 
-def is_complete(series: Series) -> bool:
-    """Return whether all values in a video's series are defined."""
-    return not any(None in values for values in series.values())
-
-
 class WindowReader:
     """A cache of one metric's scores on windows of several videos.
 
@@ -190,7 +186,9 @@ class WindowReader:
         if can_read_batch and isinstance(metric, SupportsBatchedWindows) and _offers_windows(metric):
             self._batched_metric = metric
             for name in series[0]:
-                self._columns[name] = np.array([video[name] for video in series], dtype=np.float64)
+                self._columns[name] = np.array([to_array(video, name) for video in series])
+        else:
+            self._series = [dict(video) for video in series]
         self._array_cache: dict[tuple[int, int], Array] = {}
         self._list_cache: dict[tuple[int, int], list[float | None]] = {}
 
