@@ -136,8 +136,10 @@ def test_loading_counts_toward_the_first_video_without_a_ready_message(tmp_path:
     ],
 )
 def test_failure_affects_only_its_own_video(tmp_path: Path, prompt: str, problem: str, next_video: int) -> None:
-    method = toy_command(tmp_path, timeout=1.0 if prompt in ("hang", "spam") else 60.0)
+    method = toy_command(tmp_path, timeout=60.0)
     assert video_number(generate(method)) == 1
+    if prompt in ("hang", "spam"):  # A busy machine needs more than this to start the program.
+        method.timeout = 1.0
     with pytest.raises(ValueError, match=problem):
         generate(method, prompt)
     method.timeout = 60.0

@@ -1,31 +1,33 @@
 """Memory does not grow with the length of a video."""
 
-import gc
-
 import numpy as np
-import psutil
 import pytest
 
 from metrics.motion.mawe import Mawe
 from metrics.scoring import VideoScorer
-from tests.perf.fresh_process import run_in_fresh_process
+from tests.perf.memory import measure_allocated, measure_resident, needs_heap_statistics, run_in_fresh_process
 
 
-def measure_growth():
+def measure_growth(measure):
     frame = np.random.default_rng(0).integers(0, 255, (512, 512, 3), dtype=np.uint8)
     scorer = VideoScorer({"mawe": Mawe(flow="dis", size=512)}, "", 10.0)
 
-    def resident_after(pairs: int) -> float:
+    def measure_after(pairs: int) -> float:
         for shift in range(pairs // 8):
             scorer.update(np.stack([np.roll(frame, 2 * (8 * shift + i), axis=1) for i in range(8)]))
-        gc.collect()
-        return psutil.Process().memory_info().rss / 2**20
+        return measure()
 
-    first = resident_after(32)
-    return resident_after(64) - first
+    first = measure_after(32)
+    return measure_after(64) - first
 
 
-@pytest.mark.slow
-def test_resident_memory_is_flat_over_a_long_video():
+@pytest.mark.parametrize(
+    ("measure", "limit"),
+    [
+        pytest.param(measure_allocated, 4, id="allocated", marks=[pytest.mark.slow, needs_heap_statistics]),
+        pytest.param(measure_resident, 32, id="resident", marks=pytest.mark.by_hand),
+    ],
+)
+def test_memory_is_flat_over_a_long_video(measure, limit):
     # One flow field is 2 MiB. Keeping one per pair, or fragmenting the heap with them, would add 128 MiB.
-    assert run_in_fresh_process(measure_growth) < 32
+    assert run_in_fresh_process(measure_growth, measure) < limit

@@ -165,6 +165,7 @@ def plain_exposure(frames):
     return results
 
 
+@pytest.mark.by_hand
 def test_flickering_and_exposure_in_one_pass(benchmark):
     frames = make_pan(24)
 

@@ -2,8 +2,8 @@
 
 import signal
 import threading
-import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -103,12 +103,14 @@ def test_ctrl_c_keeps_finished_pairs_and_abandons_the_rest(monkeypatch):
     monkeypatch.setattr(reference_phase, "count_usable_cores", lambda: 1)
     compare = Psnr.compare
     batches = []
+    stop = threading.Event()
+    monkeypatch.setattr(reference_phase, "threading", SimpleNamespace(Event=lambda: stop))
 
     def interrupt_third_pair(self, frames, reference):
         batches.append(len(frames))
         if sum(batches) == 2 * 64 + len(frames):
             signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
-            time.sleep(0.5)
+            assert stop.wait(120)
         return compare(self, frames, reference)
 
     monkeypatch.setattr(Psnr, "compare", interrupt_third_pair)

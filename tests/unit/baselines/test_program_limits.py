@@ -29,11 +29,11 @@ def test_a_port_that_another_worker_uses_is_not_offered(serve):
 
 @pytest.mark.parametrize("serve", [False, True])
 def test_the_time_limit_grows_with_the_number_of_frames(serve):
-    command = Command(argv=["sh", "-c", "sleep 0.3; exit 7"], timeout=0.01, timeout_per_frame=0.01, serve=serve)
+    limits = {"timeout": 0.01, "timeout_per_frame": 0.01, "serve": serve}
     with pytest.raises(ValueError, match=r"timed out after 0\.05 s"):
-        generate(command, 4)
+        generate(Command(argv=["sleep", "600"], **limits), 4)
     with pytest.raises(ValueError, match="exit code 7"):
-        generate(command, 4000)
+        generate(Command(argv=["sh", "-c", "sleep 0.3; exit 7"], **limits), 4000)
 
 
 def test_a_video_beyond_the_frame_limit_is_refused_before_the_program_starts(tmp_path):
