@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -35,56 +35,106 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
 
     No other command downloads weights.
     """
-    from bench.config.degradation_default import record_fetch
-    from bench.config.pretrained_weights import SEE_MODEL_CARD, fetch_model, list_hub_models
-    from bench.config.profile import load_profile
+    from bench.config.pretrained_weights import SEE_MODEL_CARD, fetch_model
     from bench.planning.exact_flow import is_exact_flow_enabled, record_flow_fetch
-    from bench.planning.variants import VARIANT_METRICS
-    from generators.weights import MissingWeightsError, find_entry, required_weights, weights_table
+    from generators.weights import MissingWeightsError
     from generators.weights.download import fetch_weights
-    from metrics.stability.variants import DINOV2, LABELS, SIGLIP
+    from metrics.stability.variants import DINOV2
 
-    available = sorted({method for entry in weights_table() for method in entry.methods})
-    for name in names:
-        if not required_weights(name):
-            raise ConfigError(f"nothing to fetch for {name!r}. Weights are available for: {', '.join(available)}")
-    metrics = load_profile("paper", overrides).metrics if overrides else {}
-    models = {location: name for name in names for location in list_hub_models(metrics.get(name, {})).values()}
-    if overrides and not models:
-        raise ConfigError(
-            "--set must choose a Hugging Face model for a metric that is fetched: metrics.clip.model=hub:OWNER/NAME"
-        )
-    variants = [location for location, name in models.items() if name in VARIANT_METRICS]
-    if unknown := [location for location in variants if location not in (DINOV2, SIGLIP)]:
-        raise ConfigError(f"degradation cannot use {unknown[0]}. Choose {DINOV2} or {SIGLIP}.")
-    models = {location: name for location, name in models.items() if name not in VARIANT_METRICS}
-    tasks = {location: partial(fetch_model, location, name, weights_dir) for location, name in models.items()}
-    replaced = {*models.values(), *(VARIANT_METRICS if variants else ())}
-    entries = [entry for name in names if name not in replaced for entry in required_weights(name)]
-    entries += filter(None, map(find_entry, variants))
-    tasks |= {entry.repository: partial(fetch_weights, entry, weights_dir) for entry in entries}
-    licenses = {entry.repository: entry.licence for entry in entries}
-    failed = {}
+    _check_names(names)
+    custom_models = _read_custom_models(names, overrides)
+    variants = _select_degradation_variants(custom_models)
+    listed_weights = _select_listed_weights(names, custom_models, variants)
+
+    downloads = {
+        location: partial(fetch_model, location, metric, weights_dir)
+        for location, metric in custom_models.items()
+        if location not in variants
+    }
+    downloads |= {weights.repository: partial(fetch_weights, weights, weights_dir) for weights in listed_weights}
+    licenses = {weights.repository: weights.licence for weights in listed_weights}
+
+    errors = {}
     had_exact_flow = is_exact_flow_enabled(weights_dir)
-    for repository, task in tasks.items():
+    for repository, download in downloads.items():
         log_message(f"fetching {repository}")
         try:
-            path = task()
-        except MissingWeightsError as missing:
-            failed[repository] = str(missing)
+            path = download()
+        except MissingWeightsError as error:
+            errors[repository] = str(error)
             continue
         record_flow_fetch(names, weights_dir, was_enabled=had_exact_flow)  # A later download may be interrupted.
         print_output(f"{repository}: {path} ({licenses.get(repository, SEE_MODEL_CARD)})")
-    default = variants[0] if variants else DINOV2
-    if "degradation" in names and default.removeprefix("hub:") not in failed:
-        marker = record_fetch(weights_dir, default)
-        log_message(
-            f"`score` now measures degradation with {LABELS[default]} in new results folders. "
-            f"To return to the bundled detector, delete {marker}."
+
+    variant = variants[0] if variants else DINOV2
+    if "degradation" in names and variant.removeprefix("hub:") not in errors:
+        _make_default_variant(variant, weights_dir)
+    if errors:
+        hints = _suggest_other_flow([weights for weights in listed_weights if weights.repository in errors])
+        raise BenchError("\n".join([*errors.values(), *hints]))
+
+
+def _check_names(names: Sequence[str]) -> None:
+    from generators.weights import required_weights, weights_table
+
+    for name in names:
+        if not required_weights(name):
+            available = sorted({method for weights in weights_table() for method in weights.methods})
+            raise ConfigError(f"nothing to fetch for {name!r}. Weights are available for: {', '.join(available)}")
+
+
+def _read_custom_models(names: Sequence[str], overrides: Sequence[str]) -> dict[str, str]:
+    """Return the "hub:" location of each model that `--set` chooses, with the metric that uses the model."""
+    from bench.config.pretrained_weights import list_hub_models
+    from bench.config.profile import load_profile
+
+    if not overrides:
+        return {}
+    settings = load_profile("paper", overrides).metrics
+    models = {location: name for name in names for location in list_hub_models(settings.get(name, {})).values()}
+    if not models:
+        raise ConfigError(
+            "--set must choose a Hugging Face model for a metric that is fetched: metrics.clip.model=hub:OWNER/NAME"
         )
-    if failed:
-        hints = _suggest_other_flow([entry for entry in entries if entry.repository in failed])
-        raise BenchError("\n".join([*failed.values(), *hints]))
+    return models
+
+
+def _select_degradation_variants(custom_models: Mapping[str, str]) -> list[str]:
+    """Return the locations of the models that `--set` chooses for degradation, which supports only two."""
+    from bench.planning.variants import VARIANT_METRICS
+    from metrics.stability.variants import DINOV2, SIGLIP
+
+    variants = [location for location, metric in custom_models.items() if metric in VARIANT_METRICS]
+    for location in variants:
+        if location not in (DINOV2, SIGLIP):
+            raise ConfigError(f"degradation cannot use {location}. Choose {DINOV2} or {SIGLIP}.")
+    return variants
+
+
+def _select_listed_weights(
+    names: Sequence[str], custom_models: Mapping[str, str], variants: Sequence[str]
+) -> list[Weights]:
+    """Return the entries of the weights table to download. A custom model replaces its metric's default weights."""
+    from bench.planning.variants import VARIANT_METRICS
+    from generators.weights import find_entry, required_weights
+
+    customized = set(custom_models.values())
+    if variants:
+        customized.update(VARIANT_METRICS)
+    default_weights = [weights for name in names if name not in customized for weights in required_weights(name)]
+    variant_weights = [weights for location in variants if (weights := find_entry(location))]
+    return default_weights + variant_weights
+
+
+def _make_default_variant(variant: str, weights_dir: str) -> None:
+    from bench.config.degradation_default import record_fetch
+    from metrics.stability.variants import LABELS
+
+    marker = record_fetch(weights_dir, variant)
+    log_message(
+        f"`score` now measures degradation with {LABELS[variant]} in new results folders. "
+        f"To return to the bundled detector, delete {marker}."
+    )
 
 
 def _suggest_other_flow(missing: Sequence[Weights]) -> list[str]:
