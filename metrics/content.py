@@ -8,9 +8,10 @@ A broken video counts as failed, so the verdict requires evidence that ordinary 
 evidence makes a video only suspect, which leads to a warning and changes no score.
 
 Example:
-    >>> noise = np.random.default_rng(0).integers(0, 256, (16, 64, 64, 3), np.uint8)
-    >>> check_content(noise, fps=8.0).broken, check_content(np.zeros_like(noise), fps=8.0).broken
-    ('noise', 'blank')
+    >>> check = ContentCheck(fps=8.0)
+    >>> check.update(np.random.default_rng(0).integers(0, 256, (16, 64, 64, 3), np.uint8))
+    >>> check.compute().broken
+    'noise'
 """
 
 from __future__ import annotations
@@ -113,13 +114,6 @@ class ContentFindings:
         elif spans:
             warnings.append(f"is blank {' and '.join(spans)}")
         return warnings
-
-
-def check_content(frames: Frames, fps: float) -> ContentFindings:
-    """Check a whole video [T, H, W, 3]."""
-    check = ContentCheck(fps)
-    check.update(frames)
-    return check.compute()
 
 
 class ContentCheck:

@@ -15,7 +15,6 @@ if TYPE_CHECKING:
 DEGRADATION = "degradation"
 STABLE_TIME = "stable_time"
 STAGNATION = "stagnation"
-SUBJECT_DRIFT = "subject_drift"
 
 ONSET_METRICS = (STABLE_TIME, DEGRADATION)
 """The metrics that find the onset of degradation, in the order in which a report looks for a difference."""

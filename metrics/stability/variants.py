@@ -107,11 +107,6 @@ def view_variant(score: ScoreLike, variant: str) -> Score:
     return attach_variants(view, simpler)
 
 
-def pixels_view(score: ScoreLike) -> Score:
-    """Return the score that the `pixels` variant gives, from a `degradation` or `stable_time` score of any variant."""
-    return view_variant(score, PIXELS)
-
-
 def _add_prefix(items: Mapping[str, Value], prefix: str) -> dict[str, Value]:
     return {prefix + key: value for key, value in items.items() if key not in SHARED_KEYS}
 

@@ -17,7 +17,7 @@ from metrics.stability.features.sampling import FrameSampler
 from metrics.stability.kinds import parse_kinds
 from metrics.stability.severity import BORDERLINE_MARGIN, CLEAR
 from metrics.stability.stagnation import Stagnation
-from metrics.stability.variants import pixels_view
+from metrics.stability.variants import PIXELS, view_variant
 from tests.conftest import shared_data
 from tests.support.synthetic_scenes import score_frames
 
@@ -104,7 +104,8 @@ def score_both(frames, fps):
     scorer = VideoScorer({"degradation": Degradation(), "stagnation": Stagnation()}, "", fps)
     scorer.update(frames)
     scores = scorer.compute()
-    return pixels_view(scores["degradation"]).value, scores["stagnation"].value, scores["degradation"].value
+    pixels = view_variant(scores["degradation"], PIXELS)
+    return pixels.value, scores["stagnation"].value, scores["degradation"].value
 
 
 @pytest.fixture(scope="module", params=["piano", "western"])

@@ -5,13 +5,19 @@ import numpy as np
 import pytest
 
 from metrics import read_frames, score_frames
-from metrics.content import ContentCheck, ContentFindings, check_content
+from metrics.content import ContentCheck, ContentFindings
 from metrics.decoding import VideoReader
 from tests.conftest import shared_data
 from tests.support.synthetic_scenes import FPS, SIZE, draw_scene, make_pan, make_still
 
 FRAMES = round(3 * FPS)
 RED_AND_GREEN = np.array([[220, 60, 80], [40, 140, 40]], np.uint8)
+
+
+def check_content(frames, fps):
+    check = ContentCheck(fps)
+    check.update(frames)
+    return check.compute()
 
 
 def to_frames(values):

@@ -20,7 +20,7 @@ from metrics.stability.severity import find_onset
 from metrics.stability.siglip_changes import load_directions
 from metrics.stability.stable_time import StableTime
 from metrics.stability.stagnation import Stagnation
-from metrics.stability.variants import DINOV2, PIXELS, SIGLIP, TEXTURE, pixels_view, view_variant
+from metrics.stability.variants import DINOV2, PIXELS, SIGLIP, TEXTURE, view_variant
 from tests.conftest import shared_data
 from tests.support.synthetic_scenes import FAULTS, FPS, SIZE, degrade, draw_scene, make_pan, make_still, score_frames
 
@@ -256,7 +256,7 @@ def test_siglip_runs_once_for_both_metrics_and_stores_the_bundled_variants(encod
     assert encoder_calls == {"loads": 1, "images": 7}  # at 0, 1, 2, 4, 6, 8 and 10 s
     assert scores["degradation"].parts["variant"] == SIGLIP
     assert 4 < scores["stable_time"].value == scores["degradation"].parts["onset_seconds"] <= 6
-    assert pixels_view(scores["degradation"]) == score_frames(Degradation(PIXELS), frames)
+    assert view_variant(scores["degradation"], PIXELS) == score_frames(Degradation(PIXELS), frames)
     assert view_variant(scores["stable_time"], TEXTURE) == score_frames(StableTime(), frames)
     assert scores["stable_time"].parts["pixels_capped"]
 
