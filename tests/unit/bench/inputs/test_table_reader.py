@@ -31,48 +31,78 @@ def save(folder: Path, text: str | bytes, name: str = "m.csv") -> Path:
 
 
 HEAD = "path,prompt,method,seed"
-ROWS = 'a.mp4,"a red ball, then a blue one",Ours,0\nb.mp4,2024-03-04; 1.50 €,Ours,1'
+FIRST = 'a.mp4,"a red ball, then a blue one",Ours,0'
+SECOND = "b.mp4,2024-03-04; 1.50 €,Ours,1"
+ROWS = f"{FIRST}\n{SECOND}"
 
-OTHER = "path|prompt|method|seed\na.mp4|a red ball, then a blue one|Ours|0\nb.mp4|2024-03-04; 1.50 €|Ours|1"
+SPACES_BEFORE_COMMAS = """path,prompt,method,seed
+a.mp4,"a red ball, then a blue one",Ours , 0
+b.mp4,2024-03-04; 1.50 €,Ours , 1"""
+
+SPACES_AFTER_COMMAS = """path, prompt, method, seed
+a.mp4,"a red ball, then a blue one", Ours, 0
+b.mp4,2024-03-04; 1.50 €, Ours, 1"""
+
+SEMICOLONS = """path;prompt;method;seed
+a.mp4;a red ball, then a blue one;Ours;0
+b.mp4;"2024-03-04; 1.50 €";Ours;1"""
+
+BARS = """path|prompt|method|seed
+a.mp4|a red ball, then a blue one|Ours|0
+b.mp4|2024-03-04; 1.50 €|Ours|1"""
+
+MARKDOWN = """|path|prompt|method|seed|
+|---|:-:|---|--:|
+|a.mp4|a red ball, then a blue one|Ours|0|
+|b.mp4|2024-03-04; 1.50 €|Ours|1"""
+
+SILENT_VARIANTS = {
+    "plain": f"{HEAD}\n{ROWS}\n",
+    "Excel's separator line": f"sep=,\n{HEAD}\n{ROWS}",
+    "code fence": f"```csv\n{HEAD}\n{ROWS}\n```\n",
+    "empty columns and rows": f"{HEAD},,\n{ROWS}\n,,,,,\n   \n\n",
+    "spaces before commas": SPACES_BEFORE_COMMAS,
+    "spaces after commas": SPACES_AFTER_COMMAS,
+    "common synonyms": f"Video Path,CAPTION,Model,Seed\n{ROWS}",
+    "pandas index": f",{HEAD}\n0,{FIRST}\n1,{SECOND}",
+    "pandas index saved twice": f"Unnamed: 0,{HEAD}\n5,{FIRST}\n3,{SECOND}",
+    "pandas index of words": f",{HEAD}\nfirst,{FIRST}\nsecond,{SECOND}",
+    "R index without a header": f"{HEAD}\n1,{FIRST}\n2,{SECOND}",
+    "numbered videos": f"Video #,{HEAD}\n7,{FIRST}\n9,{SECOND}",
+    "concatenated files": f"{HEAD}\n{FIRST}\n\n{HEAD}\n{SECOND}",
+    "repeated column": f"{HEAD},note,seed\n{FIRST},x,0\n{SECOND},y,1",
+    "other columns about the prompt": f"{HEAD},prompt length,negative prompt\n{ROWS}",
+    "NaN in an unused column": f"{HEAD},note\n{FIRST}\n{SECOND},NaN",
+    "comment at the end": f"{HEAD}\n{ROWS}\n# end,,,\n",
+}
+"""Texts that hold `TABLE`, and are read without a note."""
+
+NOTED_VARIANTS = {
+    "title": (f"Videos of Monday,,,\n,,,\n{HEAD}\n{ROWS}", "1 line above the header"),
+    "comments": (f"# Exported: today\n# Source: a program\n{HEAD}\n{ROWS}", "2 lines above the header"),
+    "column groups": (f"Files,,Made by,\n{HEAD}\n{ROWS}", "1 line above the header"),
+    "semicolons": (SEMICOLONS, "semicolons"),
+    "bars": (BARS, "bars"),
+    "Markdown": (MARKDOWN, "bars"),
+    "totals": (f"{HEAD}\n{ROWS}\nTotal,,,2\n", "without the totals at the end"),
+    "merged cells": (
+        f"{HEAD}\n{FIRST}\nb.mp4,2024-03-04; 1.50 €,,1",
+        "with empty cells of `method` filled from the row above",
+    ),
+    "rare synonyms": (f"File,Text Prompt,Model Name,Seed\n{ROWS}", "'File' as `path`, 'Text Prompt' as `prompt`"),
+    "longer names": (f"Save path,generated_prompt,method,seed\n{ROWS}", "'Save path' as `path`"),
+    "numbers as prompts": (f"prompt,path,text,method,seed\n4,{FIRST}\n7,{SECOND}", "'text' as `prompt`, since"),
+    "German": (f"Datei,Beschreibung,Modell,Seed\n{ROWS}", "'Datei' as `path`, 'Beschreibung' as `prompt`, 'Modell' as"),
+    "French": (f"Fichier vidéo,Invite,Modèle,Seed\n{ROWS}", "'Fichier vidéo' as `path`"),
+    "Chinese": (f"视频,提示词,模型,seed\n{ROWS}", "'视频' as `path`, '提示词' as `prompt`"),
+    "Japanese": (f"動画,プロンプト,モデル,seed\n{ROWS}", "'動画' as `path`"),
+}
+"""Texts that hold `TABLE`, each with a part of the note that says how it was read."""
+
+VARIANTS = {name: (text, "") for name, text in SILENT_VARIANTS.items()} | NOTED_VARIANTS
 
 
-@pytest.mark.parametrize(
-    ("text", "said"),
-    [
-        (f"{HEAD}\n{ROWS}\n", ""),
-        (f"Videos of Monday,,,\n,,,\n{HEAD}\n{ROWS}", "1 line above the header"),
-        (f"# Exported: today\n# Source: a program\n{HEAD}\n{ROWS}", "2 lines above the header"),
-        (f"Files,,Made by,\n{HEAD}\n{ROWS}", "1 line above the header"),
-        (f"sep=,\n{HEAD}\n{ROWS}", ""),
-        (f"```csv\n{HEAD}\n{ROWS}\n```\n", ""),
-        (f"{HEAD},,\n{ROWS}\n,,,,,\n   \n\n", ""),
-        (f"{HEAD}\n{ROWS.replace('Ours,', 'Ours , ')}", ""),
-        (f"{HEAD.replace(',', ', ')}\n{ROWS.replace(',Ours,', ', Ours, ')}", ""),
-        (f"Video Path,CAPTION,Model,Seed\n{ROWS}", ""),
-        (f",{HEAD}\n0,{ROWS}".replace("\nb", "\n1,b"), ""),
-        (f"Unnamed: 0,{HEAD}\n5,{ROWS}".replace("\nb", "\n3,b"), ""),
-        (f",{HEAD}\nfirst,{ROWS}".replace("\nb", "\nsecond,b"), ""),
-        (OTHER.replace("|", ";").replace("2024-03-04; 1.50 €", '"2024-03-04; 1.50 €"'), "semicolons"),
-        (OTHER, "bars"),
-        (f"{HEAD}\n1,{ROWS}".replace("\nb", "\n2,b"), ""),  # R writes a row index without a header
-        (f"{HEAD}\n{ROWS}".replace("\nb", f"\n\n{HEAD}\nb"), ""),  # two concatenated files
-        (f"{HEAD},note,seed\n{ROWS.replace('Ours,0', 'Ours,0,x,0')},y,1", ""),
-        (OTHER.replace("\n", "|\n|").replace("path", "|path").replace("seed|\n", "seed|\n|---|:-:|---|--:|\n"), "bars"),
-        (f"File,Text Prompt,Model Name,Seed\n{ROWS}", "'File' as `path`, 'Text Prompt' as `prompt`"),
-        (f"{HEAD},prompt length,negative prompt\n{ROWS}", ""),
-        (f"{HEAD}\n{ROWS},NaN".replace("method,seed", "method,seed,note"), ""),
-        (f"{HEAD}\n{ROWS}\nTotal,,,2\n", "without the totals at the end"),
-        (f"{HEAD}\n{ROWS}".replace("Ours,1", ",1"), "with empty cells of `method` filled from the row above"),
-        (f"Datei,Beschreibung,Modell,Seed\n{ROWS}", "'Datei' as `path`, 'Beschreibung' as `prompt`, 'Modell' as"),
-        (f"Fichier vidéo,Invite,Modèle,Seed\n{ROWS}", "'Fichier vidéo' as `path`"),
-        (f"视频,提示词,模型,seed\n{ROWS}", "'视频' as `path`, '提示词' as `prompt`"),
-        (f"動画,プロンプト,モデル,seed\n{ROWS}", "'動画' as `path`"),
-        (f"prompt,path,text,method,seed\n4,{ROWS}".replace("\nb", "\n7,b"), "'text' as `prompt`, since"),
-        (f"{HEAD}\n{ROWS}\n# end,,,\n", ""),
-        (f"Save path,generated_prompt,method,seed\n{ROWS}", "'Save path' as `path`"),
-        (f"Video #,{HEAD}\n7,{ROWS}".replace("\nb", "\n9,b"), ""),
-    ],
-)  # fmt: skip
+@pytest.mark.parametrize(("text", "said"), VARIANTS.values(), ids=VARIANTS)
 def test_table_variants_are_parsed(tmp_path: Path, capsys: pytest.CaptureFixture[str], text: str, said: str) -> None:
     for newline in ("\n", "\r\n", "\r"):
         assert known(save(tmp_path, text.replace("\n", newline))) == TABLE

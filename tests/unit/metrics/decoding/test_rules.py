@@ -59,23 +59,25 @@ def set_display_matrix(path: Path, a: float, b: float, c: float, d: float) -> No
     path.write_bytes(data)
 
 
-@pytest.mark.parametrize("axes", [(1, 0, 0, 1), (-1, 0, 0, 1), (1, 0, 0, -1), (-1, 0, 0, -1)])
-@pytest.mark.parametrize("turned", [False, True])
-def test_all_right_angle_rotations_and_mirrors_are_applied(
-    tmp_path: Path, axes: tuple[int, int, int, int], turned: bool
-) -> None:
+@pytest.mark.parametrize(
+    ("matrix", "clockwise_turns", "then_mirrored"),
+    [
+        pytest.param((1, 0, 0, 1), 0, False, id="upright"),
+        pytest.param((0, 1, -1, 0), 1, False, id="90 degrees"),
+        pytest.param((-1, 0, 0, -1), 2, False, id="180 degrees"),
+        pytest.param((0, -1, 1, 0), 3, False, id="270 degrees"),
+        pytest.param((-1, 0, 0, 1), 0, True, id="mirrored"),
+        pytest.param((0, 1, 1, 0), 1, True, id="90 degrees, mirrored"),
+        pytest.param((1, 0, 0, -1), 2, True, id="180 degrees, mirrored"),
+        pytest.param((0, -1, -1, 0), 3, True, id="270 degrees, mirrored"),
+    ],
+)
+def test_all_right_angle_rotations_and_mirrors_are_applied(tmp_path, matrix, clockwise_turns, then_mirrored):
     path = write(tmp_path / "a.mp4")
-    stored_frames = read(path)
-    a, b, c, d = (axes[1], axes[0], axes[3], axes[2]) if turned else axes
-    set_display_matrix(path, a, b, c, d)
-    height, width = stored_frames.shape[1:3]
-    shown = np.zeros_like(stored_frames.swapaxes(1, 2) if turned else stored_frames)
-    for y in range(height):
-        for x in range(width):
-            column, row = a * x + c * y, b * x + d * y
-            shown[:, row % shown.shape[1], column % shown.shape[2]] = stored_frames[:, y, x]
-    # A mirrored axis counts from the far end: -1 stands for the last column where x is 0 based, so shift it by one.
-    shown = np.roll(shown, (-(b + d < 0), -(a + c < 0)), axis=(1, 2))
+    shown = np.rot90(read(path), -clockwise_turns, axes=(1, 2))
+    if then_mirrored:
+        shown = np.flip(shown, axis=2)
+    set_display_matrix(path, *matrix)
     np.testing.assert_array_equal(read(path), shown)
     assert (probe(path).height, probe(path).width) == shown.shape[1:3]
 
