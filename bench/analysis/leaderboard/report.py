@@ -27,7 +27,7 @@ from bench.analysis.leaderboard.protocol_table import ProtocolTable, find_protoc
 from bench.analysis.leaderboard.summary import split_headline, write_summary
 from bench.analysis.metric_names import HEADLINE_METRICS, TIME_TO_FAILURE, is_time_to_failure
 from bench.analysis.model_events.pooling import ModelEvent, pool_events
-from bench.analysis.model_events.videos import collect_video_events
+from bench.analysis.model_events.videos import collect_videos
 from bench.analysis.ranking.columns import table_columns
 from bench.analysis.ranking.marks import mark_best, sort_rows
 from bench.analysis.ranking.model_tests import compare_models
@@ -204,7 +204,7 @@ class Report:
     def model_events(self) -> list[ModelEvent]:
         """The events that a model shows at the same time, or with the same period, under different prompts."""
         methods = {row.method for row in self.rows if row.block == "systems"}
-        return pool_events(collect_video_events(self.results, methods))
+        return pool_events(collect_videos(self.results, methods))
 
     @property
     def event_sentences(self) -> tuple[str, ...]:

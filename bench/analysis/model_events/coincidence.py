@@ -1,91 +1,108 @@
-"""Test whether independent samples have points at the same position more often than by chance.
+"""Test whether videos show a fault at the same frames more often than by chance.
 
-Each point in turn is the anchor, and the other samples are counted if they have a point near it. Chance is the density
-of each sample's points in a wider neighborhood, so a failure that only becomes more frequent over time does not count.
-The count then has a Poisson binomial distribution. Its p-value is Bonferroni-corrected for the number of anchors.
+A video's chance is the fraction of its nearby frames that show the fault, so a fault that only becomes more frequent
+over time does not count. The prompt is the unit, because all videos of a prompt may show what that prompt asks for.
 
-Example:
-    >>> samples = [Sample(np.array([other, 500]), np.ones(900, bool)) for other in (40, 170, 260, 810)]
-    >>> find_coincidences(samples, tolerance=1, radius=lambda position: 160, level=0.05)
-    [500]
+Example: four videos show a fault at frame 500, and each at one other frame.
+    >>> sizes = np.zeros((4, 900), np.float32)
+    >>> sizes[:, 500] = sizes[range(4), [40, 170, 260, 810]] = 1.0
+    >>> found = measure_coincidence(sizes, np.full((4, 1), 500), np.arange(4), min_size=1.0, radius=50)
+    >>> found.videos, f"{np.exp(found.log_p):.0e}"
+    (4, '1e-08')
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-Positions = NDArray[np.int64]
-"""Ascending positions on an axis that counts frames."""
+from bench.analysis.model_events.signals import Matrix
 
-MIN_SAMPLES = 3
-MIN_FRACTION = 0.25
-"""A coincidence involves at least this many samples, and this fraction of those that were observed at its position."""
+Positions = NDArray[np.int64]
+
+NO_FRAME = -1
+"""Fills the row of a video that has fewer positions than another one."""
 
 MIN_EXCESS = 2.0
-"""It also involves this multiple of the expected number. Among many samples, a slight excess would be significant."""
+"""A coincidence involves this multiple of the expected number. Among many videos, a slight excess is significant."""
 
 
-class Sample(NamedTuple):
-    """Some points on an axis, and for each position of the axis whether a point would have been seen there."""
+class Coincidence(NamedTuple):
+    """The evidence for a fault at some frames.
 
-    points: Positions
-    is_observed: NDArray[np.bool_]
+    Attributes:
+        log_p: An upper bound for the log probability of so many visible faults by chance.
+        size: The median size of the visible faults.
+        prompts: The number of prompts with a visible fault.
+        videos: The number of videos that show the fault at half of their observed positions.
+        total: The number of videos with an observed position.
+    """
+
+    log_p: float
+    size: float
+    prompts: int
+    videos: int
+    total: int
 
 
-def find_coincidences(
-    samples: Sequence[Sample], tolerance: int, radius: Callable[[int], int], level: float
-) -> list[int]:
-    """Return the positions at which significantly many samples have a point, the most frequent first.
+def read_sizes(sizes: Matrix, frames: Positions) -> Matrix:
+    """Return the sizes at the given frames of each video, with NaN for a frame that does not exist."""
+    exists = (frames >= 0) & (frames < sizes.shape[1])
+    return np.where(exists, np.take_along_axis(sizes, np.where(exists, frames, 0), axis=1), np.float32(np.nan))
+
+
+def measure_coincidence(
+    sizes: Matrix, frames: Positions, prompts: Positions, min_size: float, radius: int
+) -> Coincidence:
+    """Measure how unusual the sizes at some frames are.
 
     Args:
-        samples: Independent samples, on axes of the same length.
-        tolerance: The largest distance at which a point coincides with the anchor.
-        radius: Returns the radius of the neighborhood that defines chance at a position.
-        level: The largest allowed probability of any false result.
+        sizes: The size of a fault at each frame of each video, or NaN if it was not observed.
+        frames: The frames to test, with a row per video.
+        prompts: The index of each video's prompt.
+        min_size: The smallest visible size.
+        radius: The number of frames on either side that define chance.
     """
-    is_observed = np.array([sample.is_observed for sample in samples])
-    length = is_observed.shape[1]
-    is_hit = np.array([mark_surroundings(sample.points, tolerance, length) for sample in samples]) & is_observed
-    counts = is_hit.sum(axis=0)
-    is_frequent = counts >= np.maximum(MIN_SAMPLES, MIN_FRACTION * is_observed.sum(axis=0))
-    points = np.concatenate([sample.points for sample in samples])
-    anchors = np.unique(points[is_frequent[points]]).tolist()
+    found = read_sizes(sizes, frames)
+    is_observed = ~np.isnan(found)
+    is_visible = found >= min_size
+    if not is_visible.any():
+        return Coincidence(0.0, 0.0, 0, 0, int(is_observed.any(axis=1).sum()))
 
-    found: list[int] = []
-    for anchor in sorted(anchors, key=lambda anchor: -counts[anchor]):
-        if any(abs(anchor - other) <= 2 * tolerance for other in found):
-            continue
-        is_other = is_observed[:, anchor].copy()
-        owner = next(index for index, sample in enumerate(samples) if anchor in sample.points)
-        is_other[owner] = False
-        nearby = slice(max(0, anchor - radius(anchor)), anchor + radius(anchor) + 1)
-        chances = is_hit[is_other, nearby].sum(axis=1) / is_observed[is_other, nearby].sum(axis=1)
-        hits = int(counts[anchor]) - 1
-        if hits >= MIN_EXCESS * chances.sum() and len(points) * _compute_tail_probability(chances, hits) <= level:
-            found.append(anchor)
-    return found
+    is_as_large = sizes >= found[is_visible].min()
+    num_nearby = np.maximum(1, _count_nearby(~np.isnan(sizes), frames, radius))
+    chances = is_observed * _count_nearby(is_as_large, frames, radius) / num_nearby
+    weights = 1 / np.bincount(prompts)[prompts, None]
+    trials, hits, expected = (float((weights * values).sum()) for values in (chances > 0, is_visible, chances))
+    return Coincidence(
+        log_p=_bound_log_probability(trials, hits, expected) if hits >= MIN_EXCESS * expected else 0.0,
+        size=float(np.median(found[is_visible])),
+        prompts=len(np.unique(prompts[is_visible.any(axis=1)])),
+        videos=int((2 * is_visible.sum(axis=1) >= np.maximum(1, is_observed.sum(axis=1))).sum()),
+        total=int(is_observed.any(axis=1).sum()),
+    )
 
 
-def mark_surroundings(points: Positions | Sequence[int], distance: int, length: int) -> NDArray[np.bool_]:
-    """Return for each of `length` positions whether it is within `distance` of a point."""
-    is_near = np.zeros(length, bool)
-    for point in points:
-        is_near[max(0, point - distance) : point + distance + 1] = True
-    return is_near
+def _count_nearby(is_marked: NDArray[np.bool_], frames: Positions, radius: int) -> NDArray[np.int32]:
+    """Count the marks around each frame. Near either end of the videos, the window moves inward."""
+    length = is_marked.shape[1]
+    counts = np.zeros((len(is_marked), length + 1), np.int32)
+    np.cumsum(is_marked, axis=1, out=counts[:, 1:])
+    starts = np.clip(frames - radius, 0, max(0, length - 2 * radius - 1))
+    stops = np.minimum(starts + 2 * radius + 1, length)
+    return np.take_along_axis(counts, stops, axis=1) - np.take_along_axis(counts, starts, axis=1)
 
 
-def _compute_tail_probability(chances: NDArray[np.float64], successes: int) -> float:
-    """Return the probability of at least this many successes in independent trials.
+def _bound_log_probability(trials: float, hits: float, expected: float) -> float:
+    """Return the Chernoff-Hoeffding bound for the log probability of this many hits in independent trials.
 
     Example:
-        >>> _compute_tail_probability(np.array([0.5, 0.5, 0.25]), 2)
-        0.375
+        >>> round(float(np.exp(_bound_log_probability(trials=3, hits=3, expected=1.5))), 3)
+        0.125
     """
-    distribution = np.ones(1)
-    for chance in chances:
-        distribution = np.convolve(distribution, [1 - chance, chance])
-    return float(distribution[successes:].sum())
+    exponent = hits * np.log(hits / expected)
+    if trials > hits:
+        exponent += (trials - hits) * np.log((trials - hits) / (trials - expected))
+    return float(-exponent)

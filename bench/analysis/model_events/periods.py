@@ -1,4 +1,4 @@
-"""Find the interval at which an event recurs in one video.
+"""Find the interval at which an event recurs.
 
 Example: the flash at frame 252 was missed, and the one at frame 100 has another cause.
     >>> period = find_period(np.array([72, 100, 132, 192, 312, 372]), num_frames=400, tolerance=1)
@@ -51,5 +51,12 @@ def find_period(frames: Positions, num_frames: int, tolerance: int) -> Period | 
         if count >= min_count and count * candidate >= MIN_COVERED_FRACTION * num_frames:
             # The shortest candidate can lie at the edge of the matching intervals.
             is_match = np.abs(intervals - np.median(intervals[is_match])) <= tolerance
-            return Period(float(intervals[is_match].mean()), np.union1d(starts[is_match], stops[is_match]))
+            length = _round_length(intervals[is_match], tolerance)
+            return Period(length, np.union1d(starts[is_match], stops[is_match]))
     return None
+
+
+def _round_length(intervals: Positions, tolerance: int) -> float:
+    """Return the mean interval in whole frames, unless the rounding adds up to more than the events may deviate."""
+    mean = float(intervals.mean())
+    return mean if abs(mean - round(mean)) * len(intervals) > 2 * tolerance else float(round(mean))

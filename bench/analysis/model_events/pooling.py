@@ -1,198 +1,256 @@
-"""Pool the videos of each model, and find the times and the periods at which their events coincide.
+"""Pool the videos of each model, and find the times and the periods at which a fault lines up.
 
-The prompt is the unit of every test, because the videos of one prompt may all show what that prompt asks for. The
-significance level is divided among all tests of a report.
+A finding is both visible in many videos and significant. The significance level is divided among all tests of a report.
 """
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from statistics import median_low
 
 import numpy as np
+from numpy.typing import ArrayLike, NDArray
 
-from bench.analysis.model_events.coincidence import MIN_SAMPLES, Positions, Sample, find_coincidences, mark_surroundings
+from bench.analysis.model_events.coincidence import NO_FRAME, Coincidence, Positions, measure_coincidence
+from bench.analysis.model_events.faults import BREAKS, Fault
 from bench.analysis.model_events.periods import Period, find_period
-from bench.analysis.model_events.videos import VideoEvents
+from bench.analysis.model_events.signals import Matrix
+from bench.analysis.model_events.videos import Video, VideoStack
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
-from metrics.failures.findings import ASSUMED_FPS, Kind
 
-Family = Mapping[Kind, str]
+MIN_PROMPTS = 3
+"""A model with fewer prompts is not tested."""
 
-FAMILIES: Sequence[Family] = (
-    {"loop": "returns to its opening"},
-    {"reversal": "starts to play backwards"},
-    {"repeat": "starts to replay earlier frames"},
-    {"freeze": "freezes"},
-    {"flash": "flashes", "cut": "jumps"},
-)
-"""The kinds of breaks that are pooled, with their verbs. One cause can show as any kind of its family.
+MIN_FRACTION = 0.5
+MIN_BREAK_FRACTION = 0.25
+"""A finding is visible in this fraction of the videos. A break is rarer by chance."""
 
-An earlier family explains a later one at the same time. Drifts have no exact time, and seams line up by definition.
-"""
-
-WIDE_TOLERANCE_SECONDS = 0.5
-NARROW_TOLERANCE_FRAMES = 2
-"""Both are tried. The wide tolerance suits gradual events, and the narrow one needs fewer prompts.
-
-A narrower one would mistake the four frames that an autoencoder decodes at once for a coincidence.
-"""
-
-PERIOD_TOLERANCE_FRAMES = 1
-"""Periods that differ by this much are equal. A rate conversion rounds each interval up or down."""
-
-TESTS_PER_FAMILY = 4
-"""A test for a time and a test for a period, each with a narrow and a wide tolerance."""
+FAINT_FRACTION = 0.6
+"""A fault of this fraction of the visible size is evidence for a time or a period, but no finding by itself."""
 
 CHANCE_RADIUS_SECONDS = 8.0
-"""By chance, an event could have happened this much earlier or later."""
+"""By chance, a fault could have happened this much earlier or later."""
+
+SAME_EVENT_SECONDS = 1.0
+"""Two kinds of faults that are this close have one cause."""
+
+MAX_SUBDIVISIONS = 6
+"""A fault that is barely visible may have been found at only one in so many joins."""
+
+WIDTH_PENALTY = 0.1
+"""The exponent that favors the narrower of two windows with similar sizes, because it gives the more exact time."""
+
+SEPARATION_SECONDS = 0.4
+"""Two events of one kind are at least this far apart."""
 
 
 @dataclass(frozen=True)
 class ModelEvent:
-    """An event that a model shows at the same time, or with the same period, under different prompts.
+    """A fault that a model shows at the same time, or with the same period, under different prompts.
 
     Attributes:
         method: The model.
-        verb: What the model does, from `FAMILIES`.
+        fault: The kind of fault.
         fps: The frame rate, or 0 if it is unknown.
-        frames: The frame of the event. For a periodic event, the frames that half of the affected videos share.
-        period: The interval in frames, or None for an event at one time.
-        videos: The number of videos that show the event.
+        frames: The first frame of each occurrence.
+        period: The interval in frames, or None for a single occurrence and for irregular joins.
+        videos: The number of videos that show the fault.
         total: The number of videos that are long enough to show it.
+        size: Its median size where it is visible, in the unit of `Fault.min_size`.
+        width: The length in frames of the window in which it was measured.
     """
 
     method: str
-    verb: str
+    fault: Fault
     fps: float
     frames: tuple[int, ...]
     period: float | None
     videos: int
     total: int
+    size: float = 1.0
+    width: int = 1
 
 
-def pool_events(videos: Sequence[VideoEvents]) -> list[ModelEvent]:
-    """Return the events of all models. The probability that any is due to chance is at most `SIGNIFICANCE_LEVEL`."""
-    groups: dict[tuple[str, int], list[VideoEvents]] = defaultdict(list)
-    for video in videos:
-        groups[video.method, round(video.fps)].append(video)
-    families_by_group = {key: _select_testable_families(group) for key, group in groups.items()}
-    num_tests = TESTS_PER_FAMILY * sum(map(len, families_by_group.values()))
-    events: list[ModelEvent] = []
-    for key, families in families_by_group.items():
-        if families:
-            events += _pool_model(groups[key], families, SIGNIFICANCE_LEVEL / num_tests)
+def pool_events(videos: Sequence[Video]) -> list[ModelEvent]:
+    """Return the events of all models. The probability that any is due to chance is about `SIGNIFICANCE_LEVEL`."""
+    groups = [group for group in group_videos(videos) if len({video.prompt for video in group}) >= MIN_PROMPTS]
+    events = []
+    for group in groups:
+        stack = VideoStack.of(group)
+        windows = stack.list_windows()
+        found: list[ModelEvent] = []
+        for fault, width in windows:
+            search = _Search(stack, fault, width, SIGNIFICANCE_LEVEL / (len(groups) * len(windows)))
+            found += [*search.test_seams(), *search.scan_frames()]
+        events += _drop_explained(found, round(SAME_EVENT_SECONDS * stack.fps))
     return events
 
 
-def _select_testable_families(videos: Sequence[VideoEvents]) -> list[Family]:
-    families = []
-    for family in FAMILIES:
-        affected_prompts = {video.prompt for video in videos if len(video.select(family))}
-        if len(affected_prompts) >= MIN_SAMPLES:
-            families.append(family)
-    return families
+def find_seam_faults(video: Video) -> list[ModelEvent]:
+    """Return the faults that a single video shows at its declared seams, at least at half of them."""
+    stack = VideoStack.of([video])
+    windows = stack.list_windows()
+    found: list[ModelEvent] = []
+    for fault, width in windows:
+        search = _Search(stack, fault, width, SIGNIFICANCE_LEVEL / len(windows))
+        found += search.test_seams()
+    return _drop_explained(found, round(SAME_EVENT_SECONDS * stack.fps))
 
 
-def _pool_model(videos: Sequence[VideoEvents], families: Sequence[Family], level: float) -> Iterator[ModelEvent]:
-    """Yield the events of one model. The frames of each event are hidden from later tests, so it is reported once."""
-    wide = max(NARROW_TOLERANCE_FRAMES, round(WIDE_TOLERANCE_SECONDS * (videos[0].fps or ASSUMED_FPS)))
-    for family in families:
-        periodic = list(_find_periodic(videos, family, PERIOD_TOLERANCE_FRAMES, level))
-        if not periodic:
-            periodic = list(_find_periodic(videos, family, wide, level))
-        yield from periodic
-        videos = _hide_events(videos, periodic, 2 * wide)
-        for tolerance in (wide, NARROW_TOLERANCE_FRAMES):
-            simultaneous = list(_find_simultaneous(videos, family, tolerance, level))
-            yield from simultaneous
-            videos = _hide_events(videos, simultaneous, 2 * wide)
-
-
-def _hide_events(videos: Sequence[VideoEvents], events: Sequence[ModelEvent], radius: int) -> list[VideoEvents]:
-    frames = [frame for event in events for frame in event.frames]
-    return [
-        replace(video, is_observed=video.is_observed & ~mark_surroundings(frames, radius, len(video.is_observed)))
-        for video in videos
-    ]
-
-
-def _find_simultaneous(
-    videos: Sequence[VideoEvents], family: Family, tolerance: int, level: float
-) -> Iterator[ModelEvent]:
-    frames = {video: video.select(family) for video in videos}
-    samples = _merge_by_prompt({video: Sample(frames[video], video.is_observed) for video in videos})
-    radius = round(CHANCE_RADIUS_SECONDS * (videos[0].fps or ASSUMED_FPS))
-    for anchor in find_coincidences(samples, tolerance, lambda _: radius, level):
-        matches = {}
-        for video in videos:
-            nearby = frames[video][np.abs(frames[video] - anchor) <= tolerance]
-            if len(nearby):
-                matches[video] = nearby
-        frame = median_low(int(nearby[0]) for nearby in matches.values())
-        yield ModelEvent(
-            method=videos[0].method,
-            verb=_choose_verb(family, matches),
-            fps=videos[0].fps,
-            frames=(frame,),
-            period=None,
-            videos=len(matches),
-            total=sum(video in matches or frame < len(video.is_observed) for video in videos),
-        )
-
-
-def _find_periodic(videos: Sequence[VideoEvents], family: Family, tolerance: int, level: float) -> Iterator[ModelEvent]:
-    """Yield the periods that many videos share. A scene can have a period of its own, such as a blinking light."""
-    periods: dict[VideoEvents, Period] = {}
-    samples = {}
+def group_videos(videos: Sequence[Video]) -> list[list[Video]]:
+    """Group videos by model and frame rate."""
+    groups: dict[tuple[str, int], list[Video]] = defaultdict(list)
     for video in videos:
-        num_frames = len(video.is_observed)
-        lengths = []
-        if period := find_period(video.select(family), num_frames, tolerance):
-            periods[video] = period
-            lengths.append(round(period.length))
-        samples[video] = Sample(np.array(lengths, np.int64), np.ones(num_frames, bool))
+        groups[video.method, round(video.fps)].append(video)
+    return list(groups.values())
 
-    # By chance, a period could have been shorter or longer by half.
-    by_prompt = _merge_by_prompt(samples)
-    for anchor in find_coincidences(by_prompt, PERIOD_TOLERANCE_FRAMES, lambda length: length // 2, level):
-        matching = [video for video, period in periods.items() if abs(round(period.length) - anchor) <= tolerance]
-        matches = {video: periods[video].frames for video in matching}
-        yield ModelEvent(
-            method=videos[0].method,
-            verb=_choose_verb(family, matches),
-            fps=videos[0].fps,
-            frames=_find_shared_frames(list(matches.values()), tolerance),
-            period=median_low(periods[video].length for video in matching),
-            videos=len(matches),
-            total=sum(video in matches or 2 * anchor < len(video.is_observed) for video in videos),
+
+class _Search:
+    """The search for one kind of fault, in windows of one width. Frames are the first frames of windows."""
+
+    def __init__(self, stack: VideoStack, fault: Fault, width: int, level: float) -> None:
+        self.stack = stack
+        self.fault = fault
+        self.width = width
+        self.level = level
+        self.min_prompts = min(2, len(stack.videos))
+        self.min_fraction = MIN_BREAK_FRACTION if fault in BREAKS else MIN_FRACTION
+        self.faint_size = FAINT_FRACTION * fault.min_size
+        self.sizes = stack.measure(fault, width)
+        self.num_windows = max(1, self.sizes.shape[1] // width)
+        self.separation = width + round(SEPARATION_SECONDS * stack.fps)
+        self.tolerance = max(1, width // 4)
+
+    def test_seams(self) -> Iterator[ModelEvent]:
+        """Yield the fault if it begins, is centered or ends at the declared seams."""
+        seams = self.stack.seams
+        if not seams.size:
+            return
+        sizes = self.stack.hide_shared_openings(self.sizes)
+        offsets = {self.width // 2} if self.fault.is_sudden else {-1, 0, self.width // 2, self.width}
+        for offset in sorted(offsets):
+            frames = np.where(seams == NO_FRAME, NO_FRAME, seams - offset)
+            event = self._describe_if_visible(sizes, frames)
+            if event and self._is_significant(sizes, frames, len(offsets)):
+                intervals = np.diff(event.frames)
+                is_regular = len(intervals) > 0 and np.ptp(intervals) <= 1
+                yield replace(event, period=float(intervals.mean()) if is_regular else None)
+
+    def scan_frames(self) -> Iterator[ModelEvent]:
+        """Yield the fault at its period, if it has one, and at single times."""
+        clear_frames = self._find_peaks(self.fault.min_size)
+        if not len(clear_frames):
+            return
+        period = self._find_period(clear_frames)
+        if period and (event := self._describe_if_visible(self.sizes, self._repeat(period.frames))):
+            yield replace(event, period=period.length)
+            clear_frames = clear_frames[~self._mark_on_period(clear_frames, period)]
+
+        sizes = self.stack.hide_shared_openings(self.sizes)
+        is_significant = [self._is_significant(sizes, self._repeat(frame), self.num_windows) for frame in clear_frames]
+        frames = clear_frames[is_significant]
+        # A periodic fault can be visible at only some of its joins, as when it grows over time.
+        if period and (is_on_period := self._mark_on_period(frames, period)).any():
+            if event := self._describe_if_visible(sizes, self._repeat(frames[is_on_period])):
+                yield replace(event, period=period.length)
+            frames = frames[~is_on_period]
+        for frame in frames:
+            if event := self._describe_if_visible(sizes, self._repeat(frame)):
+                yield event
+
+    def _find_peaks(self, min_size: float) -> Positions:
+        """Return the frames at which the fault peaks, and has this size in enough videos."""
+        counts = (self.sizes >= min_size).sum(axis=0)
+        frames = np.flatnonzero(counts >= np.maximum(2, self.min_fraction * (~np.isnan(self.sizes)).sum(axis=0)))
+        if not len(frames):
+            return frames
+        # The saturation keeps a single video with a large fault from choosing the frame.
+        strengths = np.zeros(len(counts))
+        sizes = np.fmax(0, self.sizes[:, frames])
+        strengths[frames] = (sizes / (sizes + self.fault.min_size)).sum(axis=0)
+        if self.fault.is_sudden:
+            # Every window that contains a sudden event has its size. Prefer the window that is centered on it.
+            strengths += np.convolve(strengths, np.hanning(2 * self.width + 1))[self.width : -self.width] / self.width
+        is_free = np.ones(len(counts), bool)
+        peaks = []
+        for frame in frames[np.argsort(-strengths[frames], kind="stable")]:
+            if is_free[frame]:
+                peaks.append(frame)
+                is_free[max(0, frame - self.separation) : frame + self.separation + 1] = False
+        return np.sort(peaks)
+
+    def _find_period(self, clear_frames: Positions) -> Period | None:
+        """Return a significant period. Faint peaks can fill the gaps between the clear ones, or have another cause."""
+        for peaks in (clear_frames, self._find_peaks(self.faint_size)):
+            period = find_period(peaks, self.sizes.shape[1], self.tolerance)
+            if period is None:
+                continue
+            # Two occurrences define the period, and each further one may deviate from it.
+            num_tests = self.num_windows**2 * (2 * self.tolerance + 1) ** (len(period.frames) - 2)
+            if self._is_significant(self.sizes, self._repeat(period.frames), num_tests):
+                return self._subdivide(period)
+        return None
+
+    def _subdivide(self, period: Period) -> Period:
+        """Return the shortest fraction of a period at which the fault also recurs, with a comparable size."""
+        size = self._measure(self.sizes, self._repeat(period.frames), self.faint_size).size
+        max_parts = min(MAX_SUBDIVISIONS, int(period.length // self.separation))
+        for num_parts in range(max_parts, 1, -1):
+            length = period.length / num_parts
+            between = [period.frames + round(part * length) for part in range(1, num_parts)]
+            found = (self._measure(self.sizes, self._repeat(frames), FAINT_FRACTION * size) for frames in between)
+            if all(each.log_p <= math.log(self.level) for each in found):
+                return Period(length, np.union1d(period.frames, between))
+        return period
+
+    def _mark_on_period(self, frames: Positions, period: Period) -> NDArray[np.bool_]:
+        is_near: NDArray[np.bool_] = np.abs(np.subtract.outer(frames, period.frames)).min(axis=1) <= self.tolerance
+        return is_near
+
+    def _repeat(self, frames: ArrayLike) -> Positions:
+        return np.tile(frames, (len(self.sizes), 1))
+
+    def _measure(self, sizes: Matrix, frames: Positions, min_size: float) -> Coincidence:
+        radius = round(CHANCE_RADIUS_SECONDS * self.stack.fps)
+        return measure_coincidence(sizes, frames, self.stack.prompts, min_size, radius)
+
+    def _is_significant(self, sizes: Matrix, frames: Positions, num_tests: int) -> bool:
+        """Return whether the visible faults, or the faint ones too, line up at these frames of each video."""
+        thresholds = (self.fault.min_size, self.faint_size)
+        max_log_p = math.log(self.level) - math.log(num_tests * len(thresholds))
+        found = (self._measure(sizes, frames, threshold) for threshold in thresholds)
+        return any(each.prompts >= self.min_prompts and each.log_p <= max_log_p for each in found)
+
+    def _describe_if_visible(self, sizes: Matrix, frames: Positions) -> ModelEvent | None:
+        """Return the event at these frames of each video, if enough videos show it."""
+        found = self._measure(sizes, frames, self.fault.min_size)
+        if found.videos < max(1, self.min_fraction * found.total):
+            return None
+        longest = frames[(frames >= 0).sum(axis=1).argmax()]
+        onset = self.fault.locate_onset(self.width)
+        onsets = tuple(int(frame) + onset for frame in longest if frame >= 0)
+        video = self.stack.videos[0]
+        return ModelEvent(
+            video.method, self.fault, video.fps, onsets, None, found.videos, found.total, found.size, self.width
         )
 
 
-def _merge_by_prompt(samples: Mapping[VideoEvents, Sample]) -> list[Sample]:
-    """Return one sample for each prompt, with the points of all its videos, on the axis of the longest video."""
-    length = max(len(sample.is_observed) for sample in samples.values())
-    merged: dict[str, Sample] = {}
-    for video, sample in samples.items():
-        points, is_observed = merged.get(video.prompt, (sample.points, np.zeros(length, bool)))
-        is_observed[: len(sample.is_observed)] |= sample.is_observed
-        merged[video.prompt] = Sample(np.union1d(points, sample.points), is_observed)
-    return list(merged.values())
+def _drop_explained(events: Sequence[ModelEvent], distance: int) -> list[ModelEvent]:
+    """Return one event for each cause. An event is explained if half of its occurrences are near those of others."""
 
+    def rank(event: ModelEvent) -> tuple[bool, bool, int, float]:
+        is_single = event.period is None and len(event.frames) == 1
+        strength = event.videos * event.size / event.fault.min_size / event.width**WIDTH_PENALTY
+        return event.fault not in BREAKS, is_single, event.fault.precedence, -strength
 
-def _choose_verb(family: Family, matches: Mapping[VideoEvents, Positions]) -> str:
-    """Return the verb for the most frequent kind among the matching events."""
-
-    def count(kind: Kind) -> int:
-        return sum(int(np.isin(frames, video.select([kind])).sum()) for video, frames in matches.items())
-
-    return family[max(family, key=count)]
-
-
-def _find_shared_frames(frames_by_video: Sequence[Positions], tolerance: int) -> tuple[int, ...]:
-    """Return the frames around which at least half of the videos have an event."""
-    frames = np.sort(np.concatenate(frames_by_video))
-    clusters = np.split(frames, np.flatnonzero(np.diff(frames) > tolerance) + 1)
-    return tuple(int(np.median(cluster)) for cluster in clusters if 2 * len(cluster) >= len(frames_by_video))
+    kept: list[ModelEvent] = []
+    for event in sorted(events, key=rank):
+        is_explained = np.zeros(len(event.frames), bool)
+        for other in kept:
+            delays = np.subtract.outer(event.frames, other.frames)
+            is_explained |= ((delays >= -event.width - distance) & (delays <= other.width + distance)).any(axis=1)
+        if is_explained.mean() < 0.5:
+            kept.append(event)
+    return kept

@@ -1,37 +1,26 @@
-"""Collect the sudden events of each video, without those that line up for a reason outside the model.
+"""Collect the videos of a model, and hide the frames at which faults line up for a reason outside the model.
 
-These reasons are prompt switches, a shared first chunk, keyframes, and frames that a rate conversion duplicated.
+These reasons are prompt switches and a shared first chunk.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import pairwise
 
 import numpy as np
-from numpy.typing import NDArray
 
-from bench.analysis.metric_names import EXPOSURE, STILLNESS
-from bench.analysis.model_events.coincidence import Positions, mark_surroundings
+from bench.analysis.metric_names import EXPOSURE
+from bench.analysis.model_events.coincidence import NO_FRAME, Positions
+from bench.analysis.model_events.faults import BREAKS, FAULTS, FLANK_SECONDS, PAUSE_SECONDS, Fault
+from bench.analysis.model_events.signals import Matrix, read_signals, stack_signals
 from bench.analysis.results import Results
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
-from metrics.failures.findings import ASSUMED_FPS, NEIGHBORHOOD, Kind
+from metrics.failures.findings import ASSUMED_FPS, Array, SeriesByMetric
 from metrics.failures.switches import CUT_TOLERANCE_SECONDS, TRANSITION_FRAMES, Switches
-
-MIN_LAYOUT_CHANGE = 0.1
-"""A cut lowers the correlation of adjacent thumbnails by this much. A keyframe restores only finer detail.
-
-Even at the strongest compression of H.264, nine keyframes in ten stay below 0.07.
-"""
-
-MAX_HOLD_SECONDS = 1.0
-"""The longest time for which a rate conversion repeats a frame."""
-
-DUPLICATE_DIFFERENCE = 1.0
-"""The mean absolute difference, in gray levels, that compression leaves between a frame and its duplicate."""
 
 APPEARANCE_SERIES = ("luma", "contrast", "saturation")
 SAME_APPEARANCE = 0.005
@@ -39,81 +28,135 @@ SAME_APPEARANCE = 0.005
 
 
 @dataclass(frozen=True, eq=False)
-class VideoEvents:
-    """The events of one video.
+class Video:
+    """What the pooling needs to know about one video.
 
     Attributes:
         method: The model.
         prompt: The key of the prompt.
         fps: The frame rate, or 0 if it is unknown.
-        is_observed: For each frame, whether an event there counts.
-        frames: The frames of the events, by kind.
+        num_frames: The number of frames.
+        series: The stored series.
+        breaks: The frames of its breaks, by kind.
+        seams: The declared first frames of chunks.
+        switches: The frames at which the prompt changes.
+        first_chunk: The length of a declared first chunk that the model was given.
+        shared_opening: The number of first frames that another video also shows.
     """
 
     method: str
     prompt: str
     fps: float
-    is_observed: NDArray[np.bool_]
-    frames: Mapping[Kind, Sequence[int]]
-
-    def select(self, kinds: Collection[Kind]) -> Positions:
-        """Return the frames of the events of these kinds that count."""
-        frames = np.array([frame for kind in kinds for frame in self.frames.get(kind, ())], np.int64)
-        return np.unique(frames[self.is_observed[frames]])
-
-
-def collect_video_events(results: Results, methods: Collection[str]) -> list[VideoEvents]:
-    """Return the events of every finished video of some models."""
-    frames_by_video: dict[int, dict[Kind, list[int]]] = defaultdict(dict)
-    for event in results.breaks[results.breaks["method"].isin(methods)].itertuples():
-        record = results.records[event.video]
-        if event.frame < record.num_frames and not _is_caused_by_file(record, event.kind, event.frame, event.size):
-            frames_by_video[event.video].setdefault(event.kind, []).append(event.frame)
-
-    shared_openings = _find_shared_openings(results.records)
-    videos = []
-    for index, record in enumerate(results.records):
-        if record.status != "ok" or record.method not in methods:
-            continue
-        fps = stated_rate(record)
-        switch_radius = round(CUT_TOLERANCE_SECONDS * (fps or ASSUMED_FPS))
-        is_observed = ~mark_surroundings(Switches.of(record).frames, switch_radius, record.num_frames)
-        first_own_frame = max(results.shared_frames(record), shared_openings.get(record.key, 0))
-        is_observed[: first_own_frame + TRANSITION_FRAMES] = False
-        videos.append(VideoEvents(record.method, record.prompt_key, fps, is_observed, frames_by_video[index]))
-    return videos
+    num_frames: int
+    series: SeriesByMetric
+    breaks: Mapping[str, Sequence[int]] = field(default_factory=dict)
+    seams: Sequence[int] = ()
+    switches: Sequence[int] = ()
+    first_chunk: int = 0
+    shared_opening: int = 0
 
 
-def _is_caused_by_file(record: Record, kind: Kind, frame: int, size: float) -> bool:
-    """Return whether compression or a rate conversion explains a break."""
-    max_hold = round(MAX_HOLD_SECONDS * (stated_rate(record) or ASSUMED_FPS))
-    if kind == "freeze":
-        return size < max_hold
-    if kind != "cut" or STILLNESS not in record.scores:
-        return False
-    series = record.scores[STILLNESS].series
-    pair = frame - 1
-    if series.get("correlation") and _keeps_layout(series["correlation"], pair):
-        return True
-    return bool(series.get("difference")) and _is_step_between_duplicates(series["difference"], pair, max_hold)
+@dataclass(frozen=True)
+class VideoStack:
+    """Videos of one frame rate, with a row per video in every array.
+
+    Attributes:
+        videos: The videos.
+        fps: Their frame rate, or an assumed one.
+        signals: Their signals by name.
+        prompts: The index of each video's prompt.
+        seams: The declared seams after the first chunk.
+    """
+
+    videos: Sequence[Video]
+    fps: float
+    signals: Mapping[str, Matrix]
+    prompts: Positions
+    seams: Positions
+
+    @classmethod
+    def of(cls, videos: Sequence[Video]) -> VideoStack:
+        """Stack videos up to the length of the second longest, because nothing can line up with the rest."""
+        fps = videos[0].fps or ASSUMED_FPS
+        num_frames = sorted(video.num_frames for video in videos)[-2:][0]
+        kinds = {kind for video in videos for kind in video.breaks}
+        signals = stack_signals([_read_all_signals(video, kinds, fps) for video in videos], num_frames)
+        _, prompts = np.unique([video.prompt for video in videos], return_inverse=True)
+        own_seams = [[seam for seam in video.seams if seam > video.first_chunk] for video in videos]
+        seams = np.full((len(videos), max(map(len, own_seams))), NO_FRAME)
+        for row, frames in zip(seams, own_seams, strict=True):
+            row[: len(frames)] = frames
+        return cls(videos, fps, signals, prompts, seams)
+
+    def list_windows(self) -> list[tuple[Fault, int]]:
+        """Return every fault that the signals can show, with each width of its windows."""
+        faults = [fault for fault in FAULTS if fault.signals[0] in self.signals]
+        return [(fault, width) for fault in faults for width in fault.list_widths(self.fps)]
+
+    def measure(self, fault: Fault, width: int) -> Matrix:
+        """Return the size of a fault in the window that starts at each frame, or NaN where it does not count."""
+        sizes = fault.measure(self.signals, width, self.fps).copy()
+        sizes[:, : round(FLANK_SECONDS * self.fps)] = np.nan
+        radius = round(CUT_TOLERANCE_SECONDS * self.fps)
+        for row, video in zip(sizes, self.videos, strict=True):
+            row[: video.first_chunk + TRANSITION_FRAMES] = np.nan
+            for switch in video.switches:
+                row[max(0, switch - radius - width + 1) : switch + radius + 1] = np.nan
+        return sizes
+
+    def hide_shared_openings(self, sizes: Matrix) -> Matrix:
+        """Return the sizes without an undeclared first chunk. Its end counts only as one of several periodic joins."""
+        openings = np.array([video.shared_opening for video in self.videos])
+        is_shared = np.arange(sizes.shape[1]) < openings[:, None] + TRANSITION_FRAMES
+        return np.where(is_shared, np.float32(np.nan), sizes)
 
 
-def _keeps_layout(correlation: Sequence[float | None], pair: int) -> bool:
-    usual = np.median(_read_neighbors(correlation, pair, NEIGHBORHOOD))
-    return bool(usual - (correlation[pair] or 0.0) < MIN_LAYOUT_CHANGE)
+def collect_videos(results: Results, methods: Collection[str]) -> list[Video]:
+    """Return every intact video of some models."""
+    records = {
+        index: record
+        for index, record in enumerate(results.records)
+        if record.status == "ok" and record.method in methods and not record.broken
+    }
+    shared_openings = _find_shared_openings(list(records.values()))
+    breaks = _collect_breaks(results, records)
+    return [
+        Video(
+            method=record.method,
+            prompt=record.prompt_key,
+            fps=stated_rate(record),
+            num_frames=record.num_frames,
+            series={name: score.series for name, score in record.scores.items()},
+            breaks=breaks[index],
+            seams=record.seams,
+            switches=Switches.of(record).frames,
+            first_chunk=results.shared_frames(record),
+            shared_opening=shared_openings.get(record.key, 0),
+        )
+        for index, record in records.items()
+    ]
 
 
-def _is_step_between_duplicates(difference: Sequence[float | None], pair: int, max_hold: int) -> bool:
-    """Return whether most nearby frames are duplicates, and another step between them is about as large."""
-    neighbors = _read_neighbors(difference, pair, max_hold)
-    has_similar_step = neighbors.max(initial=0.0) >= (difference[pair] or 0.0) / 2
-    return bool(has_similar_step and np.mean(neighbors <= DUPLICATE_DIFFERENCE) >= 0.5)
+def _collect_breaks(results: Results, records: Mapping[int, Record]) -> dict[int, dict[str, list[int]]]:
+    """Return the frames of the pooled breaks, by video and kind. A brief freeze is left to the signal of pauses."""
+    kinds = [kind for fault in BREAKS for kind in fault.signals]
+    breaks = results.breaks[results.breaks["kind"].isin(kinds) & results.breaks["video"].isin(records)]
+    frames: dict[int, dict[str, list[int]]] = defaultdict(dict)
+    for event in breaks.itertuples():
+        record = records[event.video]
+        is_brief = event.size <= max(PAUSE_SECONDS) * (stated_rate(record) or ASSUMED_FPS)
+        is_pause = event.kind == "freeze" and is_brief and event.frame + event.size < record.num_frames - 1
+        if not is_pause:
+            frames[event.video].setdefault(event.kind, []).append(event.frame)
+    return frames
 
 
-def _read_neighbors(values: Sequence[float | None], index: int, radius: int) -> NDArray[np.float64]:
-    before = values[max(0, index - radius) : index]
-    after = values[index + 1 : index + radius + 1]
-    return np.array([*before, *after], np.float64)
+def _read_all_signals(video: Video, kinds: Collection[str], fps: float) -> dict[str, Array]:
+    """Return the signals of the stored series, and for each kind of break a signal that is 1 at its frames."""
+    signals = read_signals(video.series, video.num_frames, fps)
+    for kind in kinds:
+        signals[kind] = np.isin(np.arange(video.num_frames), video.breaks.get(kind, ())).astype(np.float64)
+    return signals
 
 
 def _find_shared_openings(records: Sequence[Record]) -> dict[str, int]:

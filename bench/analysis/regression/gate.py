@@ -31,6 +31,7 @@ from bench.analysis.regression import runs
 from bench.analysis.regression.added_metrics import drop_unusable
 from bench.analysis.regression.broken_videos import compare_broken_videos
 from bench.analysis.regression.metric_comparison import Change, Margin, MarginTest, MetricComparison, Verdict
+from bench.analysis.regression.new_events import compare_model_events
 from bench.analysis.regression.new_failures import compare_failure_counts, describe_causes, describe_omitted_checks
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.regression.verdicts import compare_scores
@@ -105,7 +106,8 @@ class VersionComparison:
         old: The name of the old version.
         new: The name of the new version.
         table: One `Change` per metric. If any video is broken, the first row is `broken_videos`. A failure that
-            most videos newly show also gets a row, such as `freeze_videos`.
+            most videos newly show also gets a row, such as `freeze_videos`. So does a new fault that lines up across
+            prompts, such as `pause_at_joins`.
         pairs: Number of videos that both versions have.
         prompts: Number of distinct prompts among these videos.
         only_old: Number of videos that only the old version has.
@@ -203,9 +205,10 @@ def _compare_metrics(
 
 
 def _compare_failure_kinds(results: Results, options: CompareOptions) -> list[MetricComparison]:
-    """Return a row for each way in which most videos newly fail. A margin on the time to failure decides instead."""
+    """Return a row for each new kind of failure or fault at the joins. A margin on the time to failure overrules."""
     can_fail = options.decides(TIME_TO_FAILURE.name) and TIME_TO_FAILURE.name not in options.margins
-    return [_apply_options(row, can_fail=can_fail, allow_missing=True) for row in compare_failure_counts(results)]
+    rows = [*compare_failure_counts(results), *compare_model_events(results)]
+    return [_apply_options(row, can_fail=can_fail, allow_missing=True) for row in rows]
 
 
 def _apply_options(comparison: MetricComparison, *, can_fail: bool, allow_missing: bool) -> MetricComparison:

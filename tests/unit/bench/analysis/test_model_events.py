@@ -1,4 +1,4 @@
-"""Events are attributed to a model only if they line up under different prompts, for no other reason."""
+"""A fault is attributed to a model only if it is visible and lines up under different prompts, for no other reason."""
 
 from __future__ import annotations
 
@@ -7,126 +7,196 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from bench.analysis.model_events.pooling import pool_events
-from bench.analysis.model_events.videos import VideoEvents, collect_video_events
+from bench.analysis.model_events.pooling import find_seam_faults, pool_events
+from bench.analysis.model_events.videos import Video, collect_videos
+from bench.analysis.regression.new_events import compare_videos
 from bench.analysis.results import Results
-from bench.analysis.sentences.model_events import describe_model_events
+from bench.analysis.sentences.model_events import describe_model_events, name_event
 from bench.reporting.figures.curves import select_curves
 from bench.reporting.figures.timelines import draw_timelines
-from bench.reporting.templates import format_results_markdown
-from bench.reporting.terminal.summary import format_summary
 from bench.store.records import StoredScore
-from bench.studies.model_events import RELATED, UNRELATED, measure_finding_rate
+from bench.studies.model_events import draw_clean_reports
 from generators.api import MethodInfo, TextChange
 from metrics.stability.stagnation import Stagnation
 from tests.report.stable_runs import stability_run, stability_scores
 from tests.support.reports import make_report, make_sources
 
-FPS, LENGTH = 16.0, 960
+FPS, LENGTH = 16.0, 320
+JOINS = (70, 151, 232)
+LEVELS = {"luma": 0.4, "contrast": 0.2, "saturation": 0.3, "mean_warmth": 0.1, "edge_width": 1.0}
 
 
-def make_videos(events, fps=FPS, length=LENGTH):
-    return [VideoEvents("a", str(prompt), fps, np.ones(length, bool), frames) for prompt, frames in enumerate(events)]
+def make_video(prompt, *edits, length=LENGTH, **fields):
+    """Return a video whose series wander at random. An edit multiplies a series between two frames."""
+    rng = np.random.default_rng(prompt)
+    values = {name: level * np.exp(rng.normal(0, 0.002, length).cumsum()) for name, level in LEVELS.items()}
+    values |= {"motion": 4 * np.exp(rng.normal(0, 0.1, length)), "correlation": np.full(length, 0.95)}
+    for name, start, stop, factor in edits:
+        values[name][start:stop] *= factor
+    motion, correlation = values.pop("motion")[1:], values.pop("correlation")[1:]
+    stillness = {"difference": motion, "thumbnail_difference": motion, "correlation": correlation}
+    return Video("a", str(prompt), FPS, length, {"stillness": stillness, "exposure": values}, **fields)
 
 
-def describe(videos):
-    return describe_model_events(pool_events(videos), {"a": "A"})
+def make_videos(*edits, count=6, **fields):
+    return [make_video(prompt, *edits, **fields) for prompt in range(count)]
 
 
-def test_resets_at_two_times_share_a_sentence_and_explain_their_jumps():
-    events = [{"loop": [525, 801], "cut": [806]}] * 7 + [{"loop": [803]}] * 5 + [{}]
-    assert describe(make_videos(events)) == [
-        "A returns to its opening at 50.1 s in 12 of 13 videos and at 32.8 s in 7 of 13."
-    ]
+def at_joins(name, factor, duration=LENGTH, joins=JOINS):
+    return [(name, join, join + duration, factor) for join in joins]
 
 
-@pytest.mark.parametrize("shift", [0, 7])
-def test_a_period_is_one_finding_whatever_its_phase(shift):
-    events = [{"flash": range(72 + shift * video, LENGTH, 60)} for video in range(6)] + [{"cut": [492]}]
-    assert describe(make_videos(events)) == ["A flashes every 3.75 s (60 frames) in 6 of 7 videos."]
+def name_events(videos):
+    return [name_event(event) for event in pool_events(videos)]
+
+
+PAUSES = at_joins("motion", 0.1, 32)
+JUMPS = at_joins("motion", 4, 1)
+FAULTS = {
+    "pauses for 2 s": PAUSES,
+    "jumps by 3.5× its motion": JUMPS,
+    "jumps in contrast by 11%": at_joins("contrast", 1.12) + JUMPS,
+    "jumps in brightness by 4%": at_joins("luma", 1.1),
+    "shifts in color by 6%": at_joins("saturation", 1.18),
+    "flashes by 17%": at_joins("contrast", 1.2, 1),
+    "dips in contrast by 4%": at_joins("contrast", 0.95, 8),
+    "dips in sharpness by 9%": at_joins("edge_width", 1.1, 8),
+    "drops in sharpness by 9%": at_joins("edge_width", 1.1),
+}
+
+
+@pytest.mark.parametrize("phrase", FAULTS)
+def test_three_joins_in_six_videos_give_the_fault_its_size_and_its_period(phrase):
+    assert name_events(make_videos(*FAULTS[phrase])) == [f"{phrase} every 81 frames"]
+
+
+def test_a_significant_fault_that_is_too_small_to_see_is_no_finding():
+    assert name_events(make_videos(*at_joins("contrast", 1.025), *at_joins("motion", 1.7, 1), count=50)) == []
+
+
+def test_a_fault_that_grows_keeps_its_period():
+    edits = at_joins("contrast", 1.03, joins=JOINS[:2]) + at_joins("contrast", 1.12, joins=JOINS[2:])
+    assert name_events(make_videos(*edits)) == ["jumps in contrast by 11% every 81 frames"]
+
+
+def test_a_fault_in_the_last_frames_is_found():
+    assert name_events(make_videos(("luma", LENGTH - 4, LENGTH, 1.5))) == ["jumps in brightness by 19% at 19.8 s"]
 
 
 def test_a_period_need_not_be_a_whole_number_of_frames():
-    events = [{"cut": np.arange(30, LENGTH, 22.5).astype(int)}] * 8
-    assert describe(make_videos(events, fps=0.0)) == ["A jumps every 22.5 frames in 8 of 8 videos."]
+    videos = make_videos(*at_joins("motion", 4, 1, np.arange(30, LENGTH, 22.5).astype(int)))
+    assert [event.period for event in pool_events(videos)] == [22.5]
+
+
+def test_resets_at_two_times_share_a_sentence_and_explain_their_jumps():
+    resets = [[525, 801]] * 7 + [[803]] * 5 + [[]]
+    videos = [
+        make_video(prompt, *at_joins("motion", 6, 1, frames), length=960, breaks={"loop": frames})
+        for prompt, frames in enumerate(resets)
+    ]
+    assert describe_model_events(pool_events(videos), {"a": "A"}) == [
+        "A resets at 50.1 s in 12 of 13 videos and at 32.8 s in 7 of 13."
+    ]
 
 
 def test_videos_that_end_before_an_event_are_not_counted():
-    videos = make_videos([{"freeze": [800]}] * 6) + make_videos([{}] * 20, length=80)
-    assert describe(videos) == ["A freezes at 50.0 s in 6 of 6 videos."]
+    (event,) = pool_events(make_videos(breaks={"freeze": [250]}) + make_videos(count=20, length=80))
+    assert (name_event(event), event.videos, event.total) == ("freezes at 15.6 s", 6, 6)
 
 
-def test_many_seeds_of_two_prompts_prove_nothing():
-    videos = make_videos([{"cut": [400]}] * 20)
-    assert describe([replace(video, prompt=str(index % 2)) for index, video in enumerate(videos)]) == []
+def test_many_seeds_of_one_prompt_prove_nothing():
+    assert name_events([make_video(0, *JUMPS)] * 20 + [make_video(1), make_video(2)]) == []
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", UNRELATED)
-def test_at_most_one_report_in_twenty_has_a_false_finding(name):
-    assert measure_finding_rate(UNRELATED[name], UNRELATED[name], prompts=13, trials=40) <= 0.05
+def test_faults_with_a_period_per_prompt_are_no_finding():
+    videos = []
+    for prompt in range(13):
+        joins = range(30, LENGTH, 50 + 7 * prompt)
+        videos.append(make_video(prompt, *at_joins("motion", 0.1, 8, joins), *at_joins("contrast", 1.12, joins=joins)))
+    assert sum(bool(pool_events(report)) for report in draw_clean_reports(videos, prompts=8, trials=10)) <= 1
 
 
-@pytest.mark.parametrize("name", RELATED)
-def test_true_events_are_found_although_some_are_missed(name):
-    assert measure_finding_rate(RELATED[name], UNRELATED["rare"], prompts=13, trials=10) == 1
+def test_keyframes_are_no_finding_but_skipped_frames_of_a_slow_scene_are():
+    same_layout = [*JUMPS, ("correlation", 0, LENGTH, 1.05)]
+    assert name_events(make_videos(*same_layout, *at_joins("edge_width", 0.9, 4))) == []
+    assert name_events(make_videos(*same_layout)) == ["jumps by 3.5× its motion every 81 frames"]
 
 
-def make_jumping_run(frames, correlation=0.5, motion=2.0):
-    """Return a run whose eight videos jump at the same frames."""
-    is_jump = np.isin(np.arange(1, LENGTH), frames)
-    series = {
-        "difference": np.where(is_jump, 20.0, motion).tolist(),
-        "correlation": np.where(is_jump, correlation, 1.0).tolist(),
-        "frozen": np.where(is_jump, 0.0, motion == 0).tolist(),
-    }
-    scores = stability_scores(num_frames=LENGTH, fps=FPS) | {"stillness": StoredScore(0.0, {}, series, "2")}
-    info, records = stability_run({"a": [scores] * 8})
+@pytest.mark.parametrize("hold", [3, 6])
+def test_repeated_frames_are_no_finding(hold):
+    assert name_events(make_videos(*at_joins("motion", 0.01, hold - 1, range(0, LENGTH, hold)))) == []
+
+
+def test_irregular_seams_are_pooled_where_they_are_declared():
+    seams = [(40 + 9 * prompt, 130 + 5 * prompt, 290 - 7 * prompt) for prompt in range(6)]
+    videos = [make_video(index, *at_joins("contrast", 1.12, joins=own), seams=own) for index, own in enumerate(seams)]
+    assert name_events(videos) == ["jumps in contrast by 11% at 3 seams"]
+    assert name_events([replace(video, seams=()) for video in videos]) == []
+
+
+@pytest.mark.parametrize("phrase", ["pauses for 2 s", "jumps in contrast by 11%", "dips in sharpness by 9%"])
+def test_a_single_video_shows_a_fault_only_at_its_declared_seams(phrase):
+    (event,) = find_seam_faults(make_video(0, *FAULTS[phrase], seams=JOINS))
+    assert event.fault.verb in phrase
+    assert find_seam_faults(make_video(0, *FAULTS[phrase], seams=(30, 125, 290))) == []
+
+
+def test_the_gate_fails_only_a_fault_that_is_new():
+    intact, pausing = make_videos(count=8), make_videos(*PAUSES, count=8)
+    (row,) = compare_videos(intact, pausing)
+    assert (row.metric.name, row.old, row.new, row.cause) == ("pause_at_joins", 0, 8, "pauses for 2 s every 81 frames")
+    assert row.failures
+    assert compare_videos(pausing, intact) == compare_videos(pausing, pausing) == []
+    assert compare_videos(make_videos(*at_joins("motion", 0.1, 32, (40, 140, 240))), pausing) == []
+
+
+def test_the_gate_passes_a_fault_that_barely_crosses_the_visible_size():
+    old, new = make_videos(*at_joins("contrast", 1.03)), make_videos(*at_joins("contrast", 1.045))
+    assert pool_events(new)
+    assert not pool_events(old)
+    assert compare_videos(old, new) == []
+
+
+def make_jumping_run(frames):
+    """Return a run whose eight videos jump at the same frames, by too little for a break in any one of them."""
+    difference = np.where(np.isin(np.arange(1, LENGTH), frames), 6.0, 1.0).tolist()
+    stillness = StoredScore(0.0, {}, {"difference": difference, "frozen": [0.0] * (LENGTH - 1)}, "2")
+    info, records = stability_run({"a": [stability_scores(num_frames=LENGTH, fps=FPS) | {"stillness": stillness}] * 8})
     return info, [replace(record, num_frames=LENGTH, fps=FPS, seams=(), source="a.mp4") for record in records]
 
 
-def describe_run(info, records):
-    results = Results(make_sources(info, records))
-    assert len(results.breaks) >= len(records)
-    return describe(collect_video_events(results, ["a"]))
+def find_frames(info, records):
+    return [event.frames for event in pool_events(collect_videos(Results(make_sources(info, records)), ["a"]))]
 
 
 @pytest.mark.slow
-def test_a_report_states_the_event_and_marks_it_in_the_timeline():
-    report = make_report(*make_jumping_run([400]), {"stagnation": Stagnation})
-    for text in (format_summary(report), format_results_markdown(report)):
-        assert "A jumps at 25.0 s in 8 of 8 videos." in text
+def test_a_report_names_the_fault_instead_of_holding_up_and_marks_it_in_the_timeline():
+    report = make_report(*make_jumping_run([200]), {"stagnation": Stagnation})
+    (row,) = report.scorecard.rows
+    assert (row.failed_text, row.findings, row.holds_up) == ("0/8", ("jumps by 3.5× its motion at 12.5 s",), False)
+    assert "holds up" not in report.scorecard.verdict
     panel = draw_timelines(report, select_curves(report, "sliding")).axes[0]
-    assert panel.collections[-1].get_offsets().tolist() == [[400, 0]]
-
-
-def test_keyframes_are_no_finding():
-    assert describe_run(*make_jumping_run([250, 500, 750])) == ["A jumps every 15.62 s (250 frames) in 8 of 8 videos."]
-    assert describe_run(*make_jumping_run([250, 500, 750], correlation=0.93)) == []
-
-
-def test_duplicated_frames_are_no_finding():
-    assert describe_run(*make_jumping_run(range(16, LENGTH, 16))) == ["A jumps every 1 s (16 frames) in 8 of 8 videos."]
-    assert describe_run(*make_jumping_run(range(16, LENGTH, 16), motion=0.0)) == []
+    assert panel.collections[-1].get_offsets().tolist() == [[200, 0]]
 
 
 def test_prompt_switches_are_no_finding():
-    info, records = make_jumping_run([165, 400])
-    records = [replace(r, prompt=replace(r.prompt, changes=(TextChange(160, "rain"),))) for r in records]
-    assert describe_run(info, records) == ["A jumps at 25.0 s in 8 of 8 videos."]
+    info, records = make_jumping_run([105, 200])
+    records = [replace(r, prompt=replace(r.prompt, changes=(TextChange(100, "rain"),))) for r in records]
+    assert find_frames(info, records) == [(200,)]
 
 
 def test_the_end_of_a_declared_first_chunk_is_no_finding():
-    info, records = make_jumping_run([81, 400])
+    info, records = make_jumping_run([81, 200])
     info = replace(info, method_infos={"a": MethodInfo("a", "A", paper="", licence="", continues_start=True)})
     records = [replace(record, seams=(80,), start="shared") for record in records]
-    assert describe_run(info, records) == ["A jumps at 25.0 s in 8 of 8 videos."]
+    assert find_frames(info, records) == [(200,)]
 
 
 def test_an_opening_that_external_videos_share_is_no_finding():
-    info, records = make_jumping_run([40, 80, 400])
+    info, records = make_jumping_run([50, 80, 200])
     for index, record in enumerate(records):
         levels = [0.5] * 80 + [index / 10] * (LENGTH - 80)
         exposure = StoredScore(0.0, {}, dict.fromkeys(("luma", "contrast", "saturation"), levels))
         records[index] = replace(record, scores={**record.scores, "exposure": exposure})
-    assert describe_run(info, records) == ["A jumps at 25.0 s in 8 of 8 videos."]
+    assert find_frames(info, records) == [(200,)]
