@@ -69,7 +69,8 @@ def score(
         prompt: The video's prompt. Required by the CLIP score.
         metrics: A list of metric names or metric objects, or one string with comma-separated names. See `BUILT_IN` and
             `GROUPS`; installed packages can add more. Built-in metrics default to their published settings. None
-            selects the metrics of `profile`, or MAWE and SCuts.
+            selects the metrics of `profile`, or MAWE and SCuts. "time_to_failure" selects the five metrics from which
+            it is derived, as `python -m bench score` configures them. The result has it whenever it has all five.
         seams: The first frame of every chunk except the first, if the video was generated in chunks.
         num_frames: Score at most this many frames (at least 2) from the start. None scores all frames.
         cache: Whether to cache optical flow statistics and CLIP features on disk, which makes rescoring take seconds.
@@ -111,6 +112,7 @@ def score(
         broken=result.broken or "",
         warnings=result.content_warnings,
     )
+    _add_time_to_failure(scores, result.num_frames, result.probe.fps)
     return _apply_content_check(str(video), scores)
 
 
@@ -149,7 +151,8 @@ def score_frames(
     if not isinstance(fps, float | int | Fraction | np.number) or not min_fps <= float(fps) <= max_fps:
         raise SettingError(f"fps must be a number from {min_fps:g} to {max_fps:g}, not {fps!r}")
     metrics_by_name = resolve_metrics(metrics, profile)
-    scorer = VideoScorer({}, prompt, fps if isinstance(fps, AssumedFps) else float(fps))
+    rate = fps if isinstance(fps, AssumedFps) else float(fps)
+    scorer = VideoScorer({}, prompt, rate)
     skipped = scorer.add_all(metrics_by_name)
     for name, score in skipped.items():
         warnings.warn(f"{name} is not scored: {score.reason}", stacklevel=2)
@@ -168,7 +171,15 @@ def score_frames(
         broken=findings.broken or "",
         warnings=findings.list_warnings(float(fps)),
     )
+    _add_time_to_failure(scores, num_frames, rate)
     return _apply_content_check("the video", scores)
+
+
+def _add_time_to_failure(scores: VideoScores, num_frames: int, fps: float) -> None:
+    from metrics.failures.time_to_failure import TIME_TO_FAILURE, has_all_inputs, score_video
+
+    if has_all_inputs(scores):
+        scores[TIME_TO_FAILURE.name] = score_video(scores, num_frames, fps, is_broken=bool(scores.broken))
 
 
 def _apply_content_check(video: str, scores: VideoScores) -> VideoScores:

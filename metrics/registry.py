@@ -45,14 +45,20 @@ Each entry is a function of `(profile, names)` that returns metrics by name, or 
 is empty. A `WeightsError` takes the place of each metric whose weights are missing.
 """
 
-BUILT_IN: Mapping[str, str] = MappingProxyType({name: card.class_path for name, card in sorted(load_cards().items())})
+BUILT_IN: Mapping[str, str] = MappingProxyType(
+    {name: card.class_path for name, card in sorted(load_cards().items()) if card.class_path}
+)
 """The built-in metrics as "module:Class" by name, read from their cards. Class defaults are the published settings.
 
 They are not entry points, so they are also found when the package is on the path without being installed."""
 
+FAILURE_GROUP = "time_to_failure"
+"""A metric without a class. Its name selects the metrics from whose scores `metrics.failures` derives it."""
+
 GROUPS: Mapping[str, tuple[str, ...]] = MappingProxyType(
     {
         "table1": ("mawe", "scuts", "clip"),
+        FAILURE_GROUP: ("degradation", "stillness", "exposure", "collapse", "scuts"),
         "drift": ("exposure", "collapse", "repetition"),
         "fidelity": ("psnr", "ssim", "lpips"),
         "vbench": (
@@ -122,26 +128,39 @@ def resolve_metrics(
         metrics = [name.strip() for name in metrics.split(",") if name.strip()] or None
     if metrics is None:
         return _load_profile_metrics(profile, ()) if profile else resolve_metrics(DEFAULT_METRICS)
+    asks_for_failures = FAILURE_GROUP in metrics and FAILURE_GROUP not in metric_entry_points()
     metrics = _expand_groups(metrics)
     all_names = [metric if isinstance(metric, str) else metric.info.name for metric in metrics]
     instances = {metric.info.name: metric for metric in metrics if not isinstance(metric, str)}
     names = [metric for metric in metrics if isinstance(metric, str)]
     from_profile = _load_profile_metrics(profile, names) if profile and names else {}
+    if asks_for_failures:
+        inputs = _load_failure_inputs(profile)
+        from_profile |= {name: metric for name, metric in inputs.items() if name in names}
     duplicates = [name for name in all_names if all_names.count(name) > 1]
     duplicates += [name for name in from_profile if name in instances]
     if duplicates:
         raise SettingError(f"two metrics are named {duplicates[0]!r}: score them in separate calls")
     if profile:
         return {**from_profile, **instances}
-    return {name: instances[name] if name in instances else _create_metric(name) for name in all_names}
+    created = from_profile | instances
+    return {name: created[name] if name in created else _create_metric(name) for name in all_names}
+
+
+def _load_failure_inputs(profile: str) -> dict[str, Metric | WeightsError]:
+    """Create the inputs of the time to failure as the command `score` does, which uses DINOv2 once it is fetched."""
+    if not profile and not find_entry_points(PROFILE_ENTRY_POINT_GROUP):
+        return {}
+    return _load_profile_metrics(profile or "paper", [FAILURE_GROUP])
 
 
 def _expand_groups(metrics: Sequence[str | Metric]) -> list[str | Metric]:
     """Replace the name of each group with its metrics, unless they are already listed. A plugin's name comes first."""
+    listed = {metric if isinstance(metric, str) else metric.info.name for metric in metrics}
     expanded: list[str | Metric] = []
     for metric in metrics:
         if isinstance(metric, str) and metric in GROUPS and metric not in metric_entry_points():
-            expanded += [name for name in GROUPS[metric] if name not in metrics and name not in expanded]
+            expanded += [name for name in GROUPS[metric] if name not in listed and name not in expanded]
         else:
             expanded.append(metric)
     return expanded

@@ -9,7 +9,7 @@ from functools import cached_property
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
-from metrics.api import Metric, Score
+from metrics.api import Metric, MetricInfo, Score
 from metrics.content import KINDS
 from metrics.errors import SettingError, WeightsError
 
@@ -67,8 +67,7 @@ class VideoScores(dict[str, Score]):
         rows = []
         for name, score in self.items():
             unit, better = "", ""
-            if name in self._metrics:
-                info = self._metrics[name].info
+            if info := self._find_info(name):
                 unit, better = info.unit, info.better
             rows.append((name, score.value, unit, better, score.reason))
         return pd.DataFrame(rows, columns=["metric", "value", "unit", "better", "reason"]).astype({"value": float})
@@ -85,6 +84,8 @@ class VideoScores(dict[str, Score]):
         """
         from metrics.curves import compute_curve
 
+        if metric in self and metric not in self._metrics and self._find_info(metric):
+            raise SettingError(f"{metric} describes a whole video, and has no values over time")
         if metric not in self._metrics:
             raise SettingError(f"the metric {metric!r} was not scored. Available: {', '.join(self._metrics)}")
         return compute_curve(self._metrics[metric], self[metric].series, self._num_frames, self._fps)
@@ -103,10 +104,25 @@ class VideoScores(dict[str, Score]):
         table = self.to_dataframe().to_html(index=False, na_rep="-", float_format="{:.4g}".format)
         return "".join([table, *(f"<p>{html.escape(sentence)}</p>" for sentence in self._describe_content())])
 
+    def _find_info(self, name: str) -> MetricInfo | None:
+        from metrics.failures.time_to_failure import TIME_TO_FAILURE
+
+        if name in self._metrics:
+            return self._metrics[name].info
+        return TIME_TO_FAILURE if name == TIME_TO_FAILURE.name else None
+
     def _describe_content(self) -> list[str]:
+        from metrics.failures.rules import FAILURE_KINDS
+        from metrics.failures.time_to_failure import TIME_TO_FAILURE, read_checks
+
         if self.broken:
             return [f"The video is broken from the start ({KINDS[self.broken]})."]
-        return [f"The video {warning}." for warning in self.warnings]
+        sentences = [f"The video {warning}." for warning in self.warnings]
+        failure = self.get(TIME_TO_FAILURE.name)
+        if failure is not None and read_checks(failure) and failure.parts["cause"]:
+            verb = FAILURE_KINDS[str(failure.parts["cause"])].verb
+            sentences.insert(0, f"The video fails at {failure.value:.1f} s: it {verb}.")
+        return sentences
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle as a plain dictionary, because the class of a user's metric may not be importable."""

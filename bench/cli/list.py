@@ -41,12 +41,7 @@ def list_(kind: str, name: str, plugins: tuple[str, ...], profile: str) -> None:
     if name:
         if kind != "metrics":
             raise click.UsageError(f"`list {kind}` takes no name. Remove {name!r}.")
-        catalog = find_plugins(plugins)
-        print_output(
-            "\n\n".join(
-                listing.describe_metric(catalog.metrics[selected]) for selected in catalog.choose_metrics([name])
-            )
-        )
+        print_output(listing.describe_selection(find_plugins(plugins), name))
         return
     rows = {
         "methods": list_all_methods,

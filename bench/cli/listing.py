@@ -22,6 +22,9 @@ from generators.api import MethodInfo
 from generators.weights import Weights, required_weights
 from metrics.api import MetricInfo
 from metrics.cards import QUESTIONS, load_cards, metrics_for_question
+from metrics.failures.rules import FAILURE_KINDS
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
+from metrics.stability import DEGRADATION
 
 Rows = list[tuple[str, ...]]
 
@@ -46,6 +49,10 @@ def list_metrics(catalog: Catalog) -> Rows:
         info = plugin.info
         title, use = (cards[name].display_title, cards[name].use) if name in cards else (info.title, "")
         rows.append((name, title, use or "-", info.unit, info.better, info.version, _describe_weights(plugin)))
+    if TIME_TO_FAILURE.name not in catalog.metrics:
+        info = TIME_TO_FAILURE
+        use = cards[info.name].use
+        rows.append((info.name, info.title, use, info.unit, info.better, info.version, f"as {DEGRADATION}"))
     for name, reason in _list_broken(catalog, "metric"):
         rows.append((name, f"broken: {reason}", "-", "-", "-", "-", "-"))
     return rows
@@ -81,6 +88,19 @@ def _describe_weights(plugin: Plugin[MetricInfo]) -> str:
 def _shorten_model_name(entry: Weights) -> str:
     """Return the short name of a model, such as "CLIP" for "OpenAI CLIP ViT-B/32 (CLIP score)"."""
     return entry.system.removeprefix("OpenAI ").split()[0].rstrip(",")
+
+
+def describe_selection(catalog: Catalog, name: str) -> str:
+    """Describe a metric, or each metric of a group."""
+    selected = catalog.choose_metrics([name])
+    if name != TIME_TO_FAILURE.name or name in catalog.metrics:
+        return "\n\n".join(describe_metric(catalog.metrics[metric]) for metric in selected)
+    causes = ", ".join(kind.noun for kind in FAILURE_KINDS.values())
+    details = f"Causes: {causes}.", f"It is derived from {join_words(selected)}, and has no settings of its own."
+    lines = [f"{name}: {TIME_TO_FAILURE.definition}"]
+    for text in details:
+        lines += textwrap.wrap(text, 100, initial_indent="  ", subsequent_indent="      ")
+    return "\n".join(lines)
 
 
 def describe_metric(plugin: Plugin[MetricInfo]) -> str:

@@ -60,6 +60,9 @@ class Monitor:
         prompt count once, so a padded sampler does not shift the mean. A resumed training run replaces the videos that
         an earlier, ended process of the same rank logged for the same step and prompt.
 
+        With the metrics of a packaged profile, or with "time_to_failure", the result also has the mean time to failure,
+        the fraction of videos that "failed", and the fraction for each cause that occurs, such as "failed_loop".
+
         A metric that is undefined for all videos is left out of the result. If videos have NaN or infinite values,
         or are blank, noise or unrelated frames from their start, a warning names them, and the key "broken" holds their
         fraction.

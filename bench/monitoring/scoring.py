@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
+from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -14,6 +15,7 @@ import msgspec
 from bench._system.console import log_message
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos
 from bench.analysis.dataframes.summary import summarize_records
+from bench.analysis.records.time_to_failure import add_time_to_failure
 from bench.config.environment import stay_offline
 from bench.config.training_steps import format_step_name
 from bench.errors import BenchError
@@ -25,8 +27,10 @@ from bench.planning.options import ScoreOptions
 from bench.planning.prepare import prepare_scoring
 from bench.store.ffv1 import VideoWriter
 from bench.store.files import file_digest, hold_lock, make_folders
+from bench.store.records import Record
 from metrics.arrays import frame_chunks
 from metrics.errors import MetricError, VideoError
+from metrics.failures.time_to_failure import TIME_TO_FAILURE, has_all_inputs
 
 
 def serve(reply_path: str) -> None:
@@ -93,10 +97,18 @@ def _score(request: Request, videos: Sequence[VideoEntry], *, explain: bool = Fa
     summary = execute(work)
     if explain and summary.exit_code:
         log_message("\n".join(summary.remarks()))
-    records = [record for cell in work.grid.cells if (record := work.store.find_without_series(cell)) is not None]
-    metrics = [metric for metric in work.store.info().metrics if metric.name in work.grid.metrics]
+    records = tuple(filter(None, map(work.store.find_without_series, work.grid.cells)))
+    metrics = tuple(metric for metric in work.store.info().metrics if metric.name in work.grid.metrics)
+    names = [*work.grid.metrics]
+    failed_fractions: dict[str, float] = {}
+    if has_all_inputs(names):
+        names.append(TIME_TO_FAILURE.name)
+        metrics, records = add_time_to_failure(
+            metrics, records, load_series=lambda record: work.store.find(record) or record
+        )
+        failed_fractions = _count_failures(records)
     step_means = {name: summary.mean for (name, _), summary in summarize_records(records, metrics).items()}
-    means = {name: step_means.get(name) for name in work.grid.metrics}
+    means = {name: step_means.get(name) for name in names} | failed_fractions
     num_broken = sum(bool(record.broken) for record in records)
     if num_broken:
         means["broken"] = num_broken / len(records)
@@ -104,3 +116,14 @@ def _score(request: Request, videos: Sequence[VideoEntry], *, explain: bool = Fa
     if explain and warnings:
         log_message(f"warning: {' '.join(warnings)}")
     return {name: mean for name, mean in means.items() if mean is not None}
+
+
+def _count_failures(records: Sequence[Record]) -> dict[str, float]:
+    """Return the fraction of the checked videos that fail, in total and by the cause of their first failure."""
+    name = TIME_TO_FAILURE.name
+    causes = [record.scores[name].parts["cause"] for record in records if name in record.scores]
+    if not causes:
+        return {}
+    counts = Counter(filter(None, causes))
+    by_cause = {f"failed_{cause}": count / len(causes) for cause, count in counts.items()}
+    return {"failed": counts.total() / len(causes), **by_cause}

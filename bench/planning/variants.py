@@ -5,7 +5,7 @@ The first rule that applies decides:
 1. The command sets the model with `--set`, or its profile names a model that needs a download.
 2. The results folder already uses a variant.
 3. The profile names a bundled variant, as `gate` and `mini` do.
-4. The command is `score`, and the user has run `fetch degradation`: the fetched model.
+4. The user has run `fetch degradation`, and uses `score` or asks for `time_to_failure` by name: the fetched model.
 5. Otherwise `texture`.
 
 If `score` uses DINOv2 and its default metrics, it also scores the metrics that share the network's pass.
@@ -26,6 +26,7 @@ from bench.errors import ConfigError
 from bench.store.run_info import RunInfo
 from generators.weights import MissingWeightsError, resolve_weights
 from metrics.cards import metrics_with_trait
+from metrics.registry import FAILURE_GROUP
 from metrics.stability import DEGRADATION, STABLE_TIME
 from metrics.stability.variants import BUNDLED, DINOV2, LABELS, SIGLIP, TEXTURE, variant_of
 
@@ -57,7 +58,8 @@ def select_variant(
     profile = _without_bundled_setting(profile, [name for name in VARIANT_METRICS if name not in names])
     chosen = catalog.choose_metrics(profile.run.metrics)
     if set(names) & set(chosen):
-        profile = _set_model(profile, names, run, overrides, use_fetched)
+        asks_for_failures = FAILURE_GROUP in profile.run.metrics and FAILURE_GROUP not in catalog.metrics
+        profile = _set_model(profile, names, run, overrides, use_fetched or asks_for_failures)
     for name in _select_built_in(DINOV2_METRICS, catalog):
         if name in chosen:
             profile = _share_dinov2(profile, name, names)

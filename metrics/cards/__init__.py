@@ -27,6 +27,7 @@ from metrics.api import MetricInfo, Onset
 
 QUESTIONS = MappingProxyType(
     {
+        "fail": "When does it fail?",
         "degrade": "Does it degrade?",
         "move": "Does it move?",
         "jump": "Does it jump?",
@@ -105,7 +106,7 @@ class MetricCard:
         range: Unit, range and good direction of the score.
         advice: Guidance on interpreting the score, including known blind spots.
         real: Results on real videos, in Markdown. Empty if there are none.
-        class_path: The metric's class as "module:Class".
+        class_path: The metric's class as "module:Class". Empty for a metric that is derived from other scores.
         validation: The numbers to validate. Empty if the metric cannot run on toy videos.
         position: The place in lists of metrics. Lower numbers come first. Stability metrics and metrics with an
             `onset` also lead the columns of a report, in this order.
@@ -155,7 +156,7 @@ class MetricCard:
     @property
     def stored_title(self) -> str:
         """The title that the metric's class declares, and that results folders store."""
-        return str(resolve_name(self.class_path).info.title)
+        return str(resolve_name(self.class_path).info.title) if self.class_path else self.column_title
 
 
 def load_cards() -> dict[str, MetricCard]:
@@ -174,7 +175,7 @@ def apply_card(metric: MetricInfo) -> MetricInfo:
         5.0
     """
     card = _read_cards().get(metric.name)
-    if card is None or not metric.is_built_in:
+    if card is None or not card.class_path or not metric.is_built_in:
         return metric
     is_leading = "stability" in card.traits or card.onset is not None
     position = card.position if is_leading else None
@@ -219,4 +220,4 @@ def _read_card(path: Path) -> MetricCard:
     if "question" in fields and fields["question"] not in QUESTIONS:
         raise ValueError(f"{path}: unknown question {fields['question']!r}. Available: {', '.join(QUESTIONS)}")
     onset = Onset(**fields.pop("onset")) if "onset" in fields else None
-    return MetricCard(class_path=fields.pop("class"), validation=specs, traits=traits, onset=onset, **fields)
+    return MetricCard(class_path=fields.pop("class", ""), validation=specs, traits=traits, onset=onset, **fields)

@@ -1,18 +1,19 @@
 """Time to failure: the seconds until a video first fails in any way.
 
-Example: a video of 10 fps that freezes at frame 21, measured whole and on its first 2 s.
-    >>> failures = Failures({"freeze": 21}, checked=("broken", "freeze"), num_frames=61, fps=10.0)
-    >>> score = score_failures(failures, max_frames=20)
-    >>> score_failures(failures).value, score.value, score.parts["cause"]
-    (2.1, 2.0, 'freeze')
+Example: a video of 10 fps that freezes at frame 21.
+    >>> score = score_failures(Failures({"freeze": 21}, checked=("broken", "freeze"), num_frames=61, fps=10.0))
+    >>> score.value, score.parts["cause"]
+    (2.1, 'freeze')
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
-from metrics.api import MetricInfo, Part, Score
-from metrics.failures.rules import FAILURE_KINDS, SAME_EVENT_SECONDS, Failures
+from metrics.api import AssumedFps, MetricInfo, Part, Score
+from metrics.failures.rules import FAILURE_KINDS, SAME_EVENT_SECONDS, Failures, ScoredVideo, find_failures
+from metrics.registry import GROUPS
+from metrics.stability import DEGRADATION
 from metrics.stability.variants import ScoreLike
 
 TIME_TO_FAILURE = MetricInfo(
@@ -27,30 +28,51 @@ TIME_TO_FAILURE = MetricInfo(
 )
 """The metric's description. Its scores are never stored, but derived from the scores of other metrics."""
 
+MAIN_CHECKS = (DEGRADATION, "reset")
+"""A video has a time to failure only if its scores allow one of these checks."""
 
-def score_failures(failures: Failures, checks: Collection[str] | None = None, max_frames: int | None = None) -> Score:
+
+def has_all_inputs(metrics: Collection[str]) -> bool:
+    """Return whether some metrics include all that the rules read, and no plugin named like the time to failure."""
+    return TIME_TO_FAILURE.name not in metrics and all(name in metrics for name in GROUPS[TIME_TO_FAILURE.name])
+
+
+def score_video(scores: Mapping[str, ScoreLike], num_frames: int, fps: float, *, is_broken: bool) -> Score:
+    """Return the time to failure of a video that belongs to no table, from its other scores."""
+    if isinstance(fps, AssumedFps):
+        return Score(None, reason="the frame rate is unknown")
+    failures = find_failures(ScoredVideo(scores, num_frames, fps, is_broken))
+    if not any(check in failures.checked for check in MAIN_CHECKS):
+        return Score(None, reason="the video could be checked neither for degradation nor for resets")
+    return score_failures(failures)
+
+
+def score_failures(failures: Failures, checks: Collection[str] | None = None) -> Score:
     """Return the seconds until a video first fails, or its duration if it never does.
 
-    `parts` has `onset_frame`, `cause` (a key of `FAILURE_KINDS`, or ""), `capped` (true without a failure) and `checks`
-    (comma-separated). It also has the first frame of every failure in the video, under the name of its kind.
+    `parts` has `onset_frame`, `onset_seconds`, `cause` (a key of `FAILURE_KINDS`, or ""), `capped` (true without a
+    failure) and `checks` (comma-separated). It also has the first frame of every failure in the video, under the name
+    of its kind.
 
     Args:
         failures: The result of `find_failures`.
         checks: The kinds of failure that count. None for all that were checked.
-        max_frames: The length on which videos are compared. It limits the value, but a later failure keeps its cause.
     """
     checks = failures.checked if checks is None else checks
     counted = {name: frame for name, frame in failures.first_frames.items() if name in checks}
     onset = min(counted.values(), default=None)
+    seconds = failures.num_frames / failures.fps
     cause = ""
-    last_frame = failures.num_frames
     if onset is not None:
+        seconds = onset / failures.fps
         cause = next(name for name, frame in counted.items() if frame - onset < SAME_EVENT_SECONDS * failures.fps)
-        last_frame = onset
-    if max_frames is not None:
-        last_frame = min(last_frame, max_frames)
-    parts: dict[str, Part] = {"onset_frame": onset, "capped": onset is None, "checks": ",".join(checks)}
-    return Score(last_frame / failures.fps, {**parts, **failures.first_frames, "cause": cause})
+    parts: dict[str, Part] = {
+        "onset_frame": onset,
+        "onset_seconds": None if onset is None else seconds,
+        "capped": onset is None,
+        "checks": ",".join(checks),
+    }
+    return Score(seconds, {**parts, **failures.first_frames, "cause": cause})
 
 
 def read_checks(score: ScoreLike | None) -> tuple[str, ...]:

@@ -18,6 +18,7 @@ from bench.store.store import Store
 from metrics.api import MetricInfo
 from metrics.curves import compute_curve, plot_curves
 from metrics.errors import SettingError
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -47,6 +48,8 @@ def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]
     for store in stores:
         files.extend(filter(is_trusted_plugin, store.info().plugins))
     plugin = find_plugins(list(dict.fromkeys(files))).metrics.get(name)
+    if plugin is None and name == TIME_TO_FAILURE.name:
+        raise ConfigError(f"{name} describes a whole video, and has no values over time. `report` plots its curves.")
     if plugin is None:
         raise ConfigError(f"the metric {name!r} is not installed. `series({name!r})` returns its stored series.")
     return plugin.cls

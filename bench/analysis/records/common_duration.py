@@ -66,6 +66,16 @@ def find_common_lengths(records: Sequence[Record]) -> dict[str, int]:
     return _find_limits(finished, MIN_DURATION_RATIO)
 
 
+def with_capped_times(records: Sequence[Record]) -> list[Record]:
+    """Return the records as a table compares them, with the time to failure as their only score. Needs no series."""
+    limits = find_common_lengths(records)
+    capped = []
+    for record in records:
+        num_frames = limits.get(record.key, record.num_frames)
+        capped.append(replace(record, num_frames=num_frames, scores=cap_time_to_failure(record, num_frames)))
+    return capped
+
+
 def keep_pair_durations(
     sources: Sources, pairs: Sequence[Sequence[Record]], classes: Mapping[str, type[Any]]
 ) -> CommonDuration:

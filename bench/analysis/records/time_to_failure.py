@@ -16,11 +16,8 @@ from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
 from metrics.failures.rules import BROKEN, FAILURE_KINDS, Failures, ScoredVideo, find_degradation_metric, find_failures
 from metrics.failures.switches import Switches
-from metrics.failures.time_to_failure import TIME_TO_FAILURE, read_checks, score_failures
+from metrics.failures.time_to_failure import MAIN_CHECKS, TIME_TO_FAILURE, read_checks, score_failures
 from metrics.stability import DEGRADATION, ONSET_METRICS
-
-MAIN_CHECKS = (DEGRADATION, "reset")
-"""A table has the column only if some video allows one of these checks. Videos that lack that check get no value."""
 
 
 def with_time_to_failure(sources: Sources, *, paired: bool = False) -> Sources:
@@ -108,6 +105,7 @@ def _find_by_shared_rules(records: Sequence[Record], load: Callable[[Record], Re
 
 
 def _select_by_main_check(failures: Mapping[int, Failures]) -> dict[int, Failures]:
+    """Keep the videos that allow the first of `MAIN_CHECKS` that any of them allows."""
     for check in MAIN_CHECKS:
         if selected := {index: found for index, found in failures.items() if check in found.checked}:
             return selected

@@ -19,8 +19,8 @@ from bench.analysis.temporal.onset_breaks import find_declared_onsets
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.api import Score
-from metrics.failures.rules import BROKEN, ScoredVideo, find_degradation_metric, find_failures
-from metrics.failures.time_to_failure import read_checks, read_uncounted_failures, score_failures
+from metrics.failures.rules import BROKEN, find_degradation_metric
+from metrics.failures.time_to_failure import read_checks, read_uncounted_failures, score_video
 from metrics.files import ScoredFile
 from metrics.stability import DEGRADATION, STAGNATION, reports_onset
 from metrics.stability.accuracy import accuracy_at_length
@@ -131,9 +131,9 @@ def read_file_stability(scored: ScoredFile) -> VideoStability | None:
     """Return how long a video that was scored on its own lasts, or None if that is unknown."""
     if not scored.probe.fps_known or find_degradation_metric(scored.scores) is None:
         return None
-    video = ScoredVideo(scored.scores, scored.num_frames, scored.probe.fps, bool(scored.broken))
-    scores = {**scored.scores, TIME_TO_FAILURE.name: score_failures(find_failures(video))}
-    return read_stability(scores, video.num_frames, video.fps, scored.broken or "")
+    failure = score_video(scored.scores, scored.num_frames, scored.probe.fps, is_broken=bool(scored.broken))
+    scores = {**scored.scores, TIME_TO_FAILURE.name: failure}
+    return read_stability(scores, scored.num_frames, scored.probe.fps, scored.broken or "")
 
 
 def read_record_stability(record: Record, *, degradation_only: bool = False) -> VideoStability | None:

@@ -18,6 +18,8 @@ from bench._system.console import join_words
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, fail_if_broken
 from bench.analysis.dataframes.summary import summarize_records
 from bench.analysis.metric_names import is_survival_time, is_time_to_failure
+from bench.analysis.records.common_duration import with_capped_times
+from bench.analysis.records.time_to_failure import add_time_to_failure
 from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
 from bench.analysis.titles import display_title
@@ -118,10 +120,13 @@ def list_failed_videos(records: Sequence[Record], metrics: Sequence[MetricInfo])
 def summarize_models(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[dict[str, Any]]:
     """Return the `rows` of `score --json`: each model's video counts, means and numbers of undefined scores."""
     summaries = summarize_records(records, metrics)
+    if derived := list(filter(is_time_to_failure, metrics)):
+        summaries |= summarize_records(with_capped_times(records), derived)
     names = [metric.name for metric in metrics]
+    stored_names = [metric.name for metric in metrics if metric not in derived]
     entries = []
     for method, videos in _group_by_method(records).items():
-        num_scored = sum(_get_status(record, names) == "ok" for record in videos)
+        num_scored = sum(_get_status(record, stored_names) == "ok" for record in videos)
         model_summaries = {name: summaries.get((name, method), NO_SUMMARY) for name in names}
         entries.append(
             {
@@ -143,6 +148,7 @@ def write_results(path: Path, records: Sequence[Record], metrics: Sequence[Metri
     For compatibility with release 0.1.0 (d6e5b39), the file also has `groups`, and each video has `job`, `values` and
     `seconds`.
     """
+    metrics, records = add_time_to_failure(metrics, records)
     rows = summarize_models(records, metrics)
     skip_reasons = {name: score.reason for name, score in _find_skipped_scores(records).items()}
     content = {

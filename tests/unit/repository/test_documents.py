@@ -11,7 +11,6 @@ import click
 import pytest
 
 from bench.cli import cli
-from metrics import BUILT_IN
 from metrics.cards import QUESTIONS, load_cards, metrics_for_question
 from tests.conftest import REPOSITORY
 
@@ -97,7 +96,7 @@ def test_metrics_page_lists_every_metric_under_its_question_with_its_title_and_u
     for question, heading in QUESTIONS.items():
         rows = re.findall(r"^\| \[`(\w+)`\].*?\| (.*?) \|.*?\| (.*?) ?\|", sections[heading], re.MULTILINE)
         assert rows == [(name, cards[name].display_title, cards[name].use) for name in metrics_for_question(question)]
-    assert sorted(re.findall(r"^\| \[`(\w+)`\]", text, re.MULTILINE)) == sorted(BUILT_IN)
+    assert sorted(re.findall(r"^\| \[`(\w+)`\]", text, re.MULTILINE)) == sorted(cards)
 
 
 def test_changelog_and_citation_state_the_current_version() -> None:

@@ -164,7 +164,7 @@ def cards(tmp_path_factory):
 @pytest.mark.slow
 def test_pages_report_undefined_unmeasured_and_out_of_tolerance_results(cards):
     written = {path.name for path in cards.iterdir()}
-    assert {f"{name}.md" for name in {*BUILT_IN, "README", "responses", "drift", "flow"}} == {
+    assert {f"{name}.md" for name in {*BUILT_IN, "time_to_failure", "README", "responses", "drift", "flow"}} == {
         name for name in written if name.endswith(".md")
     }
     index = (cards / "responses.md").read_text()
