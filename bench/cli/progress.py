@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from rich.progress import Progress as Bar
 
     from bench.execution.summary import RunSummary
+    from bench.reporting.terminal.screen import Screen
     from bench.store.store import Store
 
 TABLE_TIME_FRACTION = 0.05
@@ -136,10 +137,13 @@ def _describe_task(task: Task) -> str:
     return sample if task.kind == "start" else f"{cell.method} · {sample}"
 
 
-def format_last_line(store: Store, summary: RunSummary) -> str:
+def format_last_line(store: Store, summary: RunSummary, screen: Screen) -> str:
     """Return the counts of a finished command, and the next step if there is a video to report on."""
-    next_step = f" Next: python -m bench report --out {shlex.quote(str(store))}" if summary.ok else ""
-    return f"{store}: {summary.sentence()}.{next_step}"
+    counts = screen.wrap(f"{store}: {summary.sentence()}.")
+    if not summary.ok:
+        return counts
+    separator = " " if screen.width is None else "\n"  # A command that is wrapped cannot be copied.
+    return f"{counts}{separator}Next: python -m bench report --out {shlex.quote(str(store))}"
 
 
 def format_duration(seconds: float) -> str:

@@ -12,6 +12,7 @@ from bench._system.console import join_words, print_output
 from bench.cli.help import Command
 from bench.cli.options import (
     OUTPUT,
+    details_option,
     grouped_option,
     import_option,
     none_to_empty,
@@ -92,10 +93,11 @@ from bench.cli.options import (
     help="Also write the scores in VBench's format.",
 )
 @grouped_option(OUTPUT, "--xlsx", is_flag=True, help="Also write the main tables as a workbook, tables.xlsx.")
-@grouped_option(OUTPUT, "--quiet", is_flag=True, help="Print only the path of the report, not the table.")
+@grouped_option(OUTPUT, "--quiet", is_flag=True, help="Print only the path of the report, not the scorecard.")
+@details_option
 @import_option
 @plugin_option
-def report(runs: tuple[str, ...], out: str | None, quiet: bool, **report_options: Any) -> None:
+def report(runs: tuple[str, ...], out: str | None, quiet: bool, details: bool, **report_options: Any) -> None:
     """Write an HTML report with tables, curves and previews, plus CSV and LaTeX files.
 
     RUNS are results folders, s3:// addresses or bundles. Several RUNS are combined in one table. The default is the
@@ -106,18 +108,20 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, **report_options
     from bench.reporting.folder import list_report_files
     from bench.reporting.paper_files import list_paper_files
     from bench.reporting.terminal.progress import TerminalProgress
+    from bench.reporting.terminal.screen import detect_screen
     from bench.store.bundles import open_runs
 
     folder = Path(out) if runs and out else None
     options = ReportOptions(**report_options)
+    screen = detect_screen(details=details)
     with open_runs(runs, out) as stores:
-        with closing(TerminalProgress(quiet=quiet)) as progress:
+        with closing(TerminalProgress(screen, quiet=quiet)) as progress:
             page = write_report(*stores, folder=folder, options=options, progress=progress)
             address = stores[0].upload_report(page)
         last_line = f"Open {address}" + (f"; packed into {options.bundle}" if options.bundle else "")
         if progress.has_summary:
             files = join_words([*list_paper_files(list_report_files(page.parent))])
             last_line = f"For a paper, take {files} from the report's folder. {last_line}"
-        print_output(last_line)
+        print_output(screen.wrap(last_line))
         for store in stores:
             store.raise_if_corrupt()  # The report lists corrupt files, and the exit code must show them too.

@@ -15,6 +15,7 @@ from bench.cli.help import Command
 from bench.cli.options import (
     METRICS_HELP,
     OUTPUT,
+    details_option,
     fold_run_settings,
     grouped_option,
     parse_seeds,
@@ -54,8 +55,9 @@ from bench.cli.options import (
     "--out", default="", metavar="DIR", help="The results folder, or s3://BUCKET/RUN. Default: results/PROFILE-HASH."
 )
 @shared_options
-@grouped_option(OUTPUT, "--quiet", is_flag=True, help="Do not print the results table.")
-def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) -> None:
+@grouped_option(OUTPUT, "--quiet", is_flag=True, help="Do not print the scorecard and the tables.")
+@details_option
+def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **options: Any) -> None:
     """Generate one video per model, prompt and seed, and score it.
 
     Run the same command again to resume. The default profile, mini, uses toy models that run on a CPU.
@@ -66,6 +68,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
     from bench.planning.changed_files import describe_changed_files
     from bench.planning.options import RunOptions
     from bench.planning.prepare import prepare_run
+    from bench.reporting.terminal.screen import detect_screen
 
     run_options = RunOptions(seeds=parse_seeds(seeds), metrics=split_commas(metrics), **fold_run_settings(options))
     work = prepare_run(run_options)
@@ -77,10 +80,12 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
             print_output(line)
         return
 
+    screen = detect_screen(details=details)
+
     def format_table() -> str:
         from bench.reporting.terminal.summary import format_run_summary  # The run need not wait for pandas.
 
-        return format_run_summary(work.store)
+        return format_run_summary(work.store, screen, requested=work.grid.metrics if metrics else ())
 
     try:
         summary = execute(work, ProgressDisplay(None if quiet else format_table))
@@ -90,12 +95,12 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
         raise
     for line in summary.remarks(_format_redo_command(summary.outdated_methods, work.grid.reference, str(work.store))):
         log_message(line)
-    if not quiet and (table := format_table()):
-        print_output(f"{table}\n")
-    print_output(format_last_line(work.store, summary))
     bundle = work.grid.profile.whole_table
     if bundle and not run_options.prompts and Path(bundle).is_file():
-        print_output(f"For precomputed results on all prompts: python -m bench report {shlex.quote(bundle)} --out page")
+        log_message(f"For precomputed results on all prompts: python -m bench report {shlex.quote(bundle)} --out page")
+    if not quiet and (table := format_table()):
+        print_output(table)
+    print_output(format_last_line(work.store, summary, screen))
     sys.exit(summary.exit_code)
 
 

@@ -19,6 +19,7 @@ from bench.cli.options import (
     PROMPTS,
     SEAMS_HELP,
     SETTINGS,
+    details_option,
     fold_run_settings,
     grouped_option,
     import_option,
@@ -29,12 +30,9 @@ from bench.config.environment import import_single_threaded_numpy
 if TYPE_CHECKING:
     from bench.execution.summary import RunSummary
     from bench.planning.grid import Grid
+    from bench.reporting.terminal.screen import Screen
     from bench.store.records import Record
     from bench.store.store import Store
-    from metrics.api import MetricInfo
-
-VIDEO_TABLE = "scores-per-video.txt"
-"""The file in the output directory that gets the per-video table when it is too long for the terminal."""
 
 VIDEOS = "Videos"
 """The `--help` heading of the options that describe the videos."""
@@ -187,6 +185,7 @@ VIDEOS = "Videos"
     metavar="FILE",
     help="Also write all scores as JSON.",
 )
+@details_option
 def score(
     out: str,
     metrics: str,
@@ -199,6 +198,7 @@ def score(
     no_cache: bool,
     dry_run: bool,
     json_path: Path | None,
+    details: bool,
     **options: Any,
 ) -> None:
     """Score videos that you generated elsewhere.
@@ -214,6 +214,7 @@ def score(
     from bench.planning.options import ScoreOptions
     from bench.planning.scoring_settings import parse_seams, scoring_folder
     from bench.reporting.terminal.plan_table import format_pairs
+    from bench.reporting.terminal.screen import detect_screen
     from bench.store.files import check_output
 
     width, height = parse_resolution(size, "--size")
@@ -232,7 +233,8 @@ def score(
         check_output(json_path, "--json", ".json", made=Path(score_options.out))
     work, summary = score_videos(score_options, None if dry_run else ProgressDisplay())
     if summary is not None:
-        _finish(work.part, work.store, summary, json_path)
+        requested = work.part.metrics if metrics else ()
+        _finish(work.part, work.store, summary, json_path, detect_screen(details=details), requested)
     print_output(format_pairs(work.part, work.pairs))
     for line in describe_dry_run(work):
         print_output(line)
@@ -245,33 +247,13 @@ def _read_records(grid: Grid, store: Store) -> Iterator[Record]:
             yield replace(record, extra=dict(cell.external.extra))
 
 
-def _print_results(records: Sequence[Record], metrics: Sequence[MetricInfo], store: Store, summary: RunSummary) -> None:
-    """Print the tables and the next step. A per-video table that does not fit on a screen goes to a file."""
+def _finish(
+    grid: Grid, store: Store, summary: RunSummary, json_path: Path | None, screen: Screen, requested: Sequence[str]
+) -> NoReturn:
+    """Print the scores, write them as JSON if requested, and exit. `requested` has the metrics that the user named."""
     from bench.cli.progress import format_last_line
     from bench.reporting.terminal import scores_table
-    from bench.reporting.terminal.plan_table import SCREEN_VIDEOS
-    from bench.store.files import write_text
-
-    next_step = format_last_line(store, summary)
-    if len(records) <= SCREEN_VIDEOS:
-        print_output(scores_table.format_score_tables(records, metrics))
-        print_output(next_step)
-        return
-    print_output(scores_table.format_model_table(records, metrics))
-    for line in scores_table.list_failed_videos(records, metrics):
-        print_output(line)
-    print_output(next_step)
-    write_text(store.path / VIDEO_TABLE, scores_table.format_video_table(records, metrics) + "\n")
-    print_output(f"Scores of each video: {store.upload(VIDEO_TABLE)}")
-
-
-def _finish(grid: Grid, store: Store, summary: RunSummary, json_path: Path | None) -> NoReturn:
-    """Print the scores, write them as JSON if requested, and exit."""
-    from bench.analysis.records.time_to_failure import add_time_to_failure
-    from bench.analysis.sentences.checks import describe_checks
-    from bench.analysis.sentences.detector import advise_on_detector, describe_detector
-    from bench.planning.common_format import advise_on_formats
-    from bench.reporting.terminal import scores_table
+    from bench.reporting.terminal.score_summary import print_score_summary
 
     for line in summary.remarks():
         log_message(line)
@@ -282,19 +264,8 @@ def _finish(grid: Grid, store: Store, summary: RunSummary, json_path: Path | Non
         log_message(hint)
     for warning in scores_table.describe_corrupt_videos(records):
         log_message(f"warning: {warning}")
-    if detector := describe_detector(records):
-        log_message(detector)
-    if download_advice := advise_on_detector(records):
-        log_message(download_advice)
-    extended_metrics, printed_records = add_time_to_failure(
-        metrics, records, load_series=lambda record: store.find(record) or record
-    )
-    columns = (*extended_metrics[len(metrics) :], *metrics)
-    if checks := describe_checks(printed_records):
-        log_message(checks)
-    _print_results(printed_records, columns, store, summary)
-    if advice := advise_on_formats(store.records_without_series(), str(store)):
-        print_output(advice)
+    print_score_summary(records, metrics, store, screen, requested)
+    print_output(format_last_line(store, summary, screen))
     # The JSON files come last, so that the table is printed even if the disk is full.
     json_paths = [] if json_path is None else [json_path]
     legacy_path = Path(store.location, "scores.json")  # Release 0.1.0 wrote this file. It must not keep stale scores.

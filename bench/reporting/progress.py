@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from bench.analysis.leaderboard.report import Report
+
 
 class ReportProgress:
     """Receives the events of `write_report`. This base class ignores them."""
 
-    def show_summary(self, text: str) -> None:
-        """Receive the table and the headline, before any file is written. The text is empty if nothing is scored."""
+    def show_summary(self, report: Report) -> None:
+        """Receive the content of the report, before any file is written."""
 
     def show_step(self, name: str, done: int = 0, total: int = 0) -> None:
         """Receive the name of the files that are being written and, if `total` is not 0, how many are finished."""

@@ -10,7 +10,6 @@ from urllib.parse import quote
 
 import pandas as pd
 
-from bench._system.console import escape_lines
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.preview_selection import sample_videos
 from bench.analysis.leaderboard.report import Report, ReportOptions, build_full_report, select_frames
@@ -34,12 +33,10 @@ from bench.reporting.paper_files import list_paper_files
 from bench.reporting.progress import ReportProgress
 from bench.reporting.tables import latex, protocol
 from bench.reporting.tables.display import arrange_for_display, opens_with_table_1
-from bench.reporting.tables.first_seconds import build_first_seconds_table
 from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, TABLE_1_FILE, format_paper_table, format_table_1
 from bench.reporting.tables.stability import format_stability_latex, tabulate_survival
 from bench.reporting.templates import format_drift_markdown, format_results_markdown
 from bench.reporting.terminal import summary as terminal
-from bench.reporting.terminal.text_table import format_text_table
 from bench.store.files import path_exists
 
 WORKBOOK_SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "comparisons.csv", "Videos": "videos.csv"}
@@ -57,7 +54,7 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     filmstrip_videos = choose_filmstrip_videos(for_figures, options.filmstrip)
 
     folder = ReportFolder(path)
-    progress.show_summary(_format_terminal_text(report))
+    progress.show_summary(report)
 
     progress.show_step("tables")
     tables = build_data_tables(report, sources)
@@ -156,7 +153,7 @@ def build_text_files(report: Report) -> dict[str, str]:
         PAPER_TABLE_FILE: format_paper_table(label_toy_models(report)),
         "costs.tex": latex.format_costs_latex(report),
         "drift.md": format_drift_markdown(report),
-        terminal.TERMINAL_TABLE_FILE: _format_terminal_text(report, all_columns=True),
+        terminal.TERMINAL_TABLE_FILE: terminal.format_summary(report, all_columns=True),
     }
     if opens_with_table_1(report):
         texts[TABLE_1_FILE] = format_table_1(label_toy_models(report))
@@ -166,18 +163,6 @@ def build_text_files(report: Report) -> dict[str, str]:
         texts["protocol.md"] = protocol.format_protocol_markdown(report.protocol)
         texts["protocol.tex"] = protocol.format_protocol_latex(report.protocol)
     return texts
-
-
-def _format_terminal_text(report: Report, *, all_columns: bool = False) -> str:
-    """Return the text that `report` prints: the distances from a reference, the summary and the protocol's table."""
-    parts = []
-    first_seconds = build_first_seconds_table(report)
-    if first_seconds:
-        parts.append(format_text_table(first_seconds))
-    parts.append(terminal.format_summary(report, all_columns=all_columns))
-    if report.protocol is not None:
-        parts.append(protocol.format_protocol_text(report.protocol))
-    return escape_lines("\n\n".join(parts))
 
 
 def label_toy_models(report: Report) -> Report:

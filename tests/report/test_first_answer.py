@@ -10,6 +10,7 @@ from bench.reporting import write_report
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import Previews, write_previews
 from bench.reporting.progress import ReportProgress
+from bench.reporting.terminal.summary import format_summary
 from tests.report.stable_runs import stability_run, stability_scores
 from tests.support.reports import make_report, make_sources
 
@@ -18,8 +19,8 @@ def test_the_summary_precedes_every_file(store, tmp_path, blank_figures):
     events = []
 
     class Recorder(ReportProgress):
-        def show_summary(self, text):
-            events.append((text, list(tmp_path.iterdir())))
+        def show_summary(self, report):
+            events.append((format_summary(report), list(tmp_path.iterdir())))
 
         def show_step(self, name, done=0, total=0):
             events.append((name, done))

@@ -52,6 +52,7 @@ from bench.analysis.sentences.outcomes import OutcomeText, summarize_outcome
 from bench.analysis.sentences.outdated_scores import describe_outdated_scores
 from bench.analysis.temporal.derived_scores import describe_context
 from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
+from bench.config.catalog import Catalog
 from bench.config.training_steps import parse_step_name
 from bench.errors import ConfigError
 from bench.planning.scoring_settings import DEFAULT_PROFILE
@@ -438,21 +439,25 @@ def _prepare_shortening(sources: Sources, options: ReportOptions, option: str) -
 
 
 def build_run_report(sources: Sources) -> Report:
-    """Build the table that `run` and `score` print. It ranks the models on the same duration as the full report."""
+    """Build the report that `run` and `score` print. They draw no curves, so a missing plugin needs no note."""
     catalog, _ = load_report_catalog(sources.info, ())
-    common = keep_common_duration(sources, {name: plugin.cls for name, plugin in catalog.metrics.items()})
-    return _with_duration_note(build_short_report(Results(common.sources)), common.note)
+    return _assemble_report(sources, ReportOptions(), catalog, missing=())
+
+
+def build_full_report(sources: Sources, options: ReportOptions) -> Report:
+    """Build the report for some options, including fidelity and the published results of the protocol."""
+    catalog, missing = load_report_catalog(sources.info, options.plugins)
+    for note in missing:
+        log_message(f"note: {note}")
+    return _assemble_report(sources, options, catalog, missing)
 
 
 def _with_duration_note(report: Report, note: str) -> Report:
     return replace(report, duration_note=note, caveats=(*report.caveats, note)) if note else report
 
 
-def build_full_report(sources: Sources, options: ReportOptions) -> Report:
-    """Build the report for some options, including breaks, fidelity and the published results of the protocol."""
-    catalog, missing = load_report_catalog(sources.info, options.plugins)
-    for note in missing:
-        log_message(f"note: {note}")
+def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog, missing: Sequence[str]) -> Report:
+    """Build a report on the common duration of the videos. `missing` has the notes on plugins that were not loaded."""
     classes = {name: plugin.cls for name, plugin in catalog.metrics.items()}
     method_infos = {name: plugin.info for name, plugin in catalog.methods.items()}
     sources = with_time_to_failure(sources)

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import product
 
 import pandas as pd
 
-from bench.analysis.dataframes.comparisons import significant_pairs
+from bench.analysis.dataframes.comparisons import count_fewest_prompts, significant_pairs
 from bench.analysis.metric_names import GUARD_METRICS, is_survival_time
 from bench.analysis.ranking.rows import BLOCKS, TableRow
 from metrics.api import MetricInfo
@@ -35,12 +35,14 @@ class Ranking:
         beats: For each method, the methods that it beats significantly on their shared prompts.
         is_outscored: Whether a model that cannot be compared has a better mean than all of these methods. No
             sentence may then call one of them the best.
+        untested: The methods that share too few prompts with any other for a difference to be significant.
     """
 
     order: Sequence[tuple[str, float]]
     best: Sequence[str]
     beats: Mapping[str, Sequence[str]]
     is_outscored: bool = False
+    untested: Collection[str] = ()
 
     @property
     def methods(self) -> list[str]:
@@ -55,9 +57,19 @@ class Ranking:
     @property
     def top(self) -> list[str]:
         """The methods that cannot be told apart from the best one. Without a best one, those that no other beats."""
-        if self.best:
-            return [method for method in self.methods if not self._loses_to(method) >= {*self.best}]
-        return [method for method in self.methods if not self._loses_to(method)]
+        top = []
+        has_beaten_method = False
+        for method in self.methods:
+            if self._is_beaten(method):
+                has_beaten_method = True
+            elif not (has_beaten_method and method in self.untested):  # Too few videos must not earn the lead.
+                top.append(method)
+        return top
+
+    def _is_beaten(self, method: str) -> bool:
+        """Return whether a method loses to every best method that can be tested or, without one, to any method."""
+        winners = self._loses_to(method)
+        return bool(winners) and winners >= {*self.best}.difference(self.untested)
 
     @property
     def leaders(self) -> list[str]:
@@ -99,7 +111,13 @@ def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.Da
     if len(order) < 2 or not _leads_on_shared_prompts(best, others, column, tests):
         best = []
     is_outscored = bool(order) and _is_outscored(order[0][1], rows, column)
-    return Ranking(order, best, list_wins(column, tests), is_outscored)
+    return Ranking(order, best, list_wins(column, tests), is_outscored, _list_untested(order, tests))
+
+
+def _list_untested(order: Sequence[tuple[str, float]], tests: pd.DataFrame) -> list[str]:
+    conclusive = tests[tests["prompts"] >= count_fewest_prompts(tests)]
+    tested = {*conclusive["first"], *conclusive["second"]}
+    return [method for method, _ in order if method not in tested]
 
 
 def _is_outscored(best_mean: float, rows: Sequence[TableRow], column: MetricInfo) -> bool:

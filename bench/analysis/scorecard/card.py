@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from bench.analysis.metric_names import TIME_TO_FAILURE
@@ -106,6 +106,11 @@ class Scorecard:
     def shows_motion(self) -> bool:
         """True if the table has a column for the motion."""
         return not self.columns and any(row.motion is not None for row in self.rows)
+
+    def shows_all(self, metrics: Collection[str]) -> bool:
+        """Return whether the table has a column for each of these metrics."""
+        shown = {column.name for column in self.columns} or {TIME_TO_FAILURE.name}
+        return shown.issuperset(metrics)
 
     @property
     def legend(self) -> str:

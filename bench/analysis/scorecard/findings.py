@@ -20,6 +20,7 @@ REFERENCE_TITLES = {"floors": "trivial baseline", "ceiling": "upper bound"}
 """The labels of the rows that are only shown for reference, by block."""
 
 HARDLY_CHANGES = "hardly changes"
+NOT_RANKED = "not ranked"
 
 
 def list_findings(row: TableRow, model: ModelStability | None, events: Sequence[ModelEvent]) -> tuple[str, ...]:
@@ -72,7 +73,7 @@ def _name_exclusions(row: TableRow, model: ModelStability | None) -> Iterator[st
     if row.is_incomparable or (model is not None and model.has_other_detector):
         yield "not comparable"
     elif row.unranked:
-        yield "not ranked"
+        yield NOT_RANKED
 
 
 def _name_other_faults(model: ModelStability) -> Iterator[str]:

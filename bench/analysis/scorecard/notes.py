@@ -24,14 +24,19 @@ def qualify_failures(rows: Sequence[ScorecardRow], comparisons: pd.DataFrame, re
     ranking = rank_models([row.model for row in rows], TIME_TO_FAILURE, comparisons)
     by_method = {row.model.method: row for row in rows}
     top = [by_method[method] for method in ranking.top]
+    flawless = [row.model.title for row in top if row.stability and not row.stability.onsets]
+    tests = comparisons[comparisons["metric"] == TIME_TO_FAILURE.name]
     if len(top) == 1:
         yield from describe_losses_of_winners(rows, [TIME_TO_FAILURE], comparisons, results)
         yield _describe_ties(ranking, by_method)
-    elif top and not any(row.stability and row.stability.onsets for row in top):
-        names = format_model_list([row.model.title for row in top])
-        yield f"{names} never fail. Use longer videos to tell them apart."
+    elif len(flawless) > 1:
+        yield f"{format_model_list(flawless)} never fail. Use longer videos to tell them apart."
     elif top:
-        yield _advise_on_prompts(top[0], top[1], comparisons[comparisons["metric"] == TIME_TO_FAILURE.name])
+        yield _advise_on_prompts(top[0], top[1], tests)
+    if 0 < len(ranking.untested) < len(ranking.order):
+        names = format_model_list([by_method[method].model.title for method in ranking.untested])
+        verb = pluralize(len(ranking.untested), "has", "have")
+        yield f"{names} {verb} too few prompts for a test, which takes {count_fewest_prompts(tests)}."
 
 
 def describe_losses_of_winners(
@@ -59,6 +64,8 @@ def _describe_ties(ranking: Ranking, rows: dict[str, ScorecardRow]) -> str:
     """Name the models from the second place on, as far as no two of them differ significantly."""
     tied: list[str] = []
     for method in ranking.methods[1:]:
+        if method in ranking.untested:
+            continue
         if any(ranking.differ(*pair) for pair in combinations([*tied, method], 2)):
             break
         tied.append(method)

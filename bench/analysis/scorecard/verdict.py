@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import pandas as pd
 
-from bench._system.console import count_noun, pluralize
+from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.comparisons import has_too_few_prompts
 from bench.analysis.metric_names import GUARD_METRICS, TIME_TO_FAILURE
 from bench.analysis.ranking.marks import rank_models
@@ -19,6 +19,8 @@ from bench.analysis.sentences.scope import describe_prompt_count
 from bench.analysis.temporal.paired_qualities import moves_clearly_more
 from bench.store.external_videos import stated_rate
 from metrics.api import MetricInfo
+
+MAX_NAMED_LEADERS = 5
 
 MAX_NAMED_WINNERS = 3
 """With more distinct winners than this, the verdict says that no model wins on every metric."""
@@ -33,11 +35,12 @@ def write_verdict(
         return "No model has a score yet."
     if not models:
         return "Trivial baselines and the upper bound are references: none is ranked."
-    if columns:
+    only_model = models[0].stability if len(models) == 1 else None
+    if only_model is not None and only_model.row.ok == 1 and not only_model.uncounted:
+        (video,) = only_model.videos.values()
+        return describe_video(video, only_model.row.title)
+    if columns and only_model is None:
         claim = _judge_metrics([row.model for row in models], columns, comparisons)
-    elif len(models) == 1 and models[0].model.ok == 1 and models[0].stability and not models[0].stability.uncounted:
-        (video,) = models[0].stability.videos.values()
-        return describe_video(video, models[0].model.title)
     else:
         claim = _judge_failures(models, comparisons, results)
     return f"{claim} ({_describe_scope(results)})."
@@ -69,9 +72,9 @@ def _judge_failures(models: Sequence[ScorecardRow], comparisons: pd.DataFrame, r
     if not _count_failed(models):
         claim = "No video fails"
     elif all(row.leads for row in top):
-        claim = f"{names} tie for the lead{among}"
+        claim = f"{join_words([row.model.title for row in top], most=MAX_NAMED_LEADERS)} tie for the lead{among}"
     elif len(tests) and has_too_few_prompts(tests):
-        claim = f"{_describe_failed(models)}; too few prompts to rank the models"
+        return f"{_describe_failed(models)}; too few prompts to rank the models"
     else:
         claim = f"No clear difference between {names}"
     return claim + _describe_motion(top, results)
@@ -128,7 +131,7 @@ def _judge_metrics(models: Sequence[TableRow], columns: Sequence[MetricInfo], co
     """Name the models that are significantly better than all others in a column."""
     contests = [column for column in columns if column.better != "neither" and column.name not in GUARD_METRICS]
     if len(models) == 1:
-        return f"{models[0].title} has no other model to be compared with"
+        return f"Scores of {models[0].title}"
     if not contests:
         return "These metrics are diagnostic, and name no winner"
     tests = comparisons[comparisons["metric"].isin([column.name for column in contests])]

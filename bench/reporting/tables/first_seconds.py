@@ -12,6 +12,8 @@ FIRST_SECONDS_CAPTION = "Distance from the reference in the first seconds, compu
 
 def build_first_seconds_table(report: Report) -> list[tuple[str, ...]]:
     """Return the header and the rows as strings, or an empty list if no video was compared with a reference."""
+    if not report.info.reference:
+        return []
     fidelity = fidelity_table(report.results)
     compared_methods = set(fidelity["method"])
     rows = [row for row in report.rows if row.method in compared_methods]

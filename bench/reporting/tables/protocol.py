@@ -22,7 +22,7 @@ from bench.analysis.leaderboard.protocol_table import MEASURED, ProtocolRow, Pro
 from bench.reporting.tables.formatting import ARROWS
 from bench.reporting.tables.tex_source import TexRow, TexTable, escape_latex, render_tex_tables
 from bench.reporting.templates import load_markdown_template
-from bench.reporting.terminal.text_table import format_text_table
+from bench.reporting.terminal.screen import PIPE, Screen
 
 MISSING_VALUE = "–"
 """The placeholder for a missing value."""
@@ -71,7 +71,7 @@ def list_remarks(table: ProtocolTable) -> Iterator[str]:
         yield f"Not specified by the protocol's sources: {'; '.join(table.protocol.unknown)}."
 
 
-def format_protocol_text(table: ProtocolTable) -> str:
+def format_protocol_text(table: ProtocolTable, screen: Screen = PIPE) -> str:
     """Format the table for a terminal, with at most `MAX_TERMINAL_COLUMNS` score columns."""
     names = list(table.columns)[:MAX_TERMINAL_COLUMNS]
     headers = format_protocol_headers(table)
@@ -79,11 +79,11 @@ def format_protocol_text(table: ProtocolTable) -> str:
     for line in table.lines:
         values = [format_protocol_value(table, line, name) for name in names]
         rows.append((line.title, *values, _shorten_source(line.source)))
-    parts = [table.protocol.title, format_text_table(rows)]
+    parts = [screen.wrap(table.protocol.title), screen.format_table(rows)]
     num_hidden = len(table.columns) - len(names)
     if num_hidden:
         parts.append(f"{count_noun(num_hidden, 'more column is', 'more columns are')} in the report.")
-    return "\n".join([*parts, *_list_notes(table)])
+    return "\n".join([*parts, *map(screen.wrap, _list_notes(table))])
 
 
 def _list_notes(table: ProtocolTable) -> list[str]:

@@ -19,6 +19,7 @@ from bench.inputs.manifest import VideoEntry
 from bench.planning.grid import Grid
 from bench.planning.references import ReferencePairs
 from bench.reporting.export.csv_text import strip_control_characters
+from bench.reporting.terminal.screen import detect_screen
 from bench.reporting.terminal.text_table import format_text_table
 from bench.store.cell import Cell
 from metrics.decoding.sources import absolute_path
@@ -63,15 +64,16 @@ def format_plan(grid: Grid, videos: Sequence[VideoEntry], compact: bool = False)
             model_videos = [exceptions.get(_get_external_path(cell), videos[0]) for cell in cells]
             rows.append((grid.titles[method], *_describe_model(cells, model_videos, compact)))
     header = ("model", "videos", "prompts", "first video", "its prompt", "paired by")
+    screen = detect_screen(details=True)
     num_hidden = len(rows) - COMPACT_MODELS
     if compact and num_hidden > 1:  # Hiding a single model would save no line.
         lines = [
-            format_text_table([header, *rows[:COMPACT_MODELS]]),
+            screen.format_table([header, *rows[:COMPACT_MODELS]]),
             f"… and {count_noun(num_hidden, 'more model')}, {len(grid.cells)} videos in all; "
             "--dry-run lists every model",
         ]
     else:
-        lines = [format_text_table([header, *rows])]
+        lines = [screen.format_table([header, *rows])]
     return "\n".join([*lines, *_describe_conversion(grid)])
 
 

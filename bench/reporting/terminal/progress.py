@@ -7,7 +7,10 @@ from contextlib import suppress
 from rich.console import Console
 
 from bench._system.console import log_message, print_output, stderr_is_terminal
+from bench.analysis.leaderboard.report import Report
 from bench.reporting.progress import ReportProgress
+from bench.reporting.terminal.screen import Screen
+from bench.reporting.terminal.summary import format_summary
 
 LOGGED_EVERY = 10
 """Without a terminal, a step logs one line per this many files."""
@@ -17,25 +20,29 @@ class TerminalProgress(ReportProgress):
     """A spinner with the current step on a terminal, and otherwise a few lines. Call `close` to remove the spinner.
 
     Args:
+        screen: Where the summary is printed.
         quiet: Whether to show only the spinner.
 
     Attributes:
         has_summary: Whether a summary was printed.
     """
 
-    def __init__(self, *, quiet: bool) -> None:
+    def __init__(self, screen: Screen, *, quiet: bool) -> None:
         self.has_summary = False
+        self._screen = screen
         self._quiet = quiet
         self._spinner = Console(stderr=True).status("comparing the models")
         self._spinner.start()
 
-    def show_summary(self, text: str) -> None:
-        if self._quiet or not text:
+    def show_summary(self, report: Report) -> None:
+        requested = [column.name for column in report.columns] if report.has_column_order else []
+        text = "" if self._quiet else format_summary(report, self._screen, requested)
+        if not text:
             return
         self.has_summary = True
         self._spinner.stop()  # While it runs, it redirects standard output.
         with suppress(BrokenPipeError):  # `report | head` must still write the files.
-            print_output(f"{text}\n")
+            print_output(text)
         self._spinner.start()
 
     def show_step(self, name: str, done: int = 0, total: int = 0) -> None:

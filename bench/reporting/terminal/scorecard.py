@@ -6,22 +6,38 @@ from collections.abc import Sequence
 
 from rich.cells import cell_len
 
+from bench._system.console import count_noun
 from bench.analysis.scorecard.card import MAX_SHOWN_FINDINGS, Scorecard
 from bench.reporting.tables.scorecard import FINDING_HEADER, tabulate_scorecard
 from bench.reporting.terminal.screen import Screen, Table
 
-MAX_SPACED_ROWS = 12
+MAX_SPACED_ROWS = 9
 """A longer table has no blank lines around it, so that the verdict stays on a screen of 24 lines."""
+
+RESERVED_LINES = 4
+"""The lines below a scorecard, for the next step and the shell's prompt."""
 
 
 def format_scorecard(scorecard: Scorecard, screen: Screen) -> str:
-    """Return the verdict, the table and the first notes."""
-    table = tabulate_scorecard(scorecard)
+    """Return the verdict, the table and the first notes. With details, the other notes precede them.
+
+    Without details, notes are left out if they would push the verdict off the screen.
+    """
+    table = align_right(tabulate_scorecard(scorecard))
     if any(row.findings for row in scorecard.rows):
         room = screen.count_spare_columns(table)
         findings = [FINDING_HEADER, *(_fit_findings(row.findings, room) for row in scorecard.rows)]
         table = [(*cells, finding) for cells, finding in zip(table, findings, strict=True)]
-    return format_card(scorecard.verdict, table, scorecard.notes, screen, legend=scorecard.legend)
+    if screen.details:
+        card = format_card(scorecard.verdict, table, scorecard.notes, screen, scorecard.legend)
+        further_notes = screen.wrap("\n".join(scorecard.further_notes))
+        return f"{further_notes}\n\n{card}" if further_notes else card
+
+    cards = []
+    for count in reversed(range(len(scorecard.notes) + 1)):
+        notes = [*scorecard.notes[:count], _point_to_details(len(scorecard.all_notes) - count)]
+        cards.append(format_card(scorecard.verdict, table, notes, screen, scorecard.legend))
+    return next((card for card in cards if screen.has_room(card, RESERVED_LINES)), cards[0])
 
 
 def format_card(verdict: str, table: Table, notes: Sequence[str], screen: Screen, legend: str = "") -> str:
@@ -33,6 +49,21 @@ def format_card(verdict: str, table: Table, notes: Sequence[str], screen: Screen
     ]
     separator = "\n\n" if len(table) <= MAX_SPACED_ROWS else "\n"
     return separator.join(paragraph for paragraph in paragraphs if paragraph)
+
+
+def align_right(table: Table) -> Table:
+    """Pad all columns but the first on the left, so that the digits of their numbers line up."""
+    names, *others = zip(*table, strict=True)
+    columns = []
+    for cells in others:
+        width = max(map(cell_len, cells))
+        columns.append([" " * (width - cell_len(cell)) + cell for cell in cells])
+    return list(zip(names, *columns, strict=True))
+
+
+def _point_to_details(num_hidden_notes: int) -> str:
+    notes = f" and {count_noun(num_hidden_notes, 'more note')}" if num_hidden_notes else ""
+    return f"More scores{notes}: --details"
 
 
 def _fit_findings(findings: Sequence[str], width: int | None) -> str:

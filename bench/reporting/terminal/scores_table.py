@@ -22,12 +22,13 @@ from bench.analysis.records.common_duration import with_capped_times
 from bench.analysis.records.time_to_failure import add_time_to_failure
 from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
+from bench.analysis.temporal.stability import read_record_stability
 from bench.analysis.titles import display_title
 from bench.config.provenance import current_release
 from bench.reporting.tables.causes import count_first_failures, name_first_failure
 from bench.reporting.tables.formatting import format_header, is_identical
 from bench.reporting.terminal.plan_table import VIDEOS_AT_EACH_END, format_path, shorten_prompt
-from bench.reporting.terminal.text_table import format_text_table
+from bench.reporting.terminal.screen import PIPE, Screen
 from bench.store.files import write_json
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
@@ -45,19 +46,19 @@ RESULTS_FORMAT = 1
 SIGLIP_OPTION = "--set metrics.clip.model=hub:google/siglip-base-patch16-224"
 
 
-def format_score_tables(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
+def format_score_tables(records: Sequence[Record], metrics: Sequence[MetricInfo], screen: Screen = PIPE) -> str:
     """Return the per-video table and the per-model table. A long list shows only its first and last videos."""
     listed = list(records)
     if len(records) > MAX_LISTED_VIDEOS:
         del listed[VIDEOS_AT_EACH_END:-VIDEOS_AT_EACH_END]
-    lines = format_video_table(listed, metrics).splitlines()
+    lines = format_video_table(listed, metrics, screen).splitlines()
     num_hidden = len(records) - len(listed)
     if num_hidden:
         lines.insert(1 + VIDEOS_AT_EACH_END, f"… {num_hidden} more; see `load` or the report …")
-    return "\n".join(lines) + "\n\n" + format_model_table(records, metrics)
+    return "\n".join(lines) + "\n\n" + format_model_table(records, metrics, screen)
 
 
-def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
+def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo], screen: Screen = PIPE) -> str:
     """Return a text table with the scores and the status of each video."""
     names = [metric.name for metric in metrics]
     columns = _select_columns(records, metrics)
@@ -68,10 +69,10 @@ def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo])
         scores = [_format_video_score(record, metric) for metric in columns]
         status = "; ".join([_describe_status(record, names), *record.flags])
         rows.append((format_path(record.source), prompt, record.title, frames, *scores, status))
-    return format_text_table(rows)
+    return screen.format_table(rows)
 
 
-def format_model_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
+def format_model_table(records: Sequence[Record], metrics: Sequence[MetricInfo], screen: Screen = PIPE) -> str:
     """Return a text table with the number of videos and the mean scores of each model."""
     columns = _select_columns(records, metrics)
     by_method = _group_by_method(map(fail_if_broken, records))
@@ -85,7 +86,7 @@ def format_model_table(records: Sequence[Record], metrics: Sequence[MetricInfo])
     causes = [", ".join(count_first_failures(videos)) for videos in by_method.values()]
     if any(causes) and any(map(is_time_to_failure, columns)):
         rows = [(*row, cause or "-") for row, cause in zip(rows, ["first failures", *causes], strict=True)]
-    return format_text_table(rows)
+    return screen.format_table(rows)
 
 
 def _group_by_method(records: Iterable[Record]) -> dict[str, list[Record]]:
@@ -115,6 +116,19 @@ def list_failed_videos(records: Sequence[Record], metrics: Sequence[MetricInfo])
         elif failed:
             lines.append(f"failed: {format_path(record.source)} ({join_words(failed)})")
     return lines
+
+
+def describe_earliest_failure(records: Sequence[Record]) -> str:
+    """Name the file that fails first. Empty if none fails, or if there is only one video."""
+    onsets = {}
+    for record in records:
+        video = read_record_stability(record) if record.status == "ok" else None
+        if video is not None and video.onset is not None:
+            onsets[record.source] = video.onset
+    if not onsets or len(records) == 1:
+        return ""
+    path = min(onsets, key=onsets.__getitem__)
+    return f"Earliest failure: {format_path(path)} at {onsets[path]:.1f} s"
 
 
 def summarize_models(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[dict[str, Any]]:

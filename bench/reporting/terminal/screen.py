@@ -37,10 +37,12 @@ class Screen:
     Attributes:
         width: The number of columns of the terminal, or None for a pipe or a file.
         details: Whether the wide tables and all notes precede the scorecard.
+        height: The number of lines of the terminal, or None for a pipe or a file.
     """
 
     width: int | None = None
     details: bool = True
+    height: int | None = None
 
     def wrap(self, text: str) -> str:
         """Break the lines of a text between words. Paths and options stay whole."""
@@ -62,7 +64,18 @@ class Screen:
             if sum(COLUMN_GAP + _measure(kept) for kept in (*parts[-1], cells)) > room:
                 parts.append([])
             parts[-1].append(cells)
-        return "\n\n".join(format_text_table(list(zip(names, *part, strict=True))) for part in parts)
+        tables: list[str] = []
+        for part in parts:
+            header, *rows = zip(names, *part, strict=True)
+            if tables:
+                rows = [row for row in rows if any(row[1:])]
+            if rows or not tables:
+                tables.append(format_text_table([header, *rows]))
+        return "\n\n".join(tables)
+
+    def has_room(self, text: str, reserved_lines: int) -> bool:
+        """Return whether a wrapped text and some further lines fit on the screen at once."""
+        return self.height is None or len(text.splitlines()) + reserved_lines <= self.height
 
     def count_spare_columns(self, table: Table) -> int | None:
         """Return the width that a table leaves for one more column, or None if there is no limit."""
@@ -78,7 +91,8 @@ def detect_screen(*, details: bool) -> Screen:
     """Return the screen of standard output. A pipe always gets the details, because programs may read them."""
     if sys.stdout is None or not sys.stdout.isatty():
         return PIPE
-    return Screen(max(shutil.get_terminal_size().columns, MIN_WIDTH), details)
+    size = shutil.get_terminal_size()
+    return Screen(max(size.columns, MIN_WIDTH), details, size.lines)
 
 
 def shorten(text: str, width: int) -> str:

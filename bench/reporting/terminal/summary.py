@@ -1,109 +1,100 @@
-"""The short table that `run` and `report` print, with the same headline as the page. It needs no legend."""
+"""The text that `run` and `report` print: the scorecard and, in a pipe or with `--details`, the tables before it."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Iterator, Sequence
 
-from bench._system.console import count_noun
+from bench._system.console import count_noun, escape_lines
 from bench.analysis.leaderboard.main_columns import omit_diagnostics
 from bench.analysis.leaderboard.report import Report, build_run_report
 from bench.analysis.leaderboard.segments import build_segment_tables
-from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
-from bench.analysis.scorecard.findings import REFERENCE_TITLES
-from bench.analysis.sentences.detector import advise_on_detector
-from bench.analysis.sentences.outcomes import parenthesize
+from bench.analysis.scorecard.card import ScorecardRow
+from bench.analysis.scorecard.findings import NOT_RANKED
 from bench.analysis.titles import display_title
 from bench.reporting.tables.display import arrange_for_display, split_columns
-from bench.reporting.tables.formatting import format_header, format_score, format_value
-from bench.reporting.terminal.text_table import format_text_table
+from bench.reporting.tables.first_seconds import build_first_seconds_table
+from bench.reporting.tables.formatting import format_header, format_value
+from bench.reporting.tables.protocol import format_protocol_text
+from bench.reporting.tables.scorecard import format_plain_score
+from bench.reporting.terminal.scorecard import format_scorecard
+from bench.reporting.terminal.screen import PIPE, Screen
 from bench.store.store import Store
 from metrics.api import MetricInfo
 
 TERMINAL_TABLE_FILE = "table1.txt"
-"""File name of the table in the folder of a report."""
+"""File name of the text in the folder of a report."""
 
 MAX_TERMINAL_COLUMNS = 8
-"""Number of metrics that fit side by side in a terminal. The page shows all metrics."""
-
-MAX_TERMINAL_WIDTH = 160
-"""If the notes on the models would make the table wider than this, they form a second table."""
+"""Number of metrics in the table of scores. The page shows all metrics."""
 
 
-def format_run_summary(store: Store) -> str:
-    """Return the table of everything in a results folder."""
-    return format_summary(build_run_report(gather([store])))
+def format_run_summary(store: Store, screen: Screen = PIPE, requested: Collection[str] = ()) -> str:
+    """Return the summary of everything in a results folder. See `format_summary`."""
+    return format_summary(build_run_report(gather([store])), screen, requested)
 
 
-def format_summary(report: Report, *, all_columns: bool = False) -> str:
-    """Return the caveats, the table with its notes, and the headline, or "" if there is no metric or no video.
+def format_summary(
+    report: Report, screen: Screen = PIPE, requested: Collection[str] = (), *, all_columns: bool = False
+) -> str:
+    """Return the scorecard, after the tables that the screen asks for. Empty if there is no metric or no video.
 
-    With `all_columns`, a report that opens with Table 1 also shows its other metrics.
+    Args:
+        report: The content.
+        screen: Where the text is printed.
+        requested: The metrics that the user named. If the scorecard lacks one, the table of scores precedes it.
+        all_columns: Whether a report that opens with Table 1 also has its other metrics in the table of scores.
     """
-    report = arrange_for_display(report)
-    main_columns, other_columns = split_columns(report)
+    paragraphs = []
+    has_scores = bool(report.columns) and any(row.ok for row in report.rows)
+    if screen.details and (first_seconds := build_first_seconds_table(report)):
+        paragraphs.append(screen.format_table(first_seconds))
+    if has_scores and (screen.details or not report.scorecard.shows_all(requested)):
+        paragraphs.append(_format_scores(report, screen, all_columns=all_columns or not screen.details))
+    if screen.details:
+        paragraphs.append(_format_segments(report, screen))
+    if screen.details and report.protocol is not None:
+        paragraphs.append(format_protocol_text(report.protocol, screen))
+    if has_scores:
+        paragraphs.append(format_scorecard(report.scorecard, screen))
+    return escape_lines("\n\n".join(paragraph for paragraph in paragraphs if paragraph))
+
+
+def _format_scores(report: Report, screen: Screen, *, all_columns: bool) -> str:
+    """Return a table with a row per model: its scores, its numbers of videos, and all of its findings."""
+    main_columns, other_columns = split_columns(arrange_for_display(report))
     if all_columns:
         main_columns, other_columns = (*main_columns, *other_columns), ()
     metrics = omit_diagnostics(main_columns)
-    if not metrics or not any(row.ok for row in report.rows):
-        return ""
-    lines = [*report.caveats, _format_table(report, metrics[:MAX_TERMINAL_COLUMNS])]
     num_hidden = len(metrics[MAX_TERMINAL_COLUMNS:]) + len(other_columns)
-    if num_hidden > 0:
-        hidden = count_noun(num_hidden, "more metric is", "more metrics are")
-        lines.append(f"{hidden} in the report. `report --metrics` chooses the columns.")
-    lines += report.unscored_notes
-    shows_failures = bool(report.stability) or any(map(is_time_to_failure, metrics))
-    if report.detector and shows_failures:
-        lines.append(report.detector)
-    if advice := advise_on_detector(report.results.records):
-        lines.append(advice)
-    paragraphs = [
-        "\n".join(lines).rstrip(),
-        _format_segments(report),
-        "\n".join(report.headline + report.event_summary),
-    ]
-    return "\n\n".join(paragraph for paragraph in paragraphs if paragraph)
+    del metrics[MAX_TERMINAL_COLUMNS:]
 
-
-def _format_table(report: Report, metrics: Sequence[MetricInfo]) -> str:
-    """Return a table with a row per model: its scores, its numbers of videos, and a note."""
-    columns = [("model", *(row.title for row in report.rows))]
+    rows = report.ordered_rows
+    columns = [("model", *(row.title for row in rows))]
     for metric in metrics:
-        scores = [_format_score(row, metric) for row in report.rows]
-        columns.append((format_header(metric), *scores))
-    columns += _count_videos(report.rows)
-    notes = [_write_note(report, row, metrics) for row in report.rows]
-    with_notes = format_text_table(list(zip(*columns, ("", *notes), strict=True)))
-    if not any(notes) or max(map(len, with_notes.splitlines())) <= MAX_TERMINAL_WIDTH:
-        return with_notes
-    noted = [(row.title, note) for row, note in zip(report.rows, notes, strict=True) if note]
-    return format_text_table(list(zip(*columns, strict=True))) + "\n\n" + format_text_table(noted) + "\n"
+        columns.append((format_header(metric), *(format_plain_score(row, metric) for row in rows)))
+    columns += _count_videos(rows)
+    columns.append(("", *("; ".join(_list_remarks(row, metrics)) for row in report.scorecard.rows)))
+    table = screen.format_table(list(zip(*columns, strict=True)))
+    if not num_hidden:
+        return table
+    hidden = count_noun(num_hidden, "more metric is", "more metrics are")
+    return f"{table}\n" + screen.wrap(f"{hidden} in the report. `report --metrics` chooses the columns.")
 
 
-def _format_segments(report: Report) -> str:
+def _format_segments(report: Report, screen: Screen) -> str:
     """Return the first table per prompt segment, or "" if no prompt changes or no series were read."""
     tables = build_segment_tables(report.results)
     if not tables:
         return ""
     table = tables[0]
     rows = [(f"{display_title(table.metric)} per prompt", *table.headers)]
-    for row in report.rows:
+    for row in report.ordered_rows:
         if row.ok:
             means = [format_value(summary.mean, table.metric.unit) for summary in table.means[row.method]]
             rows.append((row.title, *means))
-    return format_text_table(rows)
-
-
-def _format_score(row: TableRow, column: MetricInfo) -> str:
-    cell = format_score(row, column)
-    text = cell.number
-    if cell.bound:
-        text = f"{cell.bound} {text}"
-    if cell.count:
-        text += f" ({cell.count})"
-    return text
+    return screen.format_table(rows)
 
 
 def _count_videos(rows: Sequence[TableRow]) -> list[tuple[str, ...]]:
@@ -118,20 +109,17 @@ def _count_videos(rows: Sequence[TableRow]) -> list[tuple[str, ...]]:
     return [(title, *map(str, values)) for title, values in counts.items()]
 
 
-def _write_note(report: Report, row: TableRow, columns: Sequence[MetricInfo]) -> str:
-    """Return a model's last column: its outcome, and the reason if it is not ranked or not compared."""
-    parts = []
-    if report.leads_with_stability and row.method in report.outcomes:
-        verdict, details = report.outcomes[row.method]
-        parts.append(verdict + parenthesize([detail.text for detail in details]))
-    if row.block in REFERENCE_TITLES:
-        parts.append(REFERENCE_TITLES[row.block])
-    if row.own_start:
-        parts.append("own first frames")
-    scored = [column for column in columns if row.scores[column.name].n]
-    not_compared = [column.title for column in scored if not row.is_compared_on(column.name)]
-    if row.unranked and row.ok:
-        parts.append(f"not ranked: {row.unranked}")
+def _list_remarks(row: ScorecardRow, columns: Sequence[MetricInfo]) -> Iterator[str]:
+    """Yield a model's findings, and the reason if it is not ranked or not compared."""
+    model = row.model
+    if row.holds_up:
+        yield "holds up"
+    yield from (finding for finding in row.findings if finding != NOT_RANKED)
+    if model.own_start:
+        yield "own first frames"
+    scored = [column for column in columns if model.scores[column.name].n]
+    not_compared = [column.title for column in scored if not model.is_compared_on(column.name)]
+    if model.unranked and model.ok:
+        yield f"{NOT_RANKED}: {model.unranked}"
     elif not_compared:
-        parts.append(f"not compared on {', '.join(not_compared)}")
-    return "; ".join(parts)
+        yield f"not compared on {', '.join(not_compared)}"

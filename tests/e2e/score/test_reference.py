@@ -70,8 +70,7 @@ def test_report_says_how_long_each_model_matches_the_reference(rows: Path, blank
     scored(rows, "int4", "same", reference=rows / "bf16", prompts=["a boat", "a fox"])
     folder = report(rows / "out").parent
     table_text = (folder / "table1.txt").read_text()
-    assert "same is identical to bf16." in table_text
-    assert "int4 follows bf16 for all 2 s (PSNR above 25 dB)." in table_text
+    assert "int4 follows bf16 for all 2 s (PSNR above 25 dB); same is identical to bf16." in table_text
     table = pd.read_csv(folder / "fidelity.csv").set_index(["method", "metric"]).value
     assert table["int4", "psnr"] == pytest.approx(10 * np.log10(255**2 / 2))
 

@@ -25,6 +25,8 @@ def videos(tmp_path, monkeypatch):
 
 
 def use_terminal(monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setenv("LINES", "24")
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
 
@@ -42,7 +44,9 @@ def test_a_terminal_shows_models_and_failures_and_names_the_file(monkeypatch, ca
         "failed: clips/model9/clip1.mkv",
         "failed: clips/model10/clip0.mkv (brightness)",
     ]
-    assert sum(line.startswith("model") for line in lines) == 1 + 11  # the header, and one line per model
+    assert sum(line.split()[0] in {f"model{index}" for index in range(11)} for line in lines if line) == 11
+    assert max(len(line) for line in lines if not line.startswith("Scores of each video")) <= 80
+    assert lines[-1] == "Next: python -m bench report --out results/scores"
     assert ": ok, " not in messages
     assert "22/22" in messages
     assert "and 5 more models" in messages
@@ -50,16 +54,30 @@ def test_a_terminal_shows_models_and_failures_and_names_the_file(monkeypatch, ca
     assert table.count(".mkv") == 22
 
 
-def test_piped_output_also_opens_with_the_models(capsys):
+def test_a_pipe_gets_every_video_and_then_the_scorecard(capsys):
     score_all()
-    assert capsys.readouterr().out.startswith("model ")
+    videos, models, *_, scorecard = capsys.readouterr().out.split("\n\n")
+    assert videos.startswith("video ")
+    assert videos.count(".mkv") == 22
+    assert models.split()[:4] == ["model", "videos", "scored", "excluded"]
+    assert scorecard.startswith("Too few prompts to name a winner")
     assert Path("results/scores/scores-per-video.txt").read_text().count(".mkv") == 22
 
 
-def test_a_terminal_lists_a_few_videos(monkeypatch, capsys):
+def test_a_terminal_lists_videos_only_with_details(monkeypatch, capsys):
     use_terminal(monkeypatch)
     score("clips/model0")
+    assert capsys.readouterr().out.startswith("Scores of model0 (2 prompts, 0.5 s).")
+    score("clips/model0", "--details")
     assert capsys.readouterr().out.count(".mkv") == 2
+
+
+def test_the_scorecard_shows_only_the_videos_of_the_command(monkeypatch, capsys):
+    use_terminal(monkeypatch)
+    score("clips/model0")
+    capsys.readouterr()
+    score("clips/model1/clip0.mkv")
+    assert capsys.readouterr().out.splitlines()[2:4] == ["model   Brightness ↑", "model1          2.00"]
 
 
 def test_paths_next_to_the_working_directory_are_relative(tmp_path, monkeypatch):

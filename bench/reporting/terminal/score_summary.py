@@ -1,0 +1,80 @@
+"""Print the result of `score`: the scorecard of its videos and, in a pipe or with `--details`, their tables."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from bench._system.console import print_output
+from bench.analysis.leaderboard.report import Report, build_run_report
+from bench.analysis.metric_names import TIME_TO_FAILURE, is_time_to_failure
+from bench.analysis.records.sources import Sources, gather
+from bench.planning.common_format import advise_on_formats
+from bench.reporting.terminal import scores_table
+from bench.reporting.terminal.plan_table import SCREEN_VIDEOS
+from bench.reporting.terminal.scorecard import format_scorecard
+from bench.reporting.terminal.screen import Screen
+from bench.store.files import write_text
+from bench.store.records import Record
+from bench.store.store import Store
+from metrics.api import MetricInfo
+
+VIDEO_TABLE = "scores-per-video.txt"
+"""The file in the results folder that gets the per-video table if there are many videos."""
+
+
+def print_score_summary(
+    records: Sequence[Record], metrics: Sequence[MetricInfo], store: Store, screen: Screen, requested: Collection[str]
+) -> None:
+    """Print the tables, the unreadable videos and the scorecard.
+
+    Args:
+        records: The videos of the command. They need no series.
+        metrics: The metrics of the command.
+        store: Its results folder, which may have other videos too.
+        screen: Where the text is printed.
+        requested: The metrics that the user named. If the scorecard lacks one, the table of models precedes it.
+    """
+    report = build_run_report(_select_videos(store, {record.key for record in records}))
+    records = _with_time_to_failure(records, report)
+    derived = [metric for metric in report.info.metrics if is_time_to_failure(metric) and metric not in metrics]
+    columns = (*derived, *metrics)
+    has_scores = scores_table.has_any_score(records)
+
+    if screen.details or not has_scores:
+        print_output(scores_table.format_score_tables(records, columns, screen) + "\n")
+    elif not report.scorecard.shows_all(requested):
+        print_output(scores_table.format_model_table(records, columns, screen) + "\n")
+    remarks = []
+    if len(records) > SCREEN_VIDEOS or not screen.details:
+        remarks += scores_table.list_failed_videos(records, columns)
+    if len(records) > SCREEN_VIDEOS:
+        write_text(store.path / VIDEO_TABLE, scores_table.format_video_table(records, columns) + "\n")
+        remarks.append(f"Scores of each video: {store.upload(VIDEO_TABLE)}")
+    remarks.append(advise_on_formats(store.records_without_series(), str(store)))
+    remarks.append(scores_table.describe_earliest_failure(records))
+    if any(remarks):
+        print_output("\n".join(filter(None, remarks)) + "\n")
+    if has_scores:
+        print_output(format_scorecard(report.scorecard, screen))
+
+
+def _select_videos(store: Store, keys: Collection[str]) -> Sources:
+    """Read some videos of a folder, with their series."""
+    sources = gather([store], keep_variants=True)
+    records = tuple(record for record in sources.records if record.key in keys)
+    methods = {record.method for record in records}
+    info = replace(
+        sources.info,
+        methods=tuple(method for method in sources.info.methods if method in methods),
+        cells=tuple(f"{record.method}/{record.key}" for record in records),
+        prompts=tuple(dict.fromkeys(record.prompt for record in records)),
+    )
+    return replace(sources, info=info, records=records).with_common_variant()
+
+
+def _with_time_to_failure(records: Sequence[Record], report: Report) -> list[Record]:
+    """Add the scorecard's time to failure to the stored scores, so that the tables agree with it."""
+    name = TIME_TO_FAILURE.name
+    times = {record.key: {name: record.scores[name]} for record in report.results.records if name in record.scores}
+    return [replace(record, scores={**record.scores, **times.get(record.key, {})}) for record in records]
