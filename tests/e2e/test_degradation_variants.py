@@ -101,7 +101,7 @@ def test_score_and_report_advise_the_download_only_while_the_fallback_is_in_use(
         out = str(tmp_path / folder)
         assert call("score", video, "--metrics", "degradation", "--executor", "serial", "--out", out, *options) == 0
         summary = format_run_summary(Store(out))
-        return (capsys.readouterr().err + summary).count("`python -m bench fetch degradation`")
+        return (capsys.readouterr().out + summary).count("`python -m bench fetch degradation`")
 
     score_into("written")
     assert count_advice("fallback") == 2

@@ -52,7 +52,7 @@ def test_the_scores_come_from_the_current_metrics(sources):
 def test_all_models_are_ranked_and_their_typical_failures_are_named(report):
     assert [(row.method, row.ok) for row in report.rows if row.ranked] == [(method, 13) for method in TITLES]
     summary = format_summary(report)
-    assert "reward_forcing lasts longest" in summary
+    assert "reward_forcing lasts significantly longest" in summary
     assert "longlive resets at 50.1 s in 12 of 13 videos" in summary
     assert "causvid flashes by 12% every 3.75 s (60 frames)" in summary
 

@@ -12,6 +12,8 @@ from bench.analysis.temporal.breaks import drop_newer_series
 from bench.config.prompt import Prompt
 from bench.planning.scoring_settings import build_profile_metrics
 from bench.reporting.tables.comparison import summarize_comparison
+from bench.reporting.terminal.scorecard import format_scorecard
+from bench.reporting.terminal.screen import Screen
 from bench.store.records import StoredScore
 from metrics.scoring import VideoScorer
 from tests.conftest import shared_data
@@ -34,14 +36,14 @@ REAL_VIDEOS = (
 PROMPTS = [Prompt(f"p{number}", f"prompt {number}") for number in range(len(REAL_VIDEOS))]
 
 USELESS_VERSIONS = [
-    (videos.freeze, "freeze", "freezes"),
+    (videos.freeze, "freeze", "freeze"),
     (videos.pan_still, "moving still", "still"),
     (videos.zoom_still, "moving still", "still"),
-    (videos.loop, "loop", "loops"),
-    (videos.loop_with_cross_fade, "loop", "loops"),
-    (videos.play_back_and_forth, "reversal", "backwards"),
-    (videos.reset_every_8_seconds, "reset", "returns to its opening"),
-    (videos.slow_down, "relative motion", "less motion"),
+    (videos.loop, "loop", "loop"),
+    (videos.loop_with_cross_fade, "loop", "loop"),
+    (videos.play_back_and_forth, "reversal", "reversal"),
+    (videos.reset_every_8_seconds, "reset", "reset"),
+    (videos.slow_down, "relative motion", "moves clearly more"),
     (videos.blur, "blur", "less sharpness"),
     (videos.wash_out, "relative contrast", "less contrast"),
 ]
@@ -104,7 +106,7 @@ def test_a_useless_version_fails_for_its_true_reason(source, derive, gate_words,
     comparison, report = evaluate(source, derive)
     reasons = [f"{row.title}: {failure} {row.cause}" for row in comparison.rows for failure in row.failures]
     assert gate_words in " ".join(reasons).lower()
-    assert report_words in " ".join(report.headline)
+    assert report_words in format_scorecard(report.scorecard, Screen(200, details=False))
 
 
 def test_reencoding_passes_with_the_p_values_of_the_report(source):
@@ -112,7 +114,7 @@ def test_reencoding_passes_with_the_p_values_of_the_report(source):
     summary = summarize_comparison(comparison, gate=True)
     assert summary.startswith("PASSES")
     assert "Prompt following was not checked" in summary
-    assert " less " not in " ".join(report.headline)
+    assert " less " not in " ".join(report.scorecard.all_notes)
 
     reported = report.comparisons.set_index("metric")["p_adjusted"]
     assert {"time_to_failure", "degradation"} <= set(reported.index)

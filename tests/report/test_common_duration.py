@@ -61,19 +61,10 @@ def test_no_model_is_called_best_while_a_model_that_is_left_out_is_better(seed, 
     report = build_run_report(make_sources(info, records))
 
     assert not report.rows[-1].ranked
-    text = " ".join((*report.headline, *report.findings))
-    if left_out > max(ranked):
-        assert [word for word in ("best", "longest", "others") if word in text] == []
-    else:
-        winner = report.rows[ranked.index(max(ranked))].title
-        assert any(
-            f"{winner} {claim}" in text for claim in ("has the best", "lasts longest", "is significantly better")
-        )
-
-
-@pytest.mark.parametrize(("frames", "is_cut"), [(100, False), (90, True), (89, False)])
-def test_the_shortest_video_needs_nine_tenths_of_the_longest(frames, is_cut):
-    assert bool(keep_common_duration(make_run((100, 10.0, None), (frames, 10.0, None)), {}).note) is is_cut
+    verdict = report.scorecard.verdict
+    is_claimed = "significantly" in verdict
+    assert ("among the comparable models" in verdict) == (is_claimed and left_out > max(ranked))
+    assert verdict.startswith(report.rows[ranked.index(max(ranked))].title) == is_claimed
 
 
 def test_a_failure_after_the_common_duration_counts_at_its_end():
@@ -81,7 +72,7 @@ def test_a_failure_after_the_common_duration_counts_at_its_end():
     assert report.duration_note.endswith("on the first 60 s. Quality covers the whole videos.")
     assert [row.scores["stable_time"].mean for row in report.rows] == [60, 60]
     assert [row.scores["time_to_failure"].mean for row in report.rows] == [60, 60]
-    assert {model.row.method: model.kinds for model in report.stability} == {"model0": {}, "model1": {"blur": 7}}
+    assert {model.row.method: model.main_kind for model in report.stability} == {"model0": "", "model1": "blur"}
     assert not any(row.flags for row in report.rows)
     assert report.results.breaks.empty
     assert {*report.with_whole_videos.results.breaks["seconds"]} == {61.0}

@@ -75,17 +75,14 @@ def test_models_of_different_lengths_become_comparable_and_later_failures_do_not
     assert "--frames 24" in report_on(info, records, None).caveats[0]
     report = report_on(info, records, 24)
     assert not report.caveats
-    assert report.headline[:2] == ("Late and Short hold up for all 12 s.", "Early degrades after 4.0 s (median).")
-    assert (
-        report.headline[2] == "With 7 prompts, Late and Short are significantly better than Early in time to failure."
-    )
+    assert report.scorecard.verdict == "Late and Short tie for the lead (7 prompts, 12 s)."
     assert report.results.scores["stop"].max() == 24
 
 
-@pytest.mark.parametrize(("frames", "kinds"), [(76, {"blur": 7}), (40, {})])
+@pytest.mark.parametrize(("frames", "kinds"), [(76, "blur"), (40, "")])
 def test_kinds_are_named_only_if_nearly_the_whole_video_is_kept(frames, kinds):
     models = {model.row.method: model for model in report_on(*mixed_lengths(), frames).stability}
-    assert models["early"].kinds == kinds
+    assert models["early"].main_kind == kinds
 
 
 def test_a_metric_without_a_class_keeps_no_score_of_the_whole_video():
@@ -133,7 +130,7 @@ def equal_videos_at(*shapes):
 def test_videos_of_different_frame_rates_keep_the_same_duration(length):
     report = report_on(*equal_videos_at((192, 16.0), (288, 24.0)), **length)
     assert {record.num_frames for record in report.results.records} == {128, 192}
-    assert report.headline == ("Both models hold up for all 8 s.",)
+    assert report.scorecard.verdict.startswith("No video fails")
     assert not report.caveats
     assert any("their first 8 s" in note for note in report.notes)
 

@@ -1,4 +1,4 @@
-"""Rankings, marks and tests of the results table, and the headline above it."""
+"""Rankings, marks and tests of the results table, and the verdict on it."""
 
 from __future__ import annotations
 
@@ -24,12 +24,9 @@ from bench.analysis.records.selection import select_models
 from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
 from bench.analysis.results import Results
-from bench.analysis.sentences.breaks import describe_breaks
 from bench.analysis.sentences.caveats import write_caveats
 from bench.analysis.sentences.footnotes import NOT_COMPARED
-from bench.analysis.sentences.ranking import describe_ranking
 from bench.analysis.stats.intervals import NO_SUMMARY
-from bench.analysis.stats.sample_size import describe_prompts_needed
 from bench.analysis.stats.significance import paired_tests, prompts_needed, smallest_p
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
@@ -159,7 +156,7 @@ def test_statistical_ties_with_the_best_model_are_marked() -> None:
     assert [r.method for r in data.rows if "mawe" in r.tied] == ["opensora"]
 
 
-def test_with_few_prompts_all_models_tie_and_the_only_count_is_the_estimate_for_80_percent_power() -> None:
+def test_with_few_prompts_all_models_tie() -> None:
     data = data_of({name: values[:4] for name, values in FAR.items()}, GROUPS)
     assert {r.method for r in data.rows if "mawe" in r.tied or r.marks.get("mawe") == "best"} == {
         "svd",
@@ -168,40 +165,15 @@ def test_with_few_prompts_all_models_tie_and_the_only_count_is_the_estimate_for_
     }
     assert holm_family_size(data.comparisons) == (3, "pairs of a metric")
     assert any("With 4 prompts, no difference can be significant" in note for note in data.notes)
-    (test,) = data.comparisons.query("first == 'seine' and second == 'opensora'").itertuples()
-    estimate = describe_prompts_needed(test.difference, test.std, 4, 3)
-    assert data.headline[1] == (
-        "With 4 prompts, no difference can be statistically significant. "
-        f"For Seine and Opensora on MAWE, 80% power takes {estimate}."
-    )
-    assert "7 prompts" not in " ".join((*data.notes, *data.headline, *data.findings))
+    assert data.scorecard.verdict == "Too few prompts to name a winner (4 prompts, 4 s)."
 
 
-@pytest.mark.parametrize(
-    ("values", "said"),
-    [
-        ({"svd": [1.0, 1.0], "seine": [1.0, 1.0]}, ["On MAWE, all models have the same mean."]),
-        (
-            {"svd": [1.0], "seine": [2.0]},
-            [
-                "Svd has the best mean on MAWE.",
-                "With 1 prompt, no difference can be statistically significant.",
-            ],
-        ),
-    ],
-)
-def test_headline_for_equal_models_and_for_a_single_prompt(values: dict[str, list[float]], said: list[str]) -> None:
-    assert [*data_of(values).headline] == said
-
-
-def test_the_headline_names_winners_ties_and_baselines() -> None:
-    text = " ".join(data_of(FAR, GROUPS).headline)
-    assert "On MAWE, " in text
-    assert "Seine is significantly better than Svd." in text
-    assert "On MAWE, a trivial baseline (Pan) has a better mean than every model." in text
+def test_the_scorecard_names_only_a_sole_winner_and_the_baseline_that_beats_it() -> None:
+    scorecard = data_of(FAR, GROUPS).scorecard
+    assert scorecard.verdict.startswith("No clear winner on MAWE")
+    assert scorecard.notes == ("The trivial baseline Pan beats every model on MAWE.",)
     alone = data_of({"svd": FAR["svd"], "seine": FAR["seine"]})
-    assert alone.headline[0] == "On MAWE, Seine is significantly better than Svd."
-    assert "No model has a score yet" in next(describe_ranking((), (MAWE,), data_of({"a": [1.0]}).comparisons))
+    assert alone.scorecard.verdict.startswith("Seine is significantly best on MAWE")
 
 
 def with_metrics(data: Report, further: dict[str, dict[str, Sequence[float]]]) -> Report:
@@ -222,51 +194,12 @@ def with_metrics(data: Report, further: dict[str, dict[str, Sequence[float]]]) -
     return make_report(replace(data.info, metrics=(*data.columns, *columns)), records)
 
 
-def test_the_headline_names_significant_differences_instead_of_best_means() -> None:
+def test_the_verdict_names_significant_differences_instead_of_best_means() -> None:
     level = [50.0 + i for i in range(12)]
     data = data_of({"old": level, "new": [v - 0.1 * (-1) ** i - 0.03 for i, v in enumerate(level)]})
     exposure = {"old": [0.25 + 0.01 * i for i in range(12)], "new": [10.9 + 0.1 * i for i in range(12)]}
     report = with_metrics(data, {"exposure": exposure})
-    assert report.headline == ("On Exposure change, Old is significantly better than New.",)
-    assert report.findings[0].startswith("For New and Old on MAWE, 80% power takes about ")
-
-
-def test_the_headline_does_not_list_the_best_model_of_every_metric() -> None:
-    levels = {name: {model: [float(model != name)] * 2 for model in "abc"} for name in "abc"}
-    report = with_metrics(data_of(levels["a"]), {"flicker": levels["b"], "wobble": levels["c"]})
-    assert report.headline == (
-        "No model has the best mean on every metric.",
-        "With 2 prompts, no difference can be statistically significant.",
-    )
-
-
-def _report_with_several_leaders(without: tuple[str, Sequence[int]] = ("", ())) -> Report:
-    """A, B and C each lead one metric; D is as good as A on MAWE, and as B on Flicker."""
-    good, bad = [1.0 + i % 2 for i in range(14)], [9.0 + i % 3 for i in range(14)]
-    nearly = [value + 0.1 + (-1) ** i for i, value in enumerate(good)]
-    data = data_of({"a": good, "b": bad, "c": bad, "d": nearly}, without=without)
-    flicker, wobble = {"a": bad, "b": good, "c": bad, "d": nearly}, {"a": bad, "b": bad, "c": good, "d": bad}
-    return with_metrics(data, {"flicker": flicker, "wobble": wobble})
-
-
-def test_with_several_leaders_the_headline_names_the_unbeaten_model() -> None:
-    message = "No model leads on every metric, but on MAWE and Flicker none is significantly better than D."
-    assert _report_with_several_leaders().headline[0] == message
-
-
-def test_a_model_with_fewer_videos_is_not_called_unbeaten() -> None:
-    assert _report_with_several_leaders(("d", range(3, 14))).headline[0] == "No model leads on every metric."
-
-
-def test_a_leader_is_not_better_than_all_others_where_some_have_no_score() -> None:
-    scores = {name: [10.0 * position + i % 2 for i in range(14)] for position, name in enumerate("abcdef")}
-    data = with_metrics(data_of(scores), {"seams": scores})
-    records = [replace(r, scores={"mawe": r.scores["mawe"]}) if r.method == "f" else r for r in data.results.records]
-    report = make_report(data.info, records)
-    assert (*report.headline, *report.findings) == (
-        "On MAWE, A is significantly better than all 5 others.",
-        "On Jump at seams, A is significantly better than all 4 others with a score.",
-    )
+    assert report.scorecard.verdict.startswith("Old is significantly best on Exposure change (")
 
 
 def test_intervals_of_few_prompts_are_called_too_narrow() -> None:
@@ -289,24 +222,15 @@ def test_every_table_names_a_nonstandard_flow_estimator(flow: str) -> None:
 def test_metrics_with_the_same_result_share_a_sentence() -> None:
     data = data_of({"a": [1.0 + i % 2 for i in range(12)], "b": [3.0 + i % 3 for i in range(12)]})
     far = {"a": [1.0 + 0.1 * (i % 2) for i in range(12)], "b": [90.0 + i % 3 for i in range(12)]}
-    found = with_metrics(data, {"flicker": far, "wobble": {"a": far["b"], "b": far["a"]}}).headline
-    assert found == (
-        "On MAWE and Flicker, A is significantly better than B. On Wobble, B is significantly better than A.",
-    )
+    report = with_metrics(data, {"flicker": far, "wobble": {"a": far["b"], "b": far["a"]}})
+    assert report.scorecard.verdict.startswith("A is significantly best on MAWE and Flicker; B on Wobble (")
 
 
-def test_a_significant_difference_is_named_where_the_best_mean_has_none() -> None:
+def test_no_model_wins_if_the_best_mean_beats_no_other() -> None:
     steady = [10.0 + i for i in range(12)]
     wild = [v - 3 + 40 * (-1) ** i for i, v in enumerate(steady)]
     data = data_of({"wild": wild, "good": steady, "poor": [v + 5 for v in steady]})
-    assert data.headline[0] == "On MAWE, Good is significantly better than Poor."
-
-
-def test_the_headline_abbreviates_long_lists_of_metrics() -> None:
-    data = data_of({"a": [1.0] * 12, "b": [2.0] * 12})
-    same = {f"m{n}": {"a": [1.0] * 12, "b": [2.0] * 12} for n in range(9)}
-    (headline,) = with_metrics(data, same).headline
-    assert headline == "On MAWE, M0, M1, M2 and 6 more metrics, A is significantly better than B."
+    assert data.scorecard.verdict.startswith("No clear winner on MAWE")
 
 
 def test_models_that_generate_their_own_first_chunk_are_marked() -> None:
@@ -356,8 +280,7 @@ def test_a_better_mean_over_easier_prompts_is_no_win() -> None:
     assert row(data, "a").scores["mawe"].mean < row(data, "b").scores["mawe"].mean
     assert not row(data, "a").marks
     assert not row(data, "b").tied
-    (headline,) = data.headline
-    assert headline == "On MAWE, B is significantly better than A."
+    assert data.scorecard.verdict.startswith("No clear winner")
     assert [flag.word for flag in row(data, "b").flags] == []
 
 
@@ -406,12 +329,11 @@ def test_equal_models_on_many_prompts_get_no_sample_size_warning() -> None:
     assert "no difference can be significant" not in notes
 
 
-def test_headline_for_a_single_model_and_for_diagnostic_columns() -> None:
-    alone = data_of({"a": [1.0, 2.0]})
-    assert alone.headline[0] == "A is the only model with a score: there is nothing to compare it with."
-    assert "none is ranked" in data_of({"still": [1.0], "truth": [2.0]}, GROUPS).headline[0]
+def test_verdict_for_a_single_model_and_for_diagnostic_columns() -> None:
+    assert data_of({"a": [1.0, 2.0]}).scorecard.verdict == "Scores of A (2 prompts, 4 s)."
+    assert "none is ranked" in data_of({"still": [1.0], "truth": [2.0]}, GROUPS).scorecard.verdict
     diagnosis = MetricInfo("mawe", "M", "px", "neither", "1")
-    assert "rank nothing" in data_of({"a": [1.0], "b": [2.0]}, column=diagnosis).headline[0]
+    assert "name no winner" in data_of({"a": [1.0], "b": [2.0]}, column=diagnosis).scorecard.verdict
 
 
 def test_differences_can_be_significant_among_very_many_pairs() -> None:
@@ -420,10 +342,9 @@ def test_differences_can_be_significant_among_very_many_pairs() -> None:
 
 def test_only_baselines_that_beat_every_model_are_named() -> None:
     scores = {"svd": [3.0] * 8, "seine": [4.0] * 8, "still": [0.0] * 8, "pan": [0.0] * 8}
-    headline = data_of(scores, GROUPS).headline
-    assert "On MAWE, a trivial baseline (Still, Pan) has a better mean than every model." in headline
+    assert "The trivial baseline Still beats every model on MAWE." in data_of(scores, GROUPS).scorecard.notes
     level = scores | {"still": [3.0 + 1e-12] * 8, "pan": [3.0] * 8}
-    assert not any("baseline" in sentence for sentence in data_of(level, GROUPS).headline)
+    assert not any("baseline" in sentence for sentence in data_of(level, GROUPS).scorecard.all_notes)
 
 
 def test_the_only_model_with_a_score_is_not_a_winner() -> None:
@@ -433,9 +354,7 @@ def test_the_only_model_with_a_score_is_not_a_winner() -> None:
         for r in data.results.records
     ]
     info = replace(data.info, metrics=(MAWE, CLIP))
-    headline = " ".join(make_report(info, scored).headline)
-    assert "Svd" in headline
-    assert "CLIP" not in headline
+    assert make_report(info, scored).scorecard.verdict.startswith("Svd is significantly best on MAWE (")
 
 
 def with_other_settings(**changes: object) -> Report:
@@ -466,10 +385,9 @@ def test_incomparable_scores_are_marked_in_every_format_and_never_win(changes: d
     data = with_other_settings(**changes)
     assert [r.method for r in data.rows] == ["svd", "opensora", "seine", "pan"]
     assert [flag.word for flag in row(data, "seine").flags] == ([word] if word else [])
-    headline, apart = " ".join(data.headline), " ".join(data.caveats)
-    assert "Svd" in headline
-    assert "Pan" not in headline
-    assert "Seine" not in headline
+    assert data.scorecard.verdict.startswith("Svd is significantly best among the comparable models")
+    apart = " ".join(data.scorecard.notes)
+    assert "Pan" not in apart
     reason = {"other size": "resolution", "other rate": "frame rate", "other coding": "compression"}.get(word)
     assert (f"Seine cannot be compared on MAWE: the videos differ in {reason}" in apart) == bool(word)
     assert f"0.50 {NOT_COMPARED}" in format_results_markdown(data)
@@ -513,13 +431,13 @@ def test_human_agreement_uses_only_comparable_scores(tmp_path: Path, mode: str, 
     assert found.agreements["mawe"] == share
 
 
-def test_extra_videos_are_flagged_and_the_headline_counts_shared_prompts() -> None:
+def test_extra_videos_are_flagged_and_the_notes_count_shared_prompts() -> None:
     data = data_of({"a": [5.0] * 4 + [1.0] * 6, "b": [4.0] * 10, "c": [4.5] * 10}, without=("b", range(4, 10)))
     records = [r for r in data.results.records if r.method != "c" or int(r.prompt.id[1:]) < 4]
     new_report = make_report(data.info, records)
     assert [flag.word for flag in row(new_report, "a").flags] == ["6 more videos"]
     assert not row(new_report, "b").flags
-    assert "With 4 prompts, no difference" in " ".join(new_report.headline)
+    assert "With 4 prompts, no difference" in " ".join(new_report.notes)
 
 
 @pytest.mark.parametrize(
@@ -561,7 +479,7 @@ def test_decibel_scores_are_compared_as_mean_squared_errors() -> None:
     assert test.difference == pytest.approx(means[0] - means[1])  # type: ignore[operator]
     assert test.difference < 0
     apart = data_of({"a": [200.0] + [20.0] * 11, "b": [31.0 + 0.01 * i for i in range(12)]}, column=psnr)
-    assert apart.headline == ("On PSNR, B is significantly better than A.",)
+    assert apart.scorecard.verdict.startswith("B is significantly best on PSNR")
     (test,) = apart.comparisons.itertuples()
     assert test.low < test.difference < test.high < 0
 
@@ -619,7 +537,7 @@ def as_external(data: Report, **changes: dict[str, object]) -> Report:
 
 
 def test_no_model_is_best_among_incomparable_models() -> None:
-    """Three models without prompts or with different lengths get no mark, card or test. The headline says why."""
+    """Three models without prompts or with different lengths get no mark, card or test. A note says why."""
     made = data_of({"a": [1.0] * 3, "b": [2.0] * 3, "c": [3.0] * 3})
     unknown = make_report(made.info, [replace(r, prompt=Prompt(r.key, "")) for r in made.results.records])
     longer = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "width": 576, "height": 320}}
@@ -629,7 +547,7 @@ def test_no_model_is_best_among_incomparable_models() -> None:
         (as_external(unknown), "they share no prompts; use the same prompts for all models."),
         (as_external(made, **longer), "pass --seconds 2.41 to `report` to compare equal durations."),
     ):
-        first = format_summary(data).splitlines()[0]
+        first = data.scorecard.notes[0]
         assert first.startswith("A, B and C cannot be compared: ")
         assert first.endswith(why)
         assert not any(row.marks for row in data.rows)
@@ -638,10 +556,9 @@ def test_no_model_is_best_among_incomparable_models() -> None:
             format_results_markdown(data),
             format_results_latex(data),
             *data.caveats,
-            *data.headline,
         ):
             assert "best mean" not in text.lower()
-    assert format_summary(data).splitlines()[3].endswith("not ranked: different video length")
+    assert format_summary(data).splitlines()[2].endswith("not ranked: different video length")
 
 
 def test_the_best_mean_over_easier_prompts_is_not_called_best() -> None:
@@ -649,7 +566,7 @@ def test_the_best_mean_over_easier_prompts_is_not_called_best() -> None:
     data = data_of({"a": [1.0, 2, 1, 2, 1, 30, 40, 50], "b": [5.0] * 8}, without=("b", (5, 6, 7)))
     assert row(data, "b").scores["mawe"].mean < row(data, "a").scores["mawe"].mean  # type: ignore[operator]
     assert not any(row.marks for row in data.rows)
-    assert "best mean" not in " ".join(data.headline)
+    assert "best" not in data.scorecard.verdict
 
 
 def test_only_the_model_with_mixed_resolutions_is_flagged() -> None:
@@ -670,7 +587,7 @@ def test_an_unranked_model_shows_the_reason() -> None:
         replace(r, scores={**r.scores, "stillness": loop}) if r.method == "glide" else r for r in data.results.records
     ]
     new_report = make_report(data.info, records)
-    assert "Glide is not ranked: all 3 videos loop." in new_report.headline
+    assert "not ranked" in next(row.findings for row in new_report.scorecard.rows if row.model.method == "glide")
     glide = next(line for line in format_summary(new_report).splitlines() if line.startswith("Glide "))
     assert glide.endswith("not ranked: all 3 videos loop")
     breaks = [(one.method, one.kind, one.frame) for one in new_report.results.breaks.itertuples()]
@@ -683,33 +600,11 @@ def test_every_format_warns_about_toy_models() -> None:
     data = data_of({"svd": [1.0] * 3, "seine": [2.0] * 3})
     settings = {"methods": {"svd": {"weights": "mini:svd"}, "seine": {"weights": "mini:seine"}}}
     new_report = make_report(replace(data.info, settings=settings), data.results.records)
-    assert format_summary(new_report).startswith("Toy models: not comparable with papers.\n")
+    assert new_report.scorecard.notes[0] == "Toy models: not comparable with papers."
     assert "Toy models: not comparable with papers." in format_results_latex(new_report)
     settings["methods"]["seine"] = {"weights": "hub:seine"}
     new_report = make_report(replace(data.info, settings=settings), data.results.records)
     assert new_report.caveats[0] == "Toy models (Svd): not comparable with papers."
-
-
-def test_cuts_that_the_cut_metric_misses_are_reported_as_such() -> None:
-    """The card counts the cuts of SCuts. A break found only from frame differences has a different name."""
-    data = data_of({"a": [0.0] * 4, "b": [0.0] * 4}, column=MetricInfo("scuts", "SCuts", "cuts", "lower", "1"))
-    jump = StoredScore(0.0, {}, {"difference": [1.0] * 20 + [60.0] + [1.0] * 18}, "1")
-    records = [
-        replace(r, scores={**r.scores, "stillness": jump}) if r.key == "a-p1" else r for r in data.results.records
-    ]
-    new_report = make_report(data.info, records)
-    assert [*describe_breaks(new_report.results, new_report.rows)] == ["A: one video has cuts that SCuts misses."]
-
-
-def test_a_break_that_most_models_share_is_reported_once() -> None:
-    data = data_of({name: [0.0] * 4 for name in "abc"})
-    jump = StoredScore(0.0, {}, {"difference": [1.0] * 20 + [60.0] + [1.0] * 18}, "1")
-    new_report = make_report(
-        data.info, [replace(r, scores={**r.scores, "stillness": jump}) for r in data.results.records]
-    )
-    assert [*describe_breaks(new_report.results, new_report.rows)] == [
-        "3 of 3 models have cuts in most of their videos."
-    ]
 
 
 def test_a_selection_of_models_counts_only_their_prompts() -> None:
@@ -734,16 +629,6 @@ def test_a_caveat_warns_if_frozen_videos_were_not_checked() -> None:
         assert any("frozen frames" in text for text in write_caveats(scored, [exposure, stillness], [])) == is_warned
 
 
-def test_models_with_the_same_breaks_share_a_sentence() -> None:
-    data = data_of({name: [0.0] * 4 for name in "abc"})
-    jump = {"stillness": StoredScore(0.0, {}, {"difference": [1.0] * 20 + [60.0] + [1.0] * 18}, "1")}
-    records = [
-        replace(r, scores={**r.scores, **jump}) if r.key in ("a-p1", "c-p2") else r for r in data.results.records
-    ]
-    new_report = make_report(data.info, records)
-    assert describe_breaks(new_report.results, new_report.rows) == ("A and C, each: one video has cuts.",)
-
-
 @pytest.mark.parametrize(
     ("settings", "said"),
     [
@@ -764,4 +649,4 @@ def test_every_format_names_a_substitute_clip_model(settings: dict[str, str], sa
 def test_videos_without_any_value_are_not_called_unscored() -> None:
     data = data_of({"a": [1.0, 2.0]})
     records = [replace(r, scores={"mawe": StoredScore(None, reason="nothing moves")}) for r in data.results.records]
-    assert make_report(data.info, records).headline[0].startswith("No model has a value in these columns")
+    assert make_report(data.info, records).scorecard.notes == ("No model has a score for MAWE: nothing moves.",)

@@ -47,67 +47,10 @@ def with_stillness(videos, values, stability=True):
     return replace(info, metrics=(STILLNESS, *(info.metrics if stability else ()))), records
 
 
-def test_the_headline_names_videos_that_lose_their_subject_without_degrading():
-    changes = {"subject_drift": StoredScore(0.9, {"onset_frame": 40, "onset_seconds": 5.0})}
-    videos = {"forgetful": [HOLDS | changes, HOLDS], "blurry": [stability_scores(2.0) | changes] * 2}
-    sentence = "Without degrading, the subject or scene changes in videos of Forgetful (1 of 2)."
-    assert stability_report(videos).headline[1].endswith(sentence)
-    assert sentence in stability_report({"forgetful": videos["forgetful"]}).headline
-
-
-def test_the_headline_gives_the_finding_first_and_its_certainty_last():
-    holds, fails, certainty = stability_report(VIDEOS).headline
-    assert holds == "Steady holds up for all 12 s."
-    assert fails == ("Blurry blurs after 3.0 s (median); Garish (3 of 4) and Shaky (1 of 4) also degrade.")
-    assert certainty.startswith(
-        "With 4 prompts, these differences are not statistically significant. "
-        "For Steady and Shaky on Time to failure, 80% power takes about "
-    )
-
-
-@pytest.mark.parametrize(
-    ("videos", "expected"),
-    [
-        ({"a": [HOLDS] * 3, "b": [HOLDS] * 3}, ["Both models hold up for all 12 s."]),
-        (
-            {"a": [HOLDS] * 2, "b": [STAGNATES] * 2},
-            ["A holds up for all 12 s. Videos of B (2 of 2) hardly change, although A moves on the same prompts."],
-        ),
-        (
-            {"a": [STAGNATES, HOLDS], "b": [STAGNATES, HOLDS]},
-            ["Both models hold up for all 12 s, though half of their videos hardly change."],
-        ),
-        (
-            {"a": [stability_scores(2.0)] * 8, "b": [stability_scores(6.0, "noise")] * 8},
-            [
-                "No model holds up; B lasts longest, 6.0 s on average.",
-                "A blurs after 2.0 s (median); B turns noisy after 6.0 s (median).",
-                "With 8 prompts, the difference in time to failure is statistically significant.",
-            ],
-        ),
-        ({"a": [stability_scores(3.5, "blur,color_cast")]}, ["A degrades after 3.5 s of 12 s (blur, color cast)."]),
-        ({"a": [STAGNATES]}, ["A holds up for all 12 s, though it hardly changes after 4.0 s."]),
-        (
-            {"a": VIDEOS["blurry"]},
-            ["A blurs after 3.0 s (median).", "4 of its 4 videos degrade, after 2.0 to 9.0 s (blur)."],
-        ),
-    ],
-)
-def test_headlines_of_ties_of_failures_and_of_a_single_model(videos, expected):
-    assert list(stability_report(videos).headline) == expected
-
-
-def test_a_model_that_fails_in_a_minority_of_its_videos_is_named():
-    report = stability_report({"base": [HOLDS] * 5, "ours": [stability_scores(4.0, "darkening")] * 2 + [HOLDS] * 3})
-    assert report.headline[:2] == ("Base holds up for all 12 s.", "Ours darkens in 2 of 5 videos after 4.0 s.")
-
-
-def test_a_kind_is_counted_only_in_the_videos_that_show_it_and_stagnation_is_not_left_out():
-    videos = [stability_scores(3.0, kind, stagnation=6.0) for kind in ("blur", "blur", "washing_out", "washing_out")]
-    report = stability_report({"a": videos, "b": [HOLDS] * 4})
-    assert report.headline[1] == "A degrades after 3.0 s (median) and stagnates in 4 of 4 videos."
-    details = [detail.text for detail in report.outcomes["a"].details]
-    assert details == ["median", "4 of 4 videos", "blur in 2, washing out in 2", "4 of 4 stagnate"]
+def test_the_most_frequent_kind_is_the_main_finding_and_stagnation_is_not_left_out():
+    videos = [stability_scores(3.0, kind, stagnation=6.0) for kind in ("blur", "noise,washing_out", "washing_out")]
+    report = stability_report({"a": videos, "b": [HOLDS] * 3})
+    assert report.scorecard.rows[1].findings == ("washing out", "hardly changes")
 
 
 def with_parts(scores, value=None, **parts):
@@ -118,8 +61,7 @@ def with_parts(scores, value=None, **parts):
 def test_borderline_verdicts_and_what_the_detector_left_out_are_stated():
     narrow = with_parts(HOLDS, 1.45, notes="bars,opening")
     report = stability_report({"a": [narrow, with_parts(HOLDS, notes="bars")], "b": [HOLDS] * 2})
-    assert report.headline[0] == "Both models hold up for all 12 s (1 video of A is borderline)."
-    assert {model.row.method: model.is_borderline for model in report.stability} == {"a": True, "b": False}
+    assert "1 video of A is borderline" in format_summary(report)
     assert f"In 2 videos of A, {NOTES['bars']}. In 1 video of A, {NOTES['opening']}." in format_summary(report)
 
 
@@ -129,7 +71,7 @@ def test_a_model_with_blank_videos_is_named_listed_last_and_not_called_frozen(co
     frozen = {"stillness": StoredScore(100.0, {"flag": "frozen"})}
     records[:count] = [replace(r, broken="blank", scores=r.scores | frozen) for r in records[:count]]
     report = arrange_for_display(make_report(info, records))
-    assert report.headline[:2] == ("Old holds up for all 12 s.", f"New is broken in {count} of 12 videos (blank).")
+    assert [row.findings[:1] for row in report.scorecard.rows] == [(), (f"{count} broken (blank)",)]
     old, new = report.rows
     assert (old.method, new.ranked, [flag.kind for flag in new.flags]) == ("old", is_ranked, [FlagKind.BROKEN])
     assert new.scores["stable_time"].mean == 12 - count
@@ -170,26 +112,21 @@ def test_undefined_stagnation_is_explained_once_and_does_not_count_as_moving():
     assert text.count("Stagnation") == 1
     assert "No model has a score for Stagnation: the clip is too short." in text
     mixed = stability_report({"a": [short, short, short, STAGNATES]})
-    assert [detail.text for detail in mixed.outcomes["a"].details] == ["1 of 1 stagnates"]
+    assert mixed.scorecard.rows[0].findings == ("hardly changes",)
 
 
 def test_models_that_cannot_be_compared_are_described_but_not_ranked():
     info, records = stability_run({"a": [stability_scores(2.0)], "b": [stability_scores(6.0)]})
     report = make_report(info, [replace(r, prompt=replace(r.prompt, text=r.key)) for r in records])
     assert report.caveats[0].startswith("A and B cannot be compared")
-    assert report.headline == ("No model holds up.", "A blurs after 2.0 s; B blurs after 6.0 s.")
+    assert report.scorecard.verdict.startswith("2 of 2 videos fail; the models cannot be ranked")
 
 
-def test_the_headline_does_not_give_one_number_of_prompts_for_models_with_different_prompts():
+def test_groups_of_models_with_different_prompts_are_not_ranked():
     info, records = stability_run({name: VIDEOS["blurry" if name in "ac" else "steady"] for name in "abcd"})
     apart = [replace(r, prompt=replace(r.prompt, text=f"{r.prompt.text}!")) if r.method in "cd" else r for r in records]
-    assert make_report(info, apart).headline[-1] == (
-        "The models have different prompts, so this is not a ranking: only 2 of 6 pairs of models can be tested, and "
-        "no difference is statistically significant."
-    )
-    assert (
-        make_report(info, records[1:]).headline[-1].startswith("With 3 to 4 shared prompts per pair of models, these")
-    )
+    verdict = make_report(info, apart).scorecard.verdict
+    assert verdict.startswith("8 of 16 videos fail; the models have different prompts and cannot be ranked")
 
 
 def test_the_table_and_the_chart_are_both_sorted_by_the_mean():
@@ -216,7 +153,8 @@ def test_a_frozen_model_is_not_said_to_hold_up():
     info, records = stability_run({"frozen": [STAGNATES] * 2, "moving": [HOLDS] * 2})
     flagged = {"stillness": StoredScore(100.0, {"flag": "frozen"})}
     report = make_report(info, [replace(r, scores=r.scores | flagged) if r.method == "frozen" else r for r in records])
-    assert report.headline == ("Moving holds up for all 12 s.", "Frozen is not ranked: all 2 videos are frozen.")
+    assert report.scorecard.verdict.startswith("Moving holds up in every video")
+    assert report.scorecard.rows[1].findings == ("frozen", "not ranked")
     assert [row.method for row in arrange_for_display(report).rows] == ["moving", "frozen"]
 
 
@@ -224,8 +162,7 @@ def test_a_frozen_model_is_not_said_to_hold_up():
 def test_no_model_is_praised_for_a_guard_metric(stability):
     run = with_stillness({"a": [HOLDS] * 12, "b": [HOLDS] * 12}, {"a": 0.0, "b": 9.0}, stability)
     report = make_report(*run)
-    sentences = [sentence for sentence in (*report.headline, *report.findings) if "Frozen frames" in sentence]
-    assert sentences == ["On Frozen frames, B is significantly worse than A."]
+    assert "significantly" not in report.scorecard.verdict
     assert not any(row.leads for row in report.rows)
 
 
@@ -248,8 +185,8 @@ def test_the_terminal_is_sorted_by_time_to_failure_and_needs_no_legend():
         "Frozen frames ↓",
     ]
     assert [line.split()[0] for line in lines[:4]] == ["Steady", "Shaky", "Garish", "Blurry"]
-    assert lines[3].endswith("degrades after 3.0 s (median; 4 of 4 videos; blur)")
-    assert "\n".join(report.headline) in text
+    assert lines[3].endswith("blur")
+    assert report.scorecard.verdict in text
     assert not re.search(r"[*≈≠†]| med ", text)
 
 
@@ -275,8 +212,8 @@ def test_the_papers_table_stays_first_for_its_own_methods():
     report = arrange_for_display(make_report(replace(info, metrics=(*info.metrics, *paper)), records))
     assert [column.name for column in report.columns[:3]] == ["mawe", "scuts", "clip"]
     assert [row.method for row in report.rows] == ["svd", "streaming_t2v"]
-    assert "MAWE" in report.headline[0]
-    assert report.headline[1] == "Svd blurs after 2.0 s (median)."
+    assert [column.name for column in report.scorecard.columns] == ["mawe", "scuts", "clip"]
+    assert (report.scorecard.rows[0].failed_text, report.scorecard.rows[0].finding_text) == ("2/2", "blur")
 
 
 def test_time_windows_align_videos_of_different_frame_rates():

@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.sentences.ranking import describe_ranking
 from bench.config.prompt import Prompt
 from bench.reporting.export.data_files import tabulate_mean_scores
 from bench.reporting.figures.model_plot import ModelPlot
@@ -50,20 +49,18 @@ def build_report(means, num_prompts=12, **changes):
 @pytest.mark.parametrize(
     ("means", "num_prompts", "line"),
     [
-        (TWO_MODELS, 12, "Seine leads on MAWE, SCuts and CLIP. With 12 prompts, every lead is statistically"),
-        (TWO_MODELS, 4, "Seine leads on MAWE, SCuts and CLIP. With 4 prompts, no lead can be statistically"),
+        (TWO_MODELS, 12, "Seine is significantly best on MAWE, SCuts and CLIP (12 prompts"),
+        (TWO_MODELS, 4, "Too few prompts to name a winner (4 prompts"),
         (
             {"seine": (10, 5, 30, 5), "svd": (20, 5, 30.1, 5), "other": (30, 9, 10, 5)},
             12,
-            "Seine leads on MAWE; Seine and Svd share the lead on SCuts; Svd leads on CLIP. "
-            "With 12 prompts, only the lead on MAWE is statistically significant against every other model.",
+            "Seine is significantly best on MAWE (12 prompts",
         ),
-        ({"seine": (5, 5, 5, 5), "svd": (5, 5, 5, 5)}, 12, "No model leads on MAWE, SCuts and CLIP."),
+        ({"seine": (5, 5, 5, 5), "svd": (5, 5, 5, 5)}, 12, "No clear winner on MAWE, SCuts or CLIP"),
     ],
 )
-def test_the_headline_names_each_leader_and_its_significance(means, num_prompts, line):
-    report = build_report(means, num_prompts)
-    assert report.headline[0].startswith(line)
+def test_the_verdict_names_a_leader_only_with_significance(means, num_prompts, line):
+    assert build_report(means, num_prompts).scorecard.verdict.startswith(line)
 
 
 def test_the_terminal_shows_three_columns_unless_the_user_chooses_others():
@@ -107,4 +104,4 @@ def test_seven_models_get_a_panel_each_with_the_others_in_gray(tmp_path, blank_f
 def test_two_models_with_one_title_are_compared():
     report = build_report(TWO_MODELS, source="external.mp4")
     rows = [replace(row, title="Same") for row in report.rows]
-    assert "significantly better" in next(describe_ranking(rows, report.columns, report.comparisons))
+    assert "significantly best" in replace(report, rows=tuple(rows)).scorecard.verdict

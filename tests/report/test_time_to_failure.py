@@ -1,4 +1,4 @@
-"""The headline follows the first failure of any kind, and names its cause."""
+"""The scorecard follows the first failure of any kind, and names its cause."""
 
 from dataclasses import replace
 
@@ -87,28 +87,28 @@ def test_the_order_and_the_summary_follow_the_first_failure_and_the_stable_time_
     times = [(row.method, row.scores["time_to_failure"].mean, row.scores["stable_time"].mean) for row in report.rows]
     assert times == [("b", 7.0, 7.0), ("a", 4.0, 12.0)]
     assert report.rows[1].lower_bounds == {"stable_time"}
-    assert report.headline[0] == "No model holds up; B lasts longest, 7.0 s on average."
-    assert report.headline[1] == "A freezes after 4.0 s (median); B blurs after 7.0 s (median)."
+    assert report.scorecard.verdict.startswith("B lasts significantly longest")
+    assert [row.finding_text for row in report.scorecard.rows] == ["blur", "freeze"]
 
 
-def test_mixed_causes_are_counted():
-    report = stability_report({"a": [FREEZES, FREEZES, BLURS], "b": [CLEAN] * 3})
-    assert report.headline[1] == "A fails after 4.0 s (median; first failure: freeze in 2, degradation in 1)."
+def test_the_most_frequent_cause_is_the_main_finding():
+    (row,) = stability_report({"a": [BLURS, FREEZES, FREEZES]}).scorecard.rows
+    assert (row.failed_text, row.finding_text) == ("3/3", "freeze")
 
 
 def test_hiding_the_column_does_not_hide_a_failure():
     sources = make_sources(*stability_run({"a": [FREEZES] * 2, "b": [CLEAN] * 2}))
     report = build_full_report(sources, ReportOptions(metrics="stable_time"))
     assert [column.name for column in report.columns] == ["stable_time"]
-    assert report.headline[:2] == ("B holds up for all 12 s.", "A freezes after 4.0 s (median).")
+    assert [(row.failed_text, row.finding_text) for row in report.scorecard.rows] == [("0/2", ""), ("2/2", "freeze")]
 
 
 def test_models_are_compared_only_on_the_checks_that_all_of_them_have():
     report = stability_report({"new": [FREEZES] * 2, "old": [stability_scores()] * 2})
     assert [row.scores["time_to_failure"].mean for row in report.rows] == [12.0, 12.0]
     assert "Time to failure counts only broken start and degradation." in report.detector
-    assert report.headline[0] == "Old holds up for all 12 s."
-    assert report.headline[1].startswith("New freezes in 2 of 2 videos. The time to failure leaves that out")
+    findings = {row.model.method: row.finding_text for row in report.scorecard.rows}
+    assert findings == {"old": "", "new": "freeze in 2 (not counted)"}
 
 
 def test_a_plugin_keeps_the_name():
@@ -119,10 +119,7 @@ def test_a_plugin_keeps_the_name():
 
 def test_a_model_that_stagnates_where_another_moves_is_not_the_winner():
     report = stability_report({"idle": [STAGNATES] * 10, "moving": [BLURS] * 10})
-    assert report.headline[0] == (
-        "No model holds up. Videos of Idle (10 of 10) hardly change, although Moving moves on the same prompts."
-    )
-    assert report.headline[2].endswith("favor only videos that hardly change.")
+    assert report.scorecard.verdict.startswith("No clear winner: Idle lasts longest, but hardly changes")
     assert not report.has_winner("time_to_failure")
 
 
@@ -149,20 +146,6 @@ def _known_accuracy(monkeypatch):
 
 
 @pytest.mark.usefixtures("_known_accuracy")
-def test_false_alarms_are_told_apart_from_a_model_that_degrades():
-    flagged = BLURS | {"degradation": replace(BLURS["degradation"], value=1.9)}
-    report = stability_report({"a": [flagged] * 2 + [CLEAN] * 48, "b": [flagged] * 9 + [CLEAN] * 41})
-    assert report.headline[0] == "A lasts longest, ≥ 11.8 s on average."
-    assert report.headline[1].startswith("A (2 of 50 flagged as degraded) may hold up: ")
-    assert report.headline[1].endswith("B blurs in 9 of 50 videos after 7.0 s.")
-
-
-@pytest.mark.usefixtures("_known_accuracy")
-def test_a_collapse_is_not_put_down_to_a_false_alarm():
-    assert stability_report({"a": [BLURS] * 2 + [CLEAN] * 48}).headline == ("A blurs in 2 of 50 videos after 7.0 s.",)
-
-
-@pytest.mark.usefixtures("_known_accuracy")
 @pytest.mark.parametrize(
     ("seconds", "expected"), [(12, "flagged 4 of 100"), (60, "flagged 20 of 100"), (600, "untested at 600 s")]
 )
@@ -180,4 +163,4 @@ def test_a_degradation_that_does_not_last_is_qualified(start, stop, expected):
     severity[start:stop] = 3.0
     scores = stability_scores(start / FPS)
     scores["degradation"] = replace(scores["degradation"], series=build_series([*range(NUM_FRAMES)], severity, FPS))
-    assert f"The degradation {expected} in 2 videos of A." in " ".join(stability_report({"a": [scores] * 2}).headline)
+    assert expected in stability_report({"a": [scores]}).scorecard.verdict

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from bench.analysis.leaderboard.protocol_table import find_protocol
+from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.protocols.table_1 import TABLE_1, find_published_row
 from bench.analysis.results import Results
 from metrics.api import MetricInfo
@@ -28,6 +29,15 @@ def _repeats_table_1(results: Results) -> bool:
         return protocol.columns.keys() >= {*TABLE_1}
     generated = (record for record in results.records if not record.source)
     return any(find_published_row(record.method).values or results.shared_frames(record) for record in generated)
+
+
+def has_own_main_table(results: Results, columns: Sequence[MetricInfo]) -> bool:
+    """Return whether a paper's table or the distance from a reference comes before the time to failure."""
+    if {metric.name for metric in results.info.metrics} <= {*STABILITY_METRICS}:
+        return False
+    if find_table_1_columns(results, columns):
+        return True
+    return bool(results.info.reference) or find_protocol(results.sources) is not None
 
 
 def omit_diagnostics(columns: Sequence[MetricInfo]) -> list[MetricInfo]:

@@ -1,4 +1,4 @@
-"""Assemble the content of a report: the results table, its headline and its notes. Output formats only display it.
+"""Assemble the content of a report: the results table, its scorecard and its notes. Output formats only display it.
 
 Example:
     >>> report = build_full_report(gather([Store("results/run")]), ReportOptions(sort="mawe"))  # doctest: +SKIP
@@ -21,10 +21,9 @@ from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.breaks import describe_detector_agreement
 from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.leaderboard import fidelity
-from bench.analysis.leaderboard.main_columns import find_table_1_columns, omit_diagnostics
+from bench.analysis.leaderboard.main_columns import find_table_1_columns, has_own_main_table, omit_diagnostics
 from bench.analysis.leaderboard.plugins import load_report_catalog
 from bench.analysis.leaderboard.protocol_table import ProtocolTable, find_protocol, protocol_table
-from bench.analysis.leaderboard.summary import split_headline, write_summary
 from bench.analysis.metric_names import HEADLINE_METRICS, TIME_TO_FAILURE, is_time_to_failure
 from bench.analysis.model_events.pooling import ModelEvent, pool_events
 from bench.analysis.model_events.videos import collect_videos
@@ -41,14 +40,12 @@ from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.results import Results
 from bench.analysis.scorecard.build import ScorecardInput, build_scorecard
 from bench.analysis.scorecard.card import Scorecard
-from bench.analysis.sentences.breaks import describe_breaks
 from bench.analysis.sentences.caveats import write_caveats
 from bench.analysis.sentences.checks import describe_checks
 from bench.analysis.sentences.detector import describe_accuracy_by_length, describe_detector, find_detector_accuracies
 from bench.analysis.sentences.footnotes import Note, NoteKind, write_footnotes
-from bench.analysis.sentences.model_events import MAX_SUMMARY_SENTENCES, describe_model_events
+from bench.analysis.sentences.model_events import describe_model_events
 from bench.analysis.sentences.names import format_metric_list
-from bench.analysis.sentences.outcomes import OutcomeText, summarize_outcome
 from bench.analysis.sentences.outdated_scores import describe_outdated_scores
 from bench.analysis.temporal.derived_scores import describe_context
 from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
@@ -92,7 +89,7 @@ class ReportOptions:
 
 @dataclass(frozen=True, eq=False)
 class Report:
-    """The results table of a run, with its headline and notes.
+    """The results table of a run, with its scorecard and notes.
 
     Attributes:
         results: The DataFrames behind the table.
@@ -100,14 +97,10 @@ class Report:
         columns: The columns, from left to right.
         rows: One row per model, grouped by block.
         comparisons: The paired tests of the ranked models. See `bench.analysis.dataframes.comparisons`.
-        caveats: Warnings shown above the table.
-        headline: The main findings and their certainty, in at most three lines.
+        caveats: The warnings on the table. The notes of the scorecard include them.
         footnotes: The notes under the table.
         protocol: The published table with the measured models added, if the run follows a protocol.
-        findings: Further sentences that the headline has no room for.
         stability: How long each model lasts, the longest-lasting first. Empty if that was not scored.
-        stability_summary: The lines about `stability`. They are the headline if the report leads with stability.
-        leads_with_stability: Whether the headline is about how long models last, rather than about a paper's table.
         has_row_order: Whether the user chose the order of the rows, or the rows are steps of a training run.
         has_column_order: Whether the user chose the order of the columns.
         title: The heading of the page. Empty for the name of the run.
@@ -123,13 +116,9 @@ class Report:
     rows: tuple[TableRow, ...]
     comparisons: pd.DataFrame
     caveats: tuple[str, ...]
-    headline: tuple[str, ...]
     footnotes: tuple[Note, ...]
     protocol: ProtocolTable | None = None
-    findings: tuple[str, ...] = ()
     stability: tuple[ModelStability, ...] = ()
-    stability_summary: tuple[str, ...] = ()
-    leads_with_stability: bool = False
     has_row_order: bool = False
     has_column_order: bool = False
     title: str = ""
@@ -146,6 +135,12 @@ class Report:
     def has_winner(self, column: str) -> bool:
         """Return whether some models have a significant lead in a column."""
         return any(column in row.leads for row in self.rows)
+
+    @cached_property
+    def leads_with_stability(self) -> bool:
+        """True if the report opens with how long the models last, rather than with a paper's table."""
+        has_model = any(model.row.block == "systems" for model in self.stability)
+        return has_model and not has_own_main_table(self.results, self.columns)
 
     @property
     def ordered_rows(self) -> tuple[TableRow, ...]:
@@ -167,7 +162,7 @@ class Report:
             comparisons=self.comparisons,
             events=self.model_events,
             warnings=(*self.warnings, *fidelity.warn_of_uncompared(self.results)),
-            remarks=(*self.unscored_notes, self.duration_note),
+            remarks=(*self.unscored_notes, self.duration_note, *describe_context(self.results.records)),
         )
         scorecard = build_scorecard(source)
         return replace(scorecard, verdict=fidelity.describe_fidelity(self.results) or scorecard.verdict)
@@ -197,11 +192,6 @@ class Report:
         return find_detector_accuracies(self.results.records) if self.stability else {}
 
     @cached_property
-    def outcomes(self) -> dict[str, OutcomeText]:
-        """The outcome of every model in `stability` in words, by method."""
-        return {model.row.method: summarize_outcome(model) for model in self.stability}
-
-    @cached_property
     def model_events(self) -> list[ModelEvent]:
         """The events that a model shows at the same time, or with the same period, under different prompts."""
         methods = {row.method for row in self.rows if row.block == "systems"}
@@ -211,11 +201,6 @@ class Report:
     def event_sentences(self) -> tuple[str, ...]:
         """`model_events` in words, the most widespread first."""
         return tuple(describe_model_events(self.model_events, {row.method: row.title for row in self.rows}))
-
-    @property
-    def event_summary(self) -> tuple[str, ...]:
-        """The `event_sentences` that follow the headline."""
-        return self.event_sentences[:MAX_SUMMARY_SENTENCES]
 
     @property
     def unscored_notes(self) -> list[str]:
@@ -325,7 +310,7 @@ def _find_common_reason(records: Sequence[Record], metric: str) -> str:
 def build_short_report(
     results: Results, reading: str = VIDEO, sort: str = "", *, all_results: Results | None = None
 ) -> Report:
-    """Build the table with its marks and tests, as `run` prints it.
+    """Build the table with its marks and tests.
 
     Args:
         results: The results of the run.
@@ -352,7 +337,6 @@ def build_short_report(
         flawless = {model.row.method for model in stability if _never_fails(model, sort)}
         rows.sort(key=lambda row: (BLOCKS.index(row.block), row.method not in flawless))
 
-    summary = write_summary(results, rows, stability, columns, comparisons)
     detector = _describe_detection(results, stability)
     footnotes = (*write_footnotes(rows, columns, comparisons, results.records), *_as_notes([detector, *results.notes]))
     num_checkpoints = sum(parse_step_name(row.method) is not None for row in rows)
@@ -363,12 +347,8 @@ def build_short_report(
         rows=tuple(rows),
         comparisons=comparisons,
         caveats=tuple(write_caveats(rows, columns, results.records)),
-        headline=summary.headline,
         footnotes=footnotes,
-        findings=summary.findings,
         stability=stability,
-        stability_summary=summary.stability_summary,
-        leads_with_stability=summary.leads_with_stability,
         has_row_order=bool(sort) or num_checkpoints > 1,
     )
 
@@ -476,14 +456,6 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
         uncut_results = Results(replace(whole_results.sources, info=results.info), classes, method_infos)
         report = replace(_with_duration_note(report, common.note), uncut_results=uncut_results)
 
-    break_sentences = describe_breaks(results, report.rows)
-    lines = report.headline
-    if not report.leads_with_stability:
-        matches = " ".join([*fidelity.warn_of_uncompared(results), fidelity.describe_fidelity(results)]).strip()
-        lines = (matches, *lines, *break_sentences[:1])
-    details = (*report.findings, *describe_context(whole_results.records), *break_sentences)
-    headline, findings = split_headline(lines, details)
-
     outdated = tuple(describe_outdated_scores(results.records))
     warnings = tuple(note.full_text for note in outdated)
     caveats = (*report.caveats, *warnings)
@@ -494,15 +466,7 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
         warnings = (*published.caveats, *warnings)
     remarks = (*common.sources.notes, *missing, *describe_detector_agreement(results.records))
     footnotes = (*report.footnotes, *outdated, *_as_notes(remarks))
-    return replace(
-        report,
-        protocol=published,
-        caveats=caveats,
-        headline=headline,
-        findings=findings,
-        footnotes=footnotes,
-        warnings=warnings,
-    )
+    return replace(report, protocol=published, caveats=caveats, footnotes=footnotes, warnings=warnings)
 
 
 def _apply_user_order(report: Report, options: ReportOptions) -> Report:

@@ -83,16 +83,6 @@ class Ranking:
     def _loses_to(self, method: str) -> set[str]:
         return {winner for winner, losers in self.beats.items() if method in losers}
 
-    @property
-    def leader(self) -> str:
-        """The method with the best mean or the most wins, among the methods that beat another method."""
-        return max(self.beats, key=lambda method: (method in self.best, len(self.beats[method])))
-
-    @property
-    def unbeaten(self) -> set[str]:
-        """The methods that no other method beats significantly."""
-        return {method for method in self.methods if not self._loses_to(method)}
-
 
 def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame) -> Ranking:
     """Rank the models on one column. The ranking is empty for a diagnostic metric."""
@@ -111,7 +101,7 @@ def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.Da
     if len(order) < 2 or not _leads_on_shared_prompts(best, others, column, tests):
         best = []
     is_outscored = bool(order) and _is_outscored(order[0][1], rows, column)
-    return Ranking(order, best, list_wins(column, tests), is_outscored, _list_untested(order, tests))
+    return Ranking(order, best, _list_wins(column, tests), is_outscored, _list_untested(order, tests))
 
 
 def _list_untested(order: Sequence[tuple[str, float]], tests: pd.DataFrame) -> list[str]:
@@ -133,7 +123,7 @@ def is_better_mean(column: MetricInfo, mean: float, other: float) -> bool:
     return mean > other if column.better == "higher" else mean < other
 
 
-def list_wins(column: MetricInfo, tests: pd.DataFrame) -> dict[str, list[str]]:
+def _list_wins(column: MetricInfo, tests: pd.DataFrame) -> dict[str, list[str]]:
     """Return the methods that each method beats significantly, given the comparisons on one column."""
     wins: dict[str, list[str]] = {}
     for first, second, lead in _list_leads(column, significant_pairs(tests)):

@@ -1,4 +1,8 @@
-"""Order the models of a table by how long their videos last, and decide which of them may win on that."""
+"""Order the models of a table by how long their videos last, and decide which of them may win on that.
+
+Two questions are kept apart. `TableRow.ranked` and `TableRow.is_comparable` say whether a model takes part in the
+tests. `ModelStability.can_win` says whether a long time to failure is to the model's credit.
+"""
 
 from __future__ import annotations
 
@@ -39,11 +43,6 @@ class ModelStability(StabilityStatistics):
     def holds_up(self) -> bool:
         """True if no video fails, and not for lack of motion."""
         return not self.onsets and not self.row.broken and self.can_win
-
-    @property
-    def may_hold_up(self) -> bool:
-        """True if false alarms of the detector can explain every failure."""
-        return self.degrades_by_chance and len(self.degraded) == len(self.onsets) and self.can_win
 
     @property
     def is_static(self) -> bool:
@@ -109,18 +108,13 @@ def withhold_unearned_leads(rows: Sequence[TableRow], models: Sequence[ModelStab
     If such a model has the best mean in a column, no model leads there, because the others are not the best.
     """
     excluded = {model.row.method for model in models if not model.can_win}
-    unmarked = set()
+    undecided = set()  # The columns in which an excluded model has the best mean.
     for row in rows:
         if row.method in excluded:
-            unmarked |= {name for name in HEADLINE_METRICS if row.marks.get(name) == "best"}
+            undecided |= {name for name in HEADLINE_METRICS if row.marks.get(name) == "best"}
     result = []
     for row in rows:
-        lost_leads = {*HEADLINE_METRICS} if row.method in excluded else unmarked
-        marks = {name: mark for name, mark in row.marks.items() if name not in unmarked}
-        result.append(replace(row, leads=row.leads - lost_leads, marks=marks, tied=row.tied - unmarked))
+        lost_leads = {*HEADLINE_METRICS} if row.method in excluded else undecided
+        marks = {name: mark for name, mark in row.marks.items() if name not in undecided}
+        result.append(replace(row, leads=row.leads - lost_leads, marks=marks, tied=row.tied - undecided))
     return result
-
-
-def is_comparable(row: TableRow) -> bool:
-    """Return whether a model may be compared with the other models on the time to failure."""
-    return not row.is_incomparable and row.incomparable.isdisjoint(HEADLINE_METRICS)

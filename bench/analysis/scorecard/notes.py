@@ -18,6 +18,9 @@ from bench.analysis.stats.sample_size import describe_prompts_needed
 from bench.analysis.temporal.paired_qualities import describe_losses
 from metrics.api import MetricInfo
 
+MAX_CHECKED_TIES = 4
+"""This many of the models that share the first place are checked for a loss of contrast or sharpness."""
+
 
 def qualify_failures(rows: Sequence[ScorecardRow], comparisons: pd.DataFrame, results: Results) -> Iterator[str]:
     """Yield what the winner lacks and which other models tie or, without a winner, what would decide it."""
@@ -29,9 +32,13 @@ def qualify_failures(rows: Sequence[ScorecardRow], comparisons: pd.DataFrame, re
     if len(top) == 1:
         yield from describe_losses_of_winners(rows, [TIME_TO_FAILURE], comparisons, results)
         yield _describe_ties(ranking, by_method)
-    elif len(flawless) > 1:
+    else:
+        for row in top[:MAX_CHECKED_TIES]:  # The verdict and a column already show their motion.
+            rivals = [other for other in top[:MAX_CHECKED_TIES] if other is not row]
+            yield _describe_loss(row, rivals, results, with_motion=False)
+    if len(flawless) > 1:
         yield f"{format_model_list(flawless)} never fail. Use longer videos to tell them apart."
-    elif top:
+    elif len(top) > 1:
         yield _advise_on_prompts(top[0], top[1], tests)
     if 0 < len(ranking.untested) < len(ranking.order):
         names = format_model_list([by_method[method].model.title for method in ranking.untested])
@@ -51,10 +58,13 @@ def describe_losses_of_winners(
             yield _describe_loss(winner, others, results)
 
 
-def _describe_loss(row: ScorecardRow, rivals: Sequence[ScorecardRow], results: Results) -> str:
+def _describe_loss(
+    row: ScorecardRow, rivals: Sequence[ScorecardRow], results: Results, *, with_motion: bool = True
+) -> str:
     """Name the first rival that has more motion, contrast or sharpness than a model. Empty if there is none."""
     for rival in rivals:
-        losses = describe_losses(results.finished(row.model.method), results.finished(rival.model.method))
+        videos, rival_videos = results.finished(row.model.method), results.finished(rival.model.method)
+        losses = describe_losses(videos, rival_videos, with_motion=with_motion)
         if losses:
             return f"{row.model.title} has {join_words(losses)} than {rival.model.title}."
     return ""

@@ -43,7 +43,8 @@ def write_verdict(
         claim = _judge_metrics([row.model for row in models], columns, comparisons)
     else:
         claim = _judge_failures(models, comparisons, results)
-    return f"{claim} ({_describe_scope(results)})."
+    toys = "toy models, " if all(row.model.is_toy for row in models) else ""
+    return f"{claim} ({toys}{_describe_scope(results)})."
 
 
 def _describe_scope(results: Results) -> str:
@@ -73,6 +74,8 @@ def _judge_failures(models: Sequence[ScorecardRow], comparisons: pd.DataFrame, r
         claim = "No video fails"
     elif all(row.leads for row in top):
         claim = f"{join_words([row.model.title for row in top], most=MAX_NAMED_LEADERS)} tie for the lead{among}"
+    elif not tests["prompts"].all():
+        return f"{_describe_failed(models)}; the models have different prompts and cannot be ranked"
     elif len(tests) and has_too_few_prompts(tests):
         return f"{_describe_failed(models)}; too few prompts to rank the models"
     else:

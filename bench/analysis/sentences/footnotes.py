@@ -8,14 +8,13 @@ from enum import Enum, auto
 
 import pandas as pd
 
-from bench._system.console import join_words, pluralize
+from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.comparisons import has_too_few_prompts, name_test
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import STILLNESS
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.caveats import MOTION_METRICS, WON_BY_FROZEN_VIDEOS
-from bench.analysis.sentences.ranking import describe_tested_prompts
 from bench.analysis.stats.intervals import ENOUGH_CLUSTERS, MIN_CLUSTERS
 from bench.analysis.temporal.windows import column_metric, column_reading
 from bench.analysis.titles import display_title
@@ -179,7 +178,11 @@ def _warn_of_few_prompts(comparisons: pd.DataFrame) -> str:
     """Return a sentence to append, with a leading space, if there are too few prompts for a test. Otherwise ""."""
     if not has_too_few_prompts(comparisons):
         return ""
-    return f" With {describe_tested_prompts(comparisons)}, no difference can be significant."
+    per_pair = comparisons.groupby(["first", "second"])["prompts"].max()
+    prompts = count_noun(per_pair.max(), "prompt")
+    if per_pair.min() < per_pair.max():
+        prompts = f"{per_pair.min()} to {per_pair.max()} shared prompts per pair of models"
+    return f" With {prompts}, no difference can be significant."
 
 
 def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[Note]:

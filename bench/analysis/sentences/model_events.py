@@ -18,7 +18,6 @@ from bench._system.console import count_noun, join_words
 from bench.analysis.model_events.pooling import ModelEvent
 
 MAX_EVENTS_PER_SENTENCE = 3
-MAX_SUMMARY_SENTENCES = 4
 
 
 def name_event(event: ModelEvent) -> str:

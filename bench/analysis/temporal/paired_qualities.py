@@ -116,7 +116,7 @@ def _measure(record: Record, difference_series: str, *, use_onset: bool) -> dict
     }
 
 
-def describe_losses(videos: Sequence[Record], other_videos: Sequence[Record]) -> list[str]:
+def describe_losses(videos: Sequence[Record], other_videos: Sequence[Record], *, with_motion: bool = True) -> list[str]:
     """Return what a model has lost against another one, such as ["72% less motion", "less sharpness"].
 
     A loss must be as large as the regression gate requires, and show in most pairs. It need not be significant, because
@@ -125,10 +125,12 @@ def describe_losses(videos: Sequence[Record], other_videos: Sequence[Record]) ->
     Args:
         videos: The records of the model.
         other_videos: The records of the other model. Videos are paired by prompt and seed.
+        with_motion: Whether to include the motion, or only the contrast and the sharpness.
     """
     records = _pair_videos(videos, other_videos)
     losses = []
-    for metric, noun in ((MOTION, "motion"), (CONTRAST, "contrast")):
+    nouns = {MOTION: "motion", CONTRAST: "contrast"} if with_motion else {CONTRAST: "contrast"}
+    for metric, noun in nouns.items():
         own, other = relative_to_larger(_read_pairs(records, metric))
         if _is_clear_loss(other - own, metric):
             losses.append(f"{np.mean(other - own):.0f}% less {noun}")

@@ -2,18 +2,13 @@
 
 from __future__ import annotations
 
-import math
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
-from enum import Enum, auto
 from functools import cached_property
-from statistics import fmean, median
-
-import numpy as np
+from statistics import fmean
 
 from bench.analysis.metric_names import TIME_TO_FAILURE
-from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.stats.survival import RestrictedMean, SurvivalStep, estimate_survival, median_survival
 from bench.analysis.temporal.onset_breaks import find_declared_onsets
 from bench.store.external_videos import stated_rate
@@ -23,16 +18,12 @@ from metrics.failures.rules import BROKEN, find_degradation_metric
 from metrics.failures.time_to_failure import read_checks, read_uncounted_failures, score_video
 from metrics.files import ScoredFile
 from metrics.stability import DEGRADATION, STAGNATION, reports_onset
-from metrics.stability.accuracy import accuracy_at_length
 from metrics.stability.kinds import parse_kinds
 from metrics.stability.persistence import Persistence, classify_persistence
 from metrics.stability.severity import COLLAPSE, is_borderline
 
 MAX_KINDS = 2
-"""Kinds of degradation that are named for a model."""
-
-MIN_CERTAIN_SEVERITY = 2.5
-"""A degradation score that rounds to a collapse is never put down to a false alarm."""
+"""Kinds of degradation that are named for a video."""
 
 MIN_EXCESS_STAGNATION = 1 / 3
 """Stagnation counts against a model if its fraction of stagnant prompts exceeds another model's by this much."""
@@ -56,7 +47,6 @@ class VideoStability:
         cause: The kind of the first failure, or "". A key of `metrics.failures.rules.FAILURE_KINDS`.
         degradation_onset: Second at which degradation becomes clear, even after another failure, or None.
         persistence: Whether the degradation lasts, passes again or rests on the last seconds. None if it is unknown.
-        false_alarm_rate: How often the detector of degradation flags clean videos of this length. None if untested.
         uncounted: Kinds of failure that it shows, but for which other videos of the table were not fully checked.
         has_degradation_score: False if the video was checked only for the other kinds of failure.
     """
@@ -73,7 +63,6 @@ class VideoStability:
     cause: str = ""
     degradation_onset: float | None = None
     persistence: Persistence | None = None
-    false_alarm_rate: float | None = None
     uncounted: tuple[str, ...] = ()
     has_degradation_score: bool = True
 
@@ -107,6 +96,8 @@ def read_stability(
     with_onset = {name: score for name, score in scores.items() if score.value is not None and reports_onset(score)}
     subject_changes = find_declared_onsets(with_onset).get("identity", [])
     onset = _read_onset(failure, fps)
+    if read_checks(failure) and failure.value is not None and (onset is None or onset > failure.value):
+        length = min(length, failure.value)  # The table compares only this part of the video.
     # The time to failure describes a degradation itself if the other scores end before it.
     kinds = failure.parts.get("kinds") or (degradation.parts.get("kinds") if degradation else None)
     severity = failure.parts.get("severity", with_onset[DEGRADATION].value if DEGRADATION in with_onset else None)
@@ -123,7 +114,6 @@ def read_stability(
         persistence=_read_persistence(degradation, num_frames),
         has_degradation_score=degradation is not None,
         uncounted=read_uncounted_failures(failure),
-        false_alarm_rate=_read_false_alarm_rate(degradation, length),
     )
 
 
@@ -163,24 +153,6 @@ def _read_persistence(score: Score | StoredScore | None, num_frames: int) -> Per
     return classify_persistence(score.series, num_frames)
 
 
-def _read_false_alarm_rate(score: Score | StoredScore | None, seconds: float) -> float | None:
-    if not isinstance(score, StoredScore):
-        return None
-    accuracy = accuracy_at_length(str(score.parts.get("variant")), score.version, seconds)
-    return accuracy.false_alarm_rate if accuracy else None
-
-
-class Outcome(Enum):
-    """The overall result for a model's videos."""
-
-    HOLDS = auto()
-    """No video fails."""
-    MOSTLY_HOLDS = auto()
-    """Some videos fail, but fewer than half."""
-    DEGRADES = auto()
-    """Half of the videos or more fail. Each prompt counts once."""
-
-
 @dataclass(frozen=True)
 class StabilityStatistics:
     """The stability of one model's videos.
@@ -206,11 +178,6 @@ class StabilityStatistics:
         """The videos that fail, except those that are broken from the start."""
         return [video for video in self.videos.values() if video.onset is not None and not video.broken]
 
-    @cached_property
-    def degraded(self) -> list[VideoStability]:
-        """The videos whose first failure is degradation."""
-        return [video for video in self.failed if video.cause == DEGRADATION]
-
     @property
     def causes(self) -> dict[str, int]:
         """The number of `failed` videos by the kind of their first failure, the most frequent kind first."""
@@ -223,8 +190,14 @@ class StabilityStatistics:
 
     @property
     def main_kind(self) -> str:
-        """The most frequent kind of degradation among the `degraded` videos, or "" if none is known."""
-        return next(iter(self.kinds), "")
+        """The most frequent kind of degradation among the videos that first fail by it, or "" if none is known."""
+        counts: Counter[str] = Counter()
+        position_sums: Counter[str] = Counter()  # A video lists its strongest kind first. Stronger kinds win a tie.
+        for video in self.failed:
+            for position, kind in enumerate(video.kinds if video.cause == DEGRADATION else ()):
+                counts[kind] += 1
+                position_sums[kind] += position
+        return max(counts, key=lambda kind: (counts[kind], -position_sums[kind]), default="")
 
     @property
     def uncounted(self) -> dict[str, int]:
@@ -237,17 +210,6 @@ class StabilityStatistics:
         return median_survival(self.survival)
 
     @property
-    def outcome(self) -> Outcome:
-        """The extent of failure: none, some or most of the videos."""
-        if not self.onsets:
-            return Outcome.HOLDS
-        _, failed, prompts = self._observe()
-        seeds = Counter(prompts)
-        fraction = fmean(failed, [1 / seeds[prompt] for prompt in prompts])
-        is_typical = self.median_seconds is not None or round(fraction, 9) >= 0.5
-        return Outcome.DEGRADES if is_typical else Outcome.MOSTLY_HOLDS
-
-    @property
     def lengths(self) -> list[float]:
         """The duration of every video in seconds."""
         return [video.length for video in self.videos.values()]
@@ -256,11 +218,6 @@ class StabilityStatistics:
     def restricted_mean(self) -> RestrictedMean:
         """The mean time to failure, as the area under the survival curve."""
         return RestrictedMean(*self._observe())
-
-    @property
-    def typical_seconds(self) -> float:
-        """The median time to failure or, if there is none, the mean."""
-        return self.restricted_mean.seconds if self.median_seconds is None else self.median_seconds
 
     @property
     def is_censored(self) -> bool:
@@ -278,51 +235,11 @@ class StabilityStatistics:
         return sum(video.is_borderline for video in self.videos.values())
 
     @property
-    def is_borderline(self) -> bool:
-        """True if only borderline videos decide whether the model holds up."""
-        failing = [video for video in self.videos.values() if video.onset is not None]
-        return self.borderline > 0 and all(video.is_borderline for video in failing)
-
-    @cached_property
-    def degrades_by_chance(self) -> bool:
-        """True if a few videos degrade, but not significantly more than the detector flags among clean videos."""
-        if not self.degraded or self.outcome is not Outcome.MOSTLY_HOLDS:
-            return False
-        if any((video.severity or 0.0) >= MIN_CERTAIN_SEVERITY for video in self.degraded):
-            return False
-        probabilities = np.ones(1)  # of 0, 1, 2, ... false alarms
-        for video in self.videos.values():
-            rate = video.false_alarm_rate or 0.0
-            probabilities = np.convolve(probabilities, [1 - rate, rate])
-        flagged = sum(video.degradation_onset is not None for video in self.videos.values())
-        return bool(probabilities[flagged:].sum() >= SIGNIFICANCE_LEVEL)
-
-    @property
-    def stagnant(self) -> int:
-        """The number of videos that end in a stagnant segment."""
-        return sum(video.stagnation_onset is not None for video in self.videos.values())
-
-    @property
-    def checked_for_stagnation(self) -> int:
-        """The number of videos with a stagnation score."""
-        return sum(video.has_stagnation_score for video in self.videos.values())
-
-    @property
     def mostly_stagnates(self) -> bool:
         """True if at least half of the videos with a stagnation score stagnate."""
-        return 0 < self.checked_for_stagnation <= 2 * self.stagnant
-
-    @property
-    def kinds(self) -> dict[str, int]:
-        """The most frequent kinds of degradation, each with its number of videos. Stronger kinds win a tie."""
-        counts: Counter[str] = Counter()
-        position_sums: Counter[str] = Counter()  # A video lists its strongest kind first.
-        for video in self.degraded:
-            for position, kind in enumerate(video.kinds):
-                counts[kind] += 1
-                position_sums[kind] += position
-        ordered = sorted(counts, key=lambda kind: (-counts[kind], position_sums[kind]))
-        return {kind: counts[kind] for kind in ordered[:MAX_KINDS]}
+        checked = [video for video in self.videos.values() if video.has_stagnation_score]
+        num_stagnant = sum(video.stagnation_onset is not None for video in checked)
+        return 0 < len(checked) <= 2 * num_stagnant
 
     def stagnates_more_than(self, other: StabilityStatistics) -> bool:
         """Return whether this model mostly stagnates, although another model shows that its prompts allow motion."""
@@ -342,46 +259,12 @@ class StabilityStatistics:
                 verdicts.setdefault(video.prompt, []).append(video.stagnation_onset is not None)
         return {prompt: fmean(values) for prompt, values in verdicts.items()}
 
-    def outlasts(self, other: StabilityStatistics) -> bool:
-        """Return whether this model lasts longer on average, within the duration that both models cover."""
-        horizon = min(max(self.lengths), max(other.lengths))
-        own_seconds = RestrictedMean(*self._observe(horizon)).seconds
-        other_seconds = RestrictedMean(*other._observe(horizon)).seconds
-        return round(own_seconds - other_seconds, 6) > 0
-
-    def pick_typical_video(self, candidates: Collection[str]) -> str | None:
-        """Return the key of the candidate that best shows the model's outcome, or None if no candidate shows it.
-
-        That is a broken video if the model has one, otherwise one with its main failure, or else a clean one.
-        """
-        broken = [video for video in self.videos.values() if video.broken]
-        main_cause = next(iter(self.causes), "")
-        with_main_cause = [video for video in self.failed if video.cause == main_cause]
-        examples = broken or with_main_cause or [*self.videos.values()]
-        seconds = self.median_seconds or median(video.stable_seconds for video in examples)
-        severity = fmean(video.severity or 0.0 for video in examples)
-        kinds = {*self.kinds}
-
-        def distance(key: str) -> tuple[bool, float, float]:
-            video = self.videos[key]
-            shows_other_kinds = kinds.isdisjoint(video.kinds)
-            time_gap = abs(video.stable_seconds - seconds)
-            severity_gap = abs((video.severity or 0.0) - severity)
-            return shows_other_kinds, time_gap, severity_gap
-
-        keys = (key for key, video in self.videos.items() if key in candidates and video in examples)
-        return min(keys, key=distance, default=None)
-
-    def _observe(self, horizon: float = math.inf) -> tuple[list[float], list[bool], list[str]]:
-        """Return the arguments of `estimate_survival` for the first `horizon` seconds of the videos."""
-        seconds = []
-        failed = []
-        prompts = []
-        for video in self.videos.values():
-            seconds.append(min(video.stable_seconds, horizon))
-            failed.append(video.onset is not None and video.onset <= horizon)
-            prompts.append(video.prompt)
-        return seconds, failed, prompts
+    def _observe(self) -> tuple[list[float], list[bool], list[str]]:
+        """Return the arguments of `estimate_survival`."""
+        videos = self.videos.values()
+        seconds = [video.stable_seconds for video in videos]
+        failed = [video.onset is not None for video in videos]
+        return seconds, failed, [video.prompt for video in videos]
 
 
 def read_model_stability(records: Iterable[Record], *, degradation_only: bool = False) -> StabilityStatistics | None:

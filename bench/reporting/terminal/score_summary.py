@@ -54,7 +54,7 @@ def print_score_summary(
     remarks.append(advise_on_formats(store.records_without_series(), str(store)))
     remarks.append(scores_table.describe_earliest_failure(records))
     if any(remarks):
-        print_output("\n".join(filter(None, remarks)) + "\n")
+        print_output(screen.wrap("\n".join(filter(None, remarks))) + "\n")
     if has_scores:
         print_output(format_scorecard(report.scorecard, screen))
 

@@ -1,5 +1,6 @@
 """On a terminal, the output for many videos fits on a screen. Piped output keeps every video."""
 
+import re
 import sys
 from pathlib import Path
 
@@ -44,7 +45,7 @@ def test_a_terminal_shows_models_and_failures_and_names_the_file(monkeypatch, ca
         "failed: clips/model9/clip1.mkv",
         "failed: clips/model10/clip0.mkv (brightness)",
     ]
-    assert sum(line.split()[0] in {f"model{index}" for index in range(11)} for line in lines if line) == 11
+    assert sum(bool(re.match(r"model\d+  ", line)) for line in lines) == 11
     assert max(len(line) for line in lines if not line.startswith("Scores of each video")) <= 80
     assert lines[-1] == "Next: python -m bench report --out results/scores"
     assert ": ok, " not in messages

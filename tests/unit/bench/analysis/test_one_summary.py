@@ -66,5 +66,5 @@ def test_a_slice_of_loaded_scores_summarizes_its_own_rows(tmp_path):
 def test_breaks_list_every_video_that_counts_as_stagnating():
     report = stability_report({"ours": [stability_scores(stagnation=onset) for onset in (0.0, 4.0, None)]})
     breaks = tabulate_video_breaks(report.results)
-    assert report.stability[0].stagnant == 2
+    assert sum(video.stagnation_onset is not None for video in report.stability[0].videos.values()) == 2
     assert breaks[["kind", "seconds"]].values.tolist() == [["stagnation", 0.0], ["stagnation", 4.0]]

@@ -37,21 +37,19 @@ def test_a_model_that_never_degrades_is_listed_first_and_never_loses(shape, sort
     report = make_report(*make_run(long=(LONG, [10.0] * PROMPTS), short=(shape, [None] * PROMPTS)), sort=sort)
     rows = arrange_for_display(report).rows
     assert [row.method for row in rows] == ["short", "long"]
-    assert report.headline[:2] == ("Short holds up for all 5 s.", "Long blurs after 10.0 s (median).")
-    assert "stable time" not in " ".join(report.headline)
+    assert "longest" not in report.scorecard.verdict
     assert not any("stable_time" in row.marks for row in rows)
 
 
 def test_a_failure_within_the_shared_duration_still_counts():
     report = make_report(*make_run(long=(LONG, [10.0] * PROMPTS), short=(FASTER, [2.0] * PROMPTS)))
-    assert report.headline[0] == "No model holds up; Long lasts longest, 10.0 s on average."
-    assert report.headline[-1] == "With 8 prompts, the difference in time to failure is statistically significant."
+    assert report.scorecard.verdict.startswith("Long lasts significantly longest")
     assert report.comparisons.set_index("metric").loc["stable_time", "difference"] == 3.0
 
 
 def test_longer_videos_alone_do_not_make_a_model_last_longest():
     report = make_report(*make_run(long=(LONG, [2.0, 10.0] * 4), short=(FASTER, [2.0, None] * 4)))
-    assert report.headline[0] == "No model holds up."
+    assert report.scorecard.verdict.startswith("No clear difference")
 
 
 def test_the_gate_compares_stable_time_within_the_shared_duration():
@@ -69,7 +67,7 @@ def test_the_gate_does_not_compare_degradation_over_different_durations():
     assert "it depends on time" in comparison.failures["degradation"][0]
 
 
-def test_the_headline_can_name_a_model_without_a_frame_rate():
+def test_the_scorecard_lists_a_model_without_a_frame_rate():
     failing = (LONG, [2.0] * PROMPTS)
     info, records = make_run(first=failing, second=failing, unknown=(LONG, [None] * PROMPTS))
     for index, record in enumerate(records):
@@ -77,4 +75,4 @@ def test_the_headline_can_name_a_model_without_a_frame_rate():
             records[index] = replace(
                 record, flags=(ASSUMED_RATE_FLAG,), scores={"degradation": record.scores["degradation"]}
             )
-    assert "Unknown is significantly better than First and Second" in make_report(info, records).headline[-1]
+    assert [row.time_text for row in make_report(info, records).scorecard.rows] == ["2.0 s", "2.0 s", "–"]

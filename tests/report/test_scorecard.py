@@ -1,0 +1,150 @@
+"""The scorecard names a winner only if the tests support one, and fits on a screen."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.reporting.terminal.screen import Screen
+from bench.reporting.terminal.summary import format_summary
+from bench.store.records import StoredScore
+from tests.report.sample import NUM_FRAMES
+from tests.report.stable_runs import stability_report, stability_run, stability_scores
+from tests.support.reports import make_sources
+
+pytestmark = pytest.mark.slow
+
+HOLDS = stability_scores()
+STAGNATES = stability_scores(stagnation=4.0)
+EARLY = stability_scores(2.0)
+LATE = stability_scores(6.0, "noise")
+
+TERMINAL = Screen(width=80, details=False, height=24)
+
+
+def with_motion(scores, difference, contrast=0.2):
+    return scores | {
+        "stillness": StoredScore(0.0, {}, {"difference": [difference] * (NUM_FRAMES - 1)}),
+        "exposure": StoredScore(0.0, {}, {"contrast": [contrast] * NUM_FRAMES}),
+    }
+
+
+def list_cells(scorecard):
+    return [(row.model.title, row.failed_text, row.time_text, row.finding_text) for row in scorecard.rows]
+
+
+@pytest.mark.parametrize(
+    ("videos", "verdict"),
+    [
+        ({"a": [EARLY] * 8, "b": [LATE] * 8}, "B lasts significantly longest (8 prompts, 12 s)."),
+        ({"a": [HOLDS] * 8, "b": [HOLDS] * 7 + [LATE]}, "No clear difference between A and B (8 prompts, 12 s)."),
+        ({"a": [HOLDS] * 9, "b": [HOLDS] * 9, "c": [EARLY] * 9}, "A and B tie for the lead (9 prompts, 12 s)."),
+        (
+            {"a": [HOLDS] * 4, "b": [EARLY] * 4},
+            "4 of 8 videos fail; too few prompts to rank the models (4 prompts, 12 s).",
+        ),
+        ({"a": [HOLDS] * 3, "b": [HOLDS] * 3}, "No video fails (3 prompts, 12 s)."),
+        ({"a": [HOLDS] * 2, "b": [STAGNATES] * 2}, "No video fails, but B hardly changes (2 prompts, 12 s)."),
+        (
+            {"a": [STAGNATES] * 10, "b": [LATE] * 10},
+            "No clear winner: A lasts longest, but hardly changes (10 prompts, 12 s).",
+        ),
+        ({"a": [HOLDS] * 2}, "A holds up in every video (2 prompts, 12 s)."),
+        ({"a": [EARLY, EARLY, HOLDS]}, "2 of 3 videos of A fail; main finding: blur (3 prompts, 12 s)."),
+        ({"a": [stability_scores(3.5, "blur,color_cast")]}, "A degrades after 3.5 s of 12 s (blur, color cast)."),
+        ({"a": [STAGNATES]}, "A holds up for all 12 s, though it hardly changes after 4.0 s."),
+    ],
+)
+def test_verdict(videos, verdict):
+    assert stability_report(videos).scorecard.verdict == verdict
+
+
+def test_rows_are_ordered_by_the_mean_and_count_every_failure():
+    scorecard = stability_report({"late": [LATE] * 4, "early": [EARLY, HOLDS] * 2, "clean": [HOLDS] * 4}).scorecard
+    assert list_cells(scorecard) == [
+        ("Clean", "0/4", "≥ 12.0 s", ""),
+        ("Early", "2/4", "≥ 7.0 s", "blur"),
+        ("Late", "4/4", "6.0 s", "noise"),
+    ]
+    assert [row.holds_up for row in scorecard.rows] == [True, False, False]
+
+
+def test_a_few_mild_failures_are_counted_and_not_excused():
+    mild = LATE | {"degradation": replace(LATE["degradation"], value=1.9)}
+    (row,) = stability_report({"a": [mild] + [HOLDS] * 49}).scorecard.rows
+    assert (row.failed_text, row.holds_up) == ("1/50", False)
+
+
+def test_a_model_does_not_share_the_lead_by_having_too_few_videos():
+    scorecard = stability_report({"good": [HOLDS] * 12, "bad": [LATE] * 12, "few": [EARLY] * 3}).scorecard
+    assert [row.leads for row in scorecard.rows] == [True, False, False]
+    assert "Few has too few prompts for a test, which takes 7." in scorecard.notes
+
+
+def test_a_model_with_too_few_videos_is_not_beaten_without_a_test():
+    videos = {"good": [HOLDS] * 12, "bad": [EARLY] * 12, "few": [HOLDS] * 3}
+    assert stability_report(videos).scorecard.verdict.startswith("Good and Few tie for the lead")
+
+
+def test_tied_leaders_are_told_apart_by_motion_and_longer_videos_are_advised():
+    videos = {
+        "calm": [with_motion(HOLDS, 2.0)] * 9,
+        "lively": [with_motion(HOLDS, 8.0)] * 9,
+        "poor": [with_motion(EARLY, 4.0)] * 9,
+    }
+    scorecard = stability_report(videos).scorecard
+    assert scorecard.verdict.startswith("Calm and Lively tie for the lead, but Lively moves clearly more")
+    assert [row.motion_text for row in scorecard.rows] == ["0.5×", "2.0×", "1.0×"]
+    assert scorecard.notes[0] == "Calm and Lively never fail. Use longer videos to tell them apart."
+
+
+def test_a_note_says_what_a_leader_lacks():
+    slow = {"slow": [with_motion(HOLDS, 1.0)] * 8, "fast": [with_motion(LATE, 4.0)] * 8}
+    assert stability_report(slow).scorecard.notes[0] == "Slow has 75% less motion than Fast."
+    pale = {"pale": [with_motion(HOLDS, 2.0, contrast=0.1)] * 8, "rich": [with_motion(HOLDS, 4.0)] * 8}
+    assert stability_report(pale).scorecard.notes[0] == "Pale has 50% less contrast than Rich."
+
+
+def test_a_changing_subject_is_a_finding():
+    changes = {"subject_drift": StoredScore(0.9, {"onset_frame": 40, "onset_seconds": 5.0})}
+    (row,) = stability_report({"a": [HOLDS | changes, HOLDS]}).scorecard.rows
+    assert (row.finding_text, row.holds_up) == ("subject changes in 1", False)
+
+
+def make_models(count, prefix="model"):
+    videos = {f"{prefix}{index}": [stability_scores(1.0 + index / 2)] * 3 + [HOLDS] for index in range(count)}
+    return stability_report(videos)
+
+
+@pytest.mark.parametrize("count", [1, 5, 15])
+def test_the_scorecard_and_the_next_step_fit_on_the_screen(count):
+    report = make_models(count)
+    lines = format_summary(report, TERMINAL).splitlines()
+    assert report.scorecard.verdict.startswith(lines[0])
+    assert len(lines) <= 20
+    assert lines[-1].endswith("--details")
+
+
+@pytest.mark.parametrize("details", [False, True])
+@pytest.mark.parametrize("width", [40, 80])
+def test_no_line_is_wider_than_the_terminal(width, details):
+    text = format_summary(make_models(5, "a-model-with-a-very-long-name-" * 2), Screen(width, details, height=24))
+    assert max(map(len, text.splitlines())) <= width
+
+
+def test_details_precede_the_scorecard_and_have_every_note():
+    report = make_models(5)
+    before, verdict, after = format_summary(report).partition(report.scorecard.verdict)
+    assert verdict
+    assert "Stagnation ↓" in before
+    assert all(note in before for note in report.scorecard.further_notes)
+    assert after.endswith("\n".join(report.scorecard.notes))
+    assert "Stagnation ↓" not in format_summary(report, TERMINAL)
+
+
+def test_a_metric_that_the_user_names_is_shown_without_details():
+    sources = make_sources(*stability_run({"a": [HOLDS] * 2, "b": [EARLY] * 2}))
+    report = build_full_report(sources, ReportOptions(metrics="time_to_failure,stagnation"))
+    assert "Stagnation ↓" in format_summary(report, TERMINAL, requested=["time_to_failure", "stagnation"])
