@@ -1,8 +1,9 @@
-"""Update the table of toy results in the manual from the report of a run.
+"""Update the manual's table of toy results, or the README's scorecard.
 
 Usage:
     python -m bench report results/published/mini-50.zip --out page
     python -m bench.studies.readme page
+    python -m bench.studies.readme --scorecard results/published/five-models.zip
 """
 
 from __future__ import annotations
@@ -12,10 +13,16 @@ import re
 from itertools import dropwhile, takewhile
 from pathlib import Path
 
+from bench.analysis.leaderboard.report import build_run_report
+from bench.analysis.records.sources import gather
 from bench.errors import ConfigError
 from bench.reporting.tables.formatting import BLOCK_TITLES
+from bench.reporting.tables.scorecard import FINDING_HEADER, tabulate_scorecard
+from bench.store.bundles import open_runs
+from bench.store.store import Store
 
 PAGE = Path("docs/studies/toy-benchmark.md")
+README = Path("README.md")
 
 BEGIN_MARK = "<!-- table: begin -->\n"
 END_MARK = "<!-- end -->\n"
@@ -25,6 +32,31 @@ COLUMNS = ("MAWE ↓", "SCuts ↓", "CLIP ↑", "Seams ↓")
 
 INTERVAL = re.compile(r" \[[^][]*, [^][]*\]")
 """A confidence interval after a mean."""
+
+RATED_MODELS = {
+    "reward_forcing": ("Reward Forcing", "3.75"),
+    "longlive": ("LongLive", "2.75"),
+    "self_forcing": ("Self-Forcing", "1.27"),
+    "skyreels": ("SkyReels", "not rated"),
+    "causvid": ("CausVid", "1.87"),
+}
+"""The title of each model in the README, and its overall rating in table 4 of Reward Forcing's supplement."""
+
+
+def format_readme_scorecard(store: Store) -> str:
+    """Return the scorecard of the five real models as Markdown, with people's ratings as a further column."""
+    methods = ",".join(f"{method}={title}" for method, (title, _) in RATED_MODELS.items())
+    scorecard = build_run_report(gather([store], methods)).scorecard
+    header, *body = tabulate_scorecard(scorecard)
+    table = [
+        [*map(str.capitalize, (*header, FINDING_HEADER)), "People's rating, 1 to 4"],
+        ["---", *["---:"] * len(header[1:]), "---", "---:"],
+    ]
+    for row, cells in zip(scorecard.rows, body, strict=True):
+        _, rating = RATED_MODELS[row.model.method]
+        table.append([*cells, row.finding_text, rating])
+    lines = "".join(f"| {' | '.join(cells)} |\n" for cells in table)
+    return f"**{scorecard.verdict}**\n\n{lines}\n{scorecard.legend}\n"
 
 
 def short_table(markdown: str) -> str:
@@ -73,7 +105,12 @@ def main() -> None:
         prog="python -m bench.studies.readme", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("run", type=Path, help="a report directory, or a results folder that contains report/")
+    parser.add_argument("--scorecard", action="store_true", help="update the README from the five real models' results")
     options = parser.parse_args()
+    if options.scorecard:
+        with open_runs([str(options.run)], None) as (store,):
+            replace_table(README, format_readme_scorecard(store))
+        return
     report = options.run / "report" if (options.run / "report").is_dir() else options.run
     replace_table(PAGE, short_table((report / "table1.md").read_text(encoding="utf-8")))
 

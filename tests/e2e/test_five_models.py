@@ -12,6 +12,7 @@ from bench.reporting.tables.display import arrange_for_display
 from bench.reporting.terminal.summary import format_summary
 from bench.store.bundles import unpack
 from bench.studies.five_models.__main__ import COMMIT, main
+from bench.studies.readme import README, format_readme_scorecard
 from tests.conftest import REPOSITORY
 
 pytestmark = pytest.mark.slow
@@ -68,9 +69,12 @@ def test_only_the_first_and_the_last_model_differ_significantly_from_the_others(
     assert significant_pairs(tests).equals(tests[has_an_extreme])
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/studies/five-models.md"])
-def test_the_manual_gives_the_times_of_the_report(report, page):
-    text = (REPOSITORY / page).read_text(encoding="utf-8")
+def test_the_readme_shows_the_scorecard(tmp_path):
+    assert format_readme_scorecard(unpack(BUNDLE, tmp_path)) in (REPOSITORY / README).read_text(encoding="utf-8")
+
+
+def test_the_manual_gives_the_times_of_the_report(report):
+    text = (REPOSITORY / "docs/studies/five-models.md").read_text(encoding="utf-8")
     for row in report.rows:
         bound = "≥ " if "time_to_failure" in row.lower_bounds else ""
         assert f"| {TITLES[row.method]} | {bound}{row.scores['time_to_failure'].mean:.1f} " in text
