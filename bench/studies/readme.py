@@ -18,7 +18,7 @@ from bench.analysis.records.sources import gather
 from bench.errors import ConfigError
 from bench.reporting.tables.formatting import BLOCK_TITLES
 from bench.reporting.tables.scorecard import FINDING_HEADER, tabulate_scorecard
-from bench.store.bundles import open_runs
+from bench.store.bundles import open_records
 from bench.store.store import Store
 
 PAGE = Path("docs/studies/toy-benchmark.md")
@@ -108,8 +108,7 @@ def main() -> None:
     parser.add_argument("--scorecard", action="store_true", help="update the README from the five real models' results")
     options = parser.parse_args()
     if options.scorecard:
-        with open_runs([str(options.run)], None) as (store,):
-            replace_table(README, format_readme_scorecard(store))
+        replace_table(README, format_readme_scorecard(open_records(str(options.run))))
         return
     report = options.run / "report" if (options.run / "report").is_dir() else options.run
     replace_table(PAGE, short_table((report / "table1.md").read_text(encoding="utf-8")))

@@ -25,9 +25,6 @@ from metrics.api import MetricInfo
 OWN_START = "†"
 """Marks a model that generates its own first frames."""
 
-TIED = "≈"
-"""Marks a score that does not differ significantly from the best score in its column."""
-
 NOT_COMPARED = "≠"
 """Marks a score that cannot be compared with the scores of the other models."""
 
