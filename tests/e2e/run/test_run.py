@@ -49,8 +49,8 @@ class Bars:
 def test_run_writes_videos_scores_and_costs(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert command("--seeds", "0,1") == 0
     output = capsys.readouterr()
-    table, last = output.out.rsplit("\n\n", 1)
-    assert table.splitlines()[0].split() == ["model", "Brightness", "↑"]
+    header, *_, last = output.out.splitlines(keepends=True)
+    assert header.split() == ["model", "Brightness", "↑"]
     assert last == "out: 4 videos ok. Next: python -m bench report --out out\n"
     assert "[4/4 videos] walk · p002 · seed 1: ok" in output.err
     records = Store("out").records()
@@ -79,12 +79,12 @@ def test_a_run_with_default_prompts_points_to_the_full_table(here: Path, capsys:
     own = ("run", "--methods", "walk", "--out", "out", "--profile", "tiny.toml", "--plugin", "plugin.py", "--metrics")
     end = "python -m bench report 'all 50.zip' --out page\n"
     assert call(*own, "brightness") == 0
-    assert "precomputed" not in capsys.readouterr().out  # the bundle does not exist yet
+    assert "precomputed" not in capsys.readouterr().err  # the bundle does not exist yet
     Path("all 50.zip").touch()
     assert call(*own, "brightness") == 0
-    assert capsys.readouterr().out.endswith(f"--out out\nFor precomputed results on all prompts: {end}")
+    assert capsys.readouterr().err.endswith(f"For precomputed results on all prompts: {end}")
     assert call(*own, "brightness", "--prompts", "p.txt") == 0
-    assert "precomputed" not in capsys.readouterr().out
+    assert "precomputed" not in capsys.readouterr().err
 
 
 NETWORK = """
