@@ -307,7 +307,7 @@ def test_pending_videos_are_not_called_excluded() -> None:
     rows = [replace(row, planned=row.planned + 2 * (row.method == "b")) for row in data.rows]
     head, first, second, *_ = format_summary(replace(data, rows=tuple(rows))).splitlines()
     assert head.endswith("↓  pending")
-    assert (first.split()[-1], second.split()[-1]) == ("0", "2")
+    assert (first.split()[2], second.split()[2]) == ("0", "2")
 
 
 @pytest.mark.parametrize("name", ["brightness", "collapse"])

@@ -154,7 +154,7 @@ def test_a_frozen_model_is_not_said_to_hold_up():
     flagged = {"stillness": StoredScore(100.0, {"flag": "frozen"})}
     report = make_report(info, [replace(r, scores=r.scores | flagged) if r.method == "frozen" else r for r in records])
     assert report.scorecard.verdict.startswith("Moving holds up in every video")
-    assert report.scorecard.rows[1].findings == ("frozen", "not ranked")
+    assert report.scorecard.rows[1].findings == ("frozen 2/2", "not ranked")
     assert [row.method for row in arrange_for_display(report).rows] == ["moving", "frozen"]
 
 

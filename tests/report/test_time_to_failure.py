@@ -88,7 +88,7 @@ def test_the_order_and_the_summary_follow_the_first_failure_and_the_stable_time_
     assert times == [("b", 7.0, 7.0), ("a", 4.0, 12.0)]
     assert report.rows[1].lower_bounds == {"stable_time"}
     assert report.scorecard.verdict.startswith("B lasts significantly longest")
-    assert [row.finding_text for row in report.scorecard.rows] == ["blur", "freeze"]
+    assert [row.finding_text for row in report.scorecard.rows] == ["blur", "freezes at 4.0 s"]
 
 
 def test_the_most_frequent_cause_is_the_main_finding():

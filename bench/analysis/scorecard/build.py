@@ -85,5 +85,6 @@ def _write_notes(source: ScorecardInput, rows: Sequence[ScorecardRow]) -> Iterat
     yield from describe_model_events(other_events, titles)
     yield notes.describe_borderline(rows)
     yield describe_detector(records)
+    yield from describe_model_events([event for event in source.events if event not in other_events], titles)
     yield from warn_about_scores(source.table, hidden, records)
     yield from source.remarks
