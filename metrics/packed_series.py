@@ -11,6 +11,7 @@ Example:
 from __future__ import annotations
 
 import math
+import struct
 from collections.abc import Iterator, Mapping, Sequence
 
 import numpy as np
@@ -36,15 +37,18 @@ class PackedSeries(Mapping[str, Sequence[float | None]]):
 
     def __init__(self, series: Series, original: PackedSeries | None = None) -> None:
         self.arrays: dict[str, NDArray[np.float64]] = {}
+        self.incomplete: tuple[str, ...] = ()
         for name, values in series.items():
-            array = np.fromiter(values, np.float64, len(values))
-            array.flags.writeable = False
+            try:
+                array = _pack(values)
+            except struct.error:  # Some values are None. Searching for them first would triple the time.
+                array = _pack([math.nan if value is None else value for value in values])
+                self.incomplete += (name,)
             if original is not None and name in original:
                 beginning = original.arrays[name][: len(array)]
                 if beginning.tobytes() == array.tobytes():
                     array = beginning
             self.arrays[name] = array
-        self.incomplete = tuple(name for name, array in self.arrays.items() if np.isnan(array).any())
 
     def __getitem__(self, name: str) -> Sequence[float | None]:
         values: list[float] = self.arrays[name].tolist()
@@ -65,10 +69,21 @@ class PackedSeries(Mapping[str, Sequence[float | None]]):
         return f"PackedSeries({dict(self)})"
 
 
+def _pack(values: Sequence[float | None]) -> NDArray[np.float64]:
+    """Return a read-only array, three times faster than `np.array`. Raise `struct.error` if a value is None."""
+    return np.frombuffer(struct.pack(f"{len(values)}d", *values), np.float64)
+
+
 def to_array(series: Series, name: str) -> NDArray[np.float64]:
     """Return one series as a new array, with NaN for undefined values. Packed series skip the conversion to a list."""
     values = series.arrays[name] if isinstance(series, PackedSeries) else series[name]
     return np.array(values, dtype=np.float64)
+
+
+def has_values(series: Series, name: str) -> bool:
+    """Return whether a series exists and is not empty."""
+    by_name = series.arrays if isinstance(series, PackedSeries) else series
+    return name in by_name and len(by_name[name]) > 0
 
 
 def count_values(series: Series) -> dict[str, int]:

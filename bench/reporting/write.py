@@ -15,6 +15,7 @@ from bench.analysis.leaderboard.preview_selection import sample_videos
 from bench.analysis.leaderboard.report import Report, ReportOptions, build_full_report, select_frames
 from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.records.sources import Sources
+from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.scores import build_tidy_scores
 from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
@@ -47,7 +48,8 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     """Write a report into the folder `path` and return the path of its page. See `bench.reporting.write_report`."""
     # Check all options before the first file is written.
     sources = select_frames(sources, options)
-    report = build_full_report(sources, options)
+    with_failures = with_time_to_failure(sources)  # A bundle gets `sources`, because this column is never stored.
+    report = build_full_report(with_failures, options)
     report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))
     for_page = arrange_for_display(report)
     for_figures = label_toy_models(for_page)
@@ -57,7 +59,7 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     progress.show_summary(report)
 
     progress.show_step("tables")
-    tables = build_data_tables(report, sources)
+    tables = build_data_tables(report, with_failures)
     _write_tables(report, tables, options, folder)
 
     progress.show_step("figures")

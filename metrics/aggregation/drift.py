@@ -16,12 +16,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from functools import lru_cache
-from math import inf, isfinite, log
+from math import inf, isfinite, isnan, log, nan
 from types import MappingProxyType
 from typing import Literal
 
 import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
 from metrics.aggregation.helios import eight_frames_at_both_ends
@@ -107,11 +107,12 @@ def window_value(metric: Metric, series: Series, start: int, stop: int) -> float
     return value if value is not None and isfinite(value) else None
 
 
-@lru_cache(maxsize=4)  # called thousands of times in a row with the same length
-def _pair_indices(points: int) -> tuple[NDArray[np.int64], NDArray[np.int64]]:
-    """Return the first and second index of every unordered pair of points."""
-    first, second = np.triu_indices(points, k=1)
-    return first, second
+def _pair_differences(values: NDArray[np.float64]) -> NDArray[np.float64]:
+    """Return one difference per unordered pair of values. Subtracting rotations is faster than indexing the pairs."""
+    count = len(values)
+    rotations = sliding_window_view(np.concatenate([values, values]), count)[1 : count // 2 + 1]
+    differences: NDArray[np.float64] = (rotations - values).ravel()
+    return differences[: count * (count - 1) // 2]  # A rotation by exactly half has every pair twice.
 
 
 def theil_sen(x: Sequence[float], y: Sequence[float]) -> float | None:
@@ -128,11 +129,15 @@ def theil_sen(x: Sequence[float], y: Sequence[float]) -> float | None:
     """
     stride = -(-len(x) // MAX_SLOPE_POINTS) or 1
     xs, ys = np.asarray(x[::stride], dtype=np.float64), np.asarray(y[::stride], dtype=np.float64)
-    i, j = _pair_indices(len(xs))
-    rises, runs = ys[j] - ys[i], xs[j] - xs[i]
+    rises, runs = _pair_differences(ys), _pair_differences(xs)
     if not runs.all():
         rises, runs = rises[runs != 0], runs[runs != 0]
-    return float(np.median(rises / runs, overwrite_input=True)) if len(runs) else None
+    if not len(runs):
+        return None
+    slopes = np.divide(rises, runs, out=rises)
+    slopes.sort()  # This is faster than `np.median`, and puts NaN last.
+    median = (slopes[(len(slopes) - 1) // 2] + slopes[len(slopes) // 2]) / 2
+    return nan if isnan(slopes[-1]) else float(median) + 0.0  # Adding 0.0 turns -0.0 into 0.0.
 
 
 def why_undefined(definition: DriftDefinition, num_frames: int, fps: float) -> str:

@@ -8,7 +8,7 @@ from typing import Final, Literal, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.packed_series import to_array
+from metrics.packed_series import has_values, to_array
 
 Array = NDArray[np.float64]
 
@@ -70,7 +70,4 @@ class Finding(NamedTuple):
 
 def read_series(series: SeriesByMetric, metric: str, name: str) -> Array | None:
     """Return a stored series as an array with NaN for undefined values, or None if it is missing or empty."""
-    if name not in series.get(metric, {}):
-        return None
-    values = to_array(series[metric], name)
-    return values if len(values) else None
+    return to_array(series[metric], name) if has_values(series.get(metric, {}), name) else None

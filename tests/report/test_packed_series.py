@@ -13,7 +13,7 @@ from bench.analysis.results import Results
 from bench.store.records import StoredScore, write_record
 from bench.store.store import Store
 from metrics.api import Score, metric
-from metrics.packed_series import PackedSeries, count_values, is_complete, to_array
+from metrics.packed_series import PackedSeries, count_values, has_values, is_complete, to_array
 from tests.report.stable_runs import stability_run
 from tests.support.reports import make_sources
 
@@ -30,6 +30,7 @@ def test_packed_series_equal_the_lists():
     assert packed == series
     assert repr(dict(packed)) == repr(series)
     assert count_values(packed) == count_values(series) == {"gaps": 3, "plain": 2, "empty": 0}
+    assert [has_values(packed, name) for name in ("gaps", "empty", "absent")] == [True, False, False]
     assert not is_complete(packed)
     assert is_complete(PackedSeries({"plain": [0.0]}))
 

@@ -81,6 +81,8 @@ def compare_pairs(
         durations: The duration of each record's video in seconds. See `censor_stable_times`.
         derive_scores: Given two methods, returns further metrics for their joint test. These get no rows.
     """
+    # Every test scans the table, and most rows are sliding windows.
+    scores = scores[scores["reading"].isin({VIDEO, *(column_reading(column.name) for column in columns)})]
     scored = scores.groupby(["metric", "reading"], observed=True)["method"].unique().to_dict()
     by_name = {column.name: _as_tested(column) for column in columns if column.better != "neither"}
     rows = []

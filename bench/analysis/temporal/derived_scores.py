@@ -13,6 +13,8 @@ from dataclasses import replace
 from functools import partial
 from statistics import fmean
 
+import numpy as np
+
 from bench._compat.drift_rules import is_legacy_record
 from bench.analysis.metric_names import EXPOSURE
 from bench.analysis.temporal.breaks import checkable_kinds, drop_newer_series, find_breaks
@@ -20,8 +22,9 @@ from bench.analysis.temporal.onset_breaks import has_degradation
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
-from metrics.api import MetricInfo, mean_or_none
+from metrics.api import MetricInfo
 from metrics.failures.switches import Switches
+from metrics.packed_series import has_values, to_array
 from metrics.stability import DEGRADATION, STAGNATION
 from metrics.vbench.long import count_dynamic_clips
 
@@ -184,11 +187,12 @@ def with_noise_and_blur(record: Record) -> Record:
     Both depend on the scene, so they end at the first prompt switch. Until then, every model shows the same scene.
     """
     score = record.scores.get(EXPOSURE)
-    if score is None or any(not score.series.get(name) for name in EXPOSURE_SERIES.values()):
+    if score is None or not all(has_values(score.series, name) for name in EXPOSURE_SERIES.values()):
         return record
     stop = min(Switches.of(record).frames, default=None)
     scores = dict(record.scores)
     for metric, name in EXPOSURE_SERIES.items():
-        mean = mean_or_none(score.series[name][:stop])
+        values = to_array(score.series, name)[:stop]
+        mean = float(values.mean()) if len(values) and np.isfinite(values).all() else None
         scores[metric.name] = StoredScore(mean, version=score.version, settings=score.settings, profile=score.profile)
     return replace(record, scores=scores)

@@ -22,6 +22,7 @@ from bench.analysis.temporal.onset_breaks import has_degradation
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
 from metrics.failures.switches import Switches
+from metrics.packed_series import has_values, to_array
 from metrics.stability import DEGRADATION
 
 MOTION = MetricInfo(
@@ -92,7 +93,8 @@ def with_motion_and_contrast(records: Sequence[Record]) -> list[Record]:
 def _is_measurable(record: Record) -> bool:
     if record.status != "ok" or not {STILLNESS, EXPOSURE} <= record.scores.keys():
         return False
-    return bool(record.scores[STILLNESS].series.get("difference") and record.scores[EXPOSURE].series.get("contrast"))
+    has_motion = has_values(record.scores[STILLNESS].series, "difference")
+    return has_motion and has_values(record.scores[EXPOSURE].series, "contrast")
 
 
 def _measure(record: Record, difference_series: str, *, use_onset: bool) -> dict[str, StoredScore]:
@@ -105,9 +107,9 @@ def _measure(record: Record, difference_series: str, *, use_onset: bool) -> dict
     if onset is not None:
         stop = min(stop, max(int(onset), round(MIN_SECONDS * record.fps)))
     exposure = record.scores[EXPOSURE]
-    contrasts = np.array(exposure.series["contrast"][:stop], dtype=np.float64)
+    contrasts = to_array(exposure.series, "contrast")[:stop]
     contrast = max(255 * float(contrasts.mean()), MIN_CONTRAST)
-    differences = np.array(record.scores[STILLNESS].series[difference_series][:stop], dtype=np.float64)
+    differences = to_array(record.scores[STILLNESS].series, difference_series)[:stop]
     without_jumps = np.minimum(differences, np.percentile(differences, JUMP_PERCENTILE))
     motion = max(record.fps * float(without_jumps.mean()) / contrast, MIN_MOTION)
     return {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from statistics import fmean
 
@@ -46,7 +46,8 @@ class VideoStability:
         subject_onset: Second from which the video shows another subject or scene, or None.
         cause: The kind of the first failure, or "". A key of `metrics.failures.rules.FAILURE_KINDS`.
         degradation_onset: Second at which degradation becomes clear, even after another failure, or None.
-        persistence: Whether the degradation lasts, passes again or rests on the last seconds. None if it is unknown.
+        degradation: The score from which `persistence` is read, or None.
+        num_frames: The length of the video in frames.
         uncounted: Kinds of failure that it shows, but for which other videos of the table were not fully checked.
         has_degradation_score: False if the video was checked only for the other kinds of failure.
     """
@@ -62,9 +63,17 @@ class VideoStability:
     subject_onset: float | None = None
     cause: str = ""
     degradation_onset: float | None = None
-    persistence: Persistence | None = None
+    degradation: Score | StoredScore | None = field(default=None, repr=False)
+    num_frames: int = 0
     uncounted: tuple[str, ...] = ()
     has_degradation_score: bool = True
+
+    @cached_property
+    def persistence(self) -> Persistence | None:
+        """Whether the degradation lasts, passes again or rests on the last seconds. None if it is unknown."""
+        if self.degradation is None or not self.degradation.series or self.degradation_onset is None:
+            return None
+        return classify_persistence(self.degradation.series, self.num_frames)
 
     @property
     def stable_seconds(self) -> float:
@@ -111,7 +120,8 @@ def read_stability(
         stagnation_onset=_read_onset(with_onset.get(STAGNATION), fps),
         has_stagnation_score=STAGNATION in with_onset,
         subject_onset=min((change.frame / fps for change in subject_changes), default=None),
-        persistence=_read_persistence(degradation, num_frames),
+        degradation=degradation,
+        num_frames=num_frames,
         has_degradation_score=degradation is not None,
         uncounted=read_uncounted_failures(failure),
     )
@@ -145,12 +155,6 @@ def _read_onset(score: Score | StoredScore | None, fps: float) -> float | None:
         return None
     frame = score.parts.get("onset_frame")
     return None if frame is None else float(frame) / fps
-
-
-def _read_persistence(score: Score | StoredScore | None, num_frames: int) -> Persistence | None:
-    if score is None or not score.series or score.parts["onset_frame"] is None:
-        return None
-    return classify_persistence(score.series, num_frames)
 
 
 @dataclass(frozen=True)
