@@ -9,7 +9,7 @@ Example:
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -108,6 +108,7 @@ class Report:
         duration_note: The caveat that the videos were cut to their common duration, or empty.
         warnings: The caveats on the protocol and on outdated scores, which the scorecard repeats.
         uncut_results: The results before that cut, or None if there was no cut.
+        event_cache: `model_events` by results and models. Copies of a report share it, because pooling is slow.
     """
 
     results: Results
@@ -126,6 +127,7 @@ class Report:
     duration_note: str = ""
     warnings: tuple[str, ...] = ()
     uncut_results: Results | None = None
+    event_cache: dict[tuple[Results, frozenset[str]], list[ModelEvent]] = field(default_factory=dict, repr=False)
 
     @property
     def with_whole_videos(self) -> Report:
@@ -191,11 +193,14 @@ class Report:
         """The measured accuracy of each detector behind `stability`, by name. None if it was not measured."""
         return find_detector_accuracies(self.results.records) if self.stability else {}
 
-    @cached_property
+    @property
     def model_events(self) -> list[ModelEvent]:
         """The events that a model shows at the same time, or with the same period, under different prompts."""
-        methods = {row.method for row in self.rows if row.block == "systems"}
-        return pool_events(collect_videos(self.results, methods))
+        methods = frozenset(row.method for row in self.rows if row.block == "systems")
+        key = (self.results, methods)
+        if key not in self.event_cache:
+            self.event_cache[key] = pool_events(collect_videos(self.results, methods))
+        return self.event_cache[key]
 
     @property
     def event_sentences(self) -> tuple[str, ...]:
