@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+from collections.abc import Sequence
 from pathlib import Path
 
 import click
@@ -12,12 +14,14 @@ from bench.cli.options import (
     SEAMS_HELP,
     profile_option,
 )
+from bench.errors import ConfigError
 
 
 @click.command(
     cls=Command,
     short_help="Show where a single video degrades, stagnates or jumps.",
     examples=["breaks video.mp4", "breaks video.mp4 --prompt 'a red fox runs through snow'"],
+    context_settings={"allow_extra_args": True},
 )
 @click.argument("video", type=click.Path(path_type=Path))
 @click.option(
@@ -30,6 +34,8 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
 
     This is a quick look at one file, without a results folder.
     """
+    _require_single_video(video, click.get_current_context().args)
+
     from bench.analysis.sentences.outcomes import describe_video
     from bench.analysis.temporal.onset_breaks import describe_detector_notes
     from bench.analysis.temporal.single_video import has_cut_network, score_and_find_breaks
@@ -37,6 +43,7 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     from bench.planning.scoring_settings import parse_seams
     from bench.reporting.tables.breaks import (
         describe_clip_score,
+        describe_seam_faults,
         describe_skipped_checks,
         describe_slight_degradation,
         format_breaks,
@@ -59,11 +66,36 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     if stability := read_file_stability(scored):
         sentences = filter(None, [describe_video(stability), describe_slight_degradation(stability)])
         print_output(f"{' '.join(sentences)}\n")
-    print_output(format_breaks(events))
+    faults = describe_seam_faults(scored, seam_frames)
     if scored.scores["stillness"].value == 100:
-        print_output("The video is frozen from its first frame to its last.")
+        faults.append("The video is frozen from its first frame to its last.")
+    # A failure from the start is no break, but "No break found" would contradict it.
+    has_failed = stability is not None and stability.onset is not None
+    if events or not (faults or has_failed):
+        print_output(format_breaks(events))
+    for sentence in faults:
+        print_output(sentence)
     if "clip" in scored.scores and (sentence := describe_clip_score(scored.scores["clip"])):
         print_output(sentence)
     skipped = {name: scored.scores[name].reason for name in scored.lacking}
     for sentence in describe_skipped_checks(skipped):
         log_message(sentence)
+
+
+def _require_single_video(path: Path, other_paths: Sequence[str]) -> None:
+    """Raise `ConfigError` for several files, and for a folder that holds videos instead of the frames of one video."""
+    from bench.inputs.folders import VIDEO_EXTENSIONS
+    from metrics.decoding.images import IMAGE_EXTENSIONS
+
+    if other_paths:
+        problem = f"{len(other_paths) + 1} paths were given"
+        arguments = "FOLDER"
+    elif path.is_dir() and (entries := list(path.iterdir())):
+        extensions = {entry.suffix.lower() for entry in entries}
+        if extensions & IMAGE_EXTENSIONS and not extensions & VIDEO_EXTENSIONS:
+            return
+        problem = f"{path} is not a folder of frames"
+        arguments = shlex.quote(str(path))
+    else:
+        return
+    raise ConfigError(f"breaks reads one video, but {problem}. For several, run: python -m bench score {arguments}")

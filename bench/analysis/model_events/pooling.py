@@ -14,7 +14,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from bench.analysis.model_events.coincidence import NO_FRAME, Coincidence, Positions, measure_coincidence
-from bench.analysis.model_events.faults import BREAKS, Fault
+from bench.analysis.model_events.faults import BREAKS, FAULTS, Fault
 from bench.analysis.model_events.periods import Period, find_period
 from bench.analysis.model_events.signals import Matrix
 from bench.analysis.model_events.videos import Video, VideoStack
@@ -89,13 +89,12 @@ def pool_events(videos: Sequence[Video]) -> list[ModelEvent]:
 
 
 def find_seam_faults(video: Video) -> list[ModelEvent]:
-    """Return the faults that a single video shows at its declared seams, at least at half of them."""
+    """Return the faults that a single video shows at half of its declared seams or more."""
     stack = VideoStack.of([video])
-    windows = stack.list_windows()
     found: list[ModelEvent] = []
-    for fault, width in windows:
-        search = _Search(stack, fault, width, SIGNIFICANCE_LEVEL / len(windows))
-        found += search.test_seams()
+    for fault, width in stack.list_windows():
+        # One video has little evidence to spare, and the widths of one fault mostly agree. They count as one test.
+        found += _Search(stack, fault, width, SIGNIFICANCE_LEVEL / len(FAULTS)).test_seams()
     return _drop_explained(found, round(SAME_EVENT_SECONDS * stack.fps))
 
 

@@ -10,11 +10,15 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 
+from bench.analysis.model_events.pooling import find_seam_faults
+from bench.analysis.model_events.videos import Video
+from bench.analysis.sentences.model_events import name_fault
 from bench.analysis.temporal.breaks import DRIFTS, JUMP_UNIT, KINDS, Break
 from bench.analysis.temporal.stability import VideoStability
 from bench.reporting.terminal.text_table import format_text_table
 from metrics.api import Score, mean_or_none
 from metrics.cards import load_cards
+from metrics.files import ScoredFile
 from metrics.stability import DEGRADATION
 from metrics.stability.severity import CLEAR
 
@@ -30,6 +34,14 @@ def describe_slight_degradation(video: VideoStability) -> str:
         return ""
     score = math.floor(round(100 * video.severity, 6)) / 100  # Rounding up could reach the threshold.
     return f"It shows slight degradation: {score:.2f} of 3, below the threshold of {CLEAR:g} for a break."
+
+
+def describe_seam_faults(scored: ScoredFile, seams: Sequence[int]) -> list[str]:
+    """Return a sentence for each fault that a video shows at its declared seams, such as a pause."""
+    fps = scored.probe.fps if scored.probe.fps_known else 0.0
+    series = {name: score.series for name, score in scored.scores.items()}
+    events = find_seam_faults(Video("", "", fps, scored.num_frames, series, seams=seams))
+    return [f"At its seams, the video {name_fault(event)}." for event in events]
 
 
 def format_breaks(breaks: Sequence[Break]) -> str:

@@ -237,3 +237,31 @@ def test_the_command_prints_the_breaks_of_a_file(
     assert "Not checked: whether the subject changes" in captured.err
     assert "fetch degradation" in captured.err
     assert call("breaks", str(tmp_path / "none.mkv")) == 2
+
+
+@pytest.mark.parametrize("names", [["."], ["a.mp4", "b.mp4"]])
+def test_the_command_refers_several_videos_to_score(tmp_path, capsys, names):
+    for name in ("a.mp4", "b.mp4", "poster.png"):
+        (tmp_path / name).touch()
+    assert call("breaks", *(str(tmp_path / name) for name in names)) == 2
+    assert "python -m bench score" in capsys.readouterr().err
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("times", "finding"),
+    [
+        (np.maximum(0, np.arange(100) - 60), "freezes from the start"),
+        (np.cumsum(np.where(np.arange(100) % 30 < 20, 1, 0.05)), "At its seams, the video pauses for 1 s."),
+    ],
+)
+def test_the_command_does_not_deny_a_fault_that_is_no_break(tmp_path, capsys, monkeypatch, times, finding):
+    x, y = np.meshgrid(np.arange(64), np.arange(64))
+    frames = np.array([128 + 50 * np.sin((x + 2 * time) / 9) + 50 * np.sin((y + 3 * time) / 5.3) for time in times])
+    with VideoWriter(tmp_path / "clip.mkv", 10.0) as video:
+        video.write(frames.astype(np.uint8)[..., None].repeat(3, axis=3))
+    monkeypatch.setattr(constants, "HF_HUB_CACHE", str(tmp_path / "hub"))
+    assert call("breaks", str(tmp_path / "clip.mkv"), "--seams", "20,50,80") == 0
+    output = capsys.readouterr().out
+    assert finding in output
+    assert "No break found" not in output
