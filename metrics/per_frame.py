@@ -29,6 +29,7 @@ from metrics.api import Frames, Metric, MetricInfo, Part, Score, Series, row_mea
 from metrics.errors import MetricError
 from metrics.features.base import FrameBuffer, to_json_list
 from metrics.features.buffers import FrameRows
+from metrics.packed_series import to_array
 
 __all__ = ["FRAMES_PER_BATCH", "NO_PARTS", "Columns", "PerFrame", "PerFrameAccumulator", "SeriesMean", "WindowedMetric"]
 
@@ -51,7 +52,7 @@ class WindowedMetric(ABC):
         """Compute each video's score on frames start <= i < stop. Undefined scores are NaN."""
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
-        columns = {name: np.array([values], dtype=np.float64) for name, values in series.items()}
+        columns = {name: to_array(series, name)[None] for name in series}
         value = float(self.windows(columns, start, stop)[0])
         return value if np.isfinite(value) else None
 

@@ -25,7 +25,8 @@ from bench.planning.common_format import nearly_equal
 from bench.store.external_videos import stated_rate, truncation_flag
 from bench.store.records import Record, StoredScore
 from metrics.aggregation.drift import window_value
-from metrics.api import AssumedFps, Part, Prefix, Score, Series, SupportsPrefix, onset_parts
+from metrics.api import AssumedFps, Metric, Part, Prefix, Score, Series, SupportsPrefix, onset_parts
+from metrics.per_frame import WindowedMetric
 
 POSITION_SERIES = ("frame", "cuts", "seam", "clip_start")
 """Series that hold frame indices. A score's other series of the same length have one value for each of them."""
@@ -199,7 +200,7 @@ def _shorten_score(score: StoredScore, cls: type[Any] | None, record: Record, fr
     series = _cut_series(whole_series, record.num_frames, frames)
     with wrap_errors(PluginError, f"metric {cls.info.name} on its own series"):
         metric = restore_metric(score, cls)
-        value = window_value(metric, whole_series, 0, frames)
+        value = _score_first_frames(metric, score.series, frames)
         if value is None:
             return replace(undefined, reason=score.reason or undefined.reason)
         fps = stated_rate(record) or AssumedFps(record.fps)
@@ -209,10 +210,17 @@ def _shorten_score(score: StoredScore, cls: type[Any] | None, record: Record, fr
             shortened = validate_score(metric.score_prefix(prefix), "score_prefix")
         else:
             shortened = Score(value, _keep_earlier_onset(prefix), series)
-        if shortened.series and window_value(metric, shortened.series, 0, frames) != shortened.value:
+        cut = score.with_score(replace(shortened, parts={**parts, **shortened.parts}))
+        if cut.series and _score_first_frames(metric, cut.series, frames) != cut.value:
             # The series have a layout that `_cut_series` does not know. `window` still reads the whole ones.
-            shortened = replace(shortened, series=whole_series)
-    return score.with_score(replace(shortened, parts={**parts, **shortened.parts}))
+            return replace(cut, series=score.series)
+    return cut
+
+
+def _score_first_frames(metric: Metric, series: Series, frames: int) -> float | None:
+    """Return a metric's score on the first frames. Only our own `window` receives packed series."""
+    accepts_packed = type(metric).window is WindowedMetric.window
+    return window_value(metric, series if accepts_packed else dict(series), 0, frames)
 
 
 def _keep_earlier_onset(prefix: Prefix) -> dict[str, Part]:
