@@ -25,8 +25,8 @@ from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.curves import plot_model_curves, tabulate_curves
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries, is_lower_bound
 from bench.analysis.dataframes.videos import EXTRA_PREFIX, build_videos_table, seed_type
-from bench.analysis.leaderboard.plugins import load_report_catalog
 from bench.analysis.records.common_duration import find_common_lengths, keep_common_duration
+from bench.analysis.records.plugins import load_report_catalog
 from bench.analysis.records.sources import Sources, gather
 from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.results import Results

@@ -22,7 +22,6 @@ from bench.analysis.dataframes.breaks import describe_detector_agreement
 from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.leaderboard import fidelity
 from bench.analysis.leaderboard.main_columns import find_table_1_columns, has_own_main_table, omit_diagnostics
-from bench.analysis.leaderboard.plugins import load_report_catalog
 from bench.analysis.leaderboard.protocol_table import ProtocolTable, find_protocol, protocol_table
 from bench.analysis.metric_names import HEADLINE_METRICS, TIME_TO_FAILURE, is_time_to_failure
 from bench.analysis.model_events.pooling import ModelEvent, pool_events
@@ -34,6 +33,7 @@ from bench.analysis.ranking.rows import BLOCKS, TableRow, ranked_methods, table_
 from bench.analysis.ranking.stability import ModelStability, summarize_stability, withhold_unearned_leads
 from bench.analysis.records.common_duration import keep_common_duration
 from bench.analysis.records.first_frames import keep_first_frames, keep_first_seconds
+from bench.analysis.records.plugins import load_report_catalog
 from bench.analysis.records.selection import select_metrics
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
