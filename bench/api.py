@@ -362,7 +362,7 @@ def compare(
     from bench.analysis.regression.frame_diff import compare_videos
     from bench.analysis.regression.gate import CompareOptions, compare_versions, parse_margins
     from bench.analysis.regression.runs import open_versions
-    from bench.reporting.terminal.printable_comparison import PrintableComparison
+    from bench.reporting.terminal.comparison import PrintableComparison
 
     margin_text = margin if isinstance(margin, str) else ",".join(f"{name}={size}" for name, size in margin.items())
     options = CompareOptions(

@@ -10,6 +10,7 @@ import click
 
 from bench._system.console import split_commas
 from bench.cli.help import Command
+from bench.cli.options import details_option
 from bench.errors import BenchError, ConfigError
 
 STANDARD_OUTPUT = "-"
@@ -63,6 +64,7 @@ STANDARD_OUTPUT = "-"
 )
 @click.option("--junit", metavar="FILE", help="Write JUnit XML with one test case per metric.")
 @click.option("--markdown", metavar="FILE", help="Write Markdown for a pull request. Use - for standard output.")
+@details_option
 def compare(
     old: str,
     new: str | None,
@@ -74,6 +76,7 @@ def compare(
     json_path: str | None,
     junit: str | None,
     markdown: str | None,
+    details: bool,
 ) -> None:
     """Test whether NEW is worse than OLD, on videos with the same prompts and seeds.
 
@@ -88,8 +91,11 @@ def compare(
     from bench.analysis.regression.power import analyze_power
     from bench.analysis.regression.runs import open_versions
     from bench.reporting.tables import comparison as comparison_tables
+    from bench.reporting.terminal.comparison import format_comparison_text
+    from bench.reporting.terminal.screen import detect_screen
     from bench.store.files import atomic_write, check_output
 
+    screen = detect_screen(details=details)
     margins = parse_margins(margin)
     options = CompareOptions(
         metrics=split_commas(metrics), margins=margins, fail_if_worse=fail_if_worse or None, allow_missing=allow_missing
@@ -97,7 +103,7 @@ def compare(
     if new is None:
         if reference:
             raise ConfigError(f"--reference compares the videos of two versions. Pass the new version after {old}.")
-        print_output(comparison_tables.format_power_table(old, analyze_power(open_versions(old), options)))
+        print_output(comparison_tables.format_power_table(old, analyze_power(open_versions(old), options), screen))
         return
     is_gate = fail_if_worse or reference or bool(margins)
     files = (
@@ -121,6 +127,6 @@ def compare(
             with atomic_write(Path(name)) as temporary:
                 temporary.write_text(formatter(result), encoding="utf-8")
     print_table = log_message if used_stdout else print_output  # Keep machine-readable output free of the table.
-    print_table(comparison_tables.format_comparison_text(result, is_gate))
+    print_table(format_comparison_text(result, is_gate, screen))
     if is_gate and not result.passed:
         sys.exit(BenchError.exit_code)

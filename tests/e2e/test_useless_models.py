@@ -11,7 +11,7 @@ from bench.analysis.regression.runs import combine_versions
 from bench.analysis.temporal.breaks import drop_newer_series
 from bench.config.prompt import Prompt
 from bench.planning.scoring_settings import build_profile_metrics
-from bench.reporting.tables.comparison import summarize_comparison
+from bench.reporting.tables.comparison_text import list_comparison_notes, summarize_comparison
 from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen
 from bench.store.records import StoredScore
@@ -113,7 +113,7 @@ def test_reencoding_passes_with_the_p_values_of_the_report(source):
     comparison, report = evaluate(source, lambda frames: videos.encode(frames, crf=23))
     summary = summarize_comparison(comparison, gate=True)
     assert summary.startswith("PASSES")
-    assert "Prompt following was not checked" in summary
+    assert "Prompt following was not checked" in " ".join(list_comparison_notes(comparison, gate=True))
     assert " less " not in " ".join(report.scorecard.all_notes)
 
     reported = report.comparisons.set_index("metric")["p_adjusted"]

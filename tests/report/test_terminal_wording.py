@@ -6,7 +6,8 @@ import pytest
 from bench.analysis.regression.gate import Change, VersionComparison
 from bench.analysis.temporal.stability import VideoStability
 from bench.reporting.tables.breaks import describe_slight_degradation
-from bench.reporting.tables.comparison import format_comparison_json, format_comparison_text, summarize_comparison
+from bench.reporting.tables.comparison import format_comparison_json
+from bench.reporting.terminal.comparison import format_comparison_text
 
 
 def comparison_of(*rows: Change) -> VersionComparison:
@@ -24,20 +25,19 @@ def test_other_videos_are_not_called_slightly_degraded(onset: float | None, seve
     assert not describe_slight_degradation(VideoStability(15.0, onset, (), severity, None))
 
 
-def test_summary_separates_small_losses_from_gains_that_do_not_count() -> None:
+def test_the_notes_separate_small_losses_from_gains_that_do_not_count() -> None:
     comparison = comparison_of(
         Change("noise", "not worse", 1.0, 1.1, 0.1, title="Noise", better="lower"),
         Change("blur", "not worse", 1.0, 0.5, -0.5, title="Blur", better="lower"),
         Change("scuts", "no difference shown", 1.0, 1.1, 0.1, smallest=0.5, title="SCuts", better="lower"),
     )
-    assert summarize_comparison(comparison, gate=True) == (
-        "PASSES: new shows no significant difference on SCuts. "
-        "The loss on Noise is significant, but too small to count as worse. "
-        "The gain on Blur is significant, but does not count as better."
-    )
+    lines = format_comparison_text(comparison, gate=True).splitlines()
+    assert "PASSES: new is not clearly worse or better than old (12 prompts)." in lines
+    assert "The loss on Noise is significant, but too small to count as worse." in lines
+    assert "The gain on Blur is significant, but does not count as better." in lines
 
 
 def test_only_the_terminal_uses_display_titles() -> None:
     comparison = comparison_of(Change("stillness", "equal", 0.0, 0.0, 0.0, title="Still", better="lower"))
-    assert format_comparison_text(comparison).startswith("new is equal on Frozen frames.")
+    assert "Frozen frames" in format_comparison_text(comparison)
     assert '"title": "Still"' in format_comparison_json(comparison)

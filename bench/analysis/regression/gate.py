@@ -33,6 +33,7 @@ from bench.analysis.regression.broken_videos import compare_broken_videos
 from bench.analysis.regression.metric_comparison import Change, Margin, MarginTest, MetricComparison, Verdict
 from bench.analysis.regression.new_events import compare_model_events
 from bench.analysis.regression.new_failures import compare_failure_counts, describe_causes, describe_omitted_checks
+from bench.analysis.regression.overview import Overview, build_overview
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
@@ -116,6 +117,8 @@ class VersionComparison:
         metrics: The rows of `table` as objects, with the full tests.
         checks_prompt_following: Whether the gate includes a metric of prompt following, such as `clip`. None for a
             frame-by-frame comparison, which needs none.
+        overview: The failed videos and the motion of both versions.
+        length_note: The note on videos that shortened their pairs, or "".
     """
 
     old: str
@@ -128,6 +131,8 @@ class VersionComparison:
     notes: tuple[str, ...] = ()
     metrics: tuple[MetricComparison, ...] = field(default=(), repr=False)
     checks_prompt_following: bool | None = None
+    overview: Overview = field(default_factory=Overview, repr=False)
+    length_note: str = field(default="", repr=False)
 
     @property
     def rows(self) -> list[Any]:
@@ -156,7 +161,8 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     Raises:
         ConfigError: No videos can be paired, or a requested metric is unknown or diagnostic.
     """
-    versions = runs.cut_to_common_duration(with_time_to_failure(versions, paired=True))
+    whole_videos = with_time_to_failure(versions, paired=True)
+    versions = runs.cut_to_common_duration(whole_videos)
     results = Results(add_derived_metrics(versions))
     runs.pair_videos(results)  # raises if the versions have no video in common
     selected, notes = drop_unusable(results, choose_metrics(results, options), options.named)
@@ -171,8 +177,12 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     notes += describe_suspect_videos(results.records)
     if no_gain_note:
         notes.append(no_gain_note)
-    comparison = assemble_comparison(results, comparisons, notes)
-    return replace(comparison, checks_prompt_following=_checks_prompt_following(comparisons, options))
+    return replace(
+        assemble_comparison(results, comparisons, notes),
+        checks_prompt_following=_checks_prompt_following(comparisons, options),
+        overview=build_overview(results),
+        length_note="" if versions is whole_videos else versions.notes[0],
+    )
 
 
 def _compare_metrics(

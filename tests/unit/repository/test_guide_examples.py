@@ -160,6 +160,7 @@ def test_regression_gate_fails_on_frozen_videos() -> None:
             with VideoWriter(Path(version, f"{number}.mkv"), 8.0) as video:
                 video.write(frames[np.minimum(np.arange(64), last_moving_frame)])
     output = follow(page, skip="eval/baseline|import compare")  # tests/e2e/test_regression_gate.py runs the workflow
-    assert "results/new is worse on Freeze, Frozen frames, Time to failure (freeze in " in output
+    assert "\nnew is worse on Time to failure, Freeze" in output
+    assert "main cause: freeze" in output
     with pytest.raises(AssertionError, match="stillness"):
         follow(page, skip="python -m")

@@ -20,12 +20,8 @@ from bench.analysis.regression.runs import open_versions
 from bench.analysis.stats.significance import detectable_difference, paired_tests, prompts_needed
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
-from bench.reporting.tables.comparison import (
-    format_comparison_junit,
-    format_comparison_markdown,
-    list_comparison_notes,
-    summarize_comparison,
-)
+from bench.reporting.tables.comparison import format_comparison_junit, format_comparison_markdown
+from bench.reporting.tables.comparison_text import list_comparison_notes, summarize_comparison
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from bench.studies.regression_gate import NO_FAULT, VideoSpec, compare_videos, render_and_score
@@ -140,7 +136,7 @@ def test_static_videos_never_count_as_better(old: Path, tmp_path: Path) -> None:
         assert ("all 12 videos are frozen" in " ".join(comparison.notes)) == (name == "frozen")
 
 
-def test_the_verdict_comes_first_and_each_reason_appears_once(
+def test_the_verdict_follows_the_table_and_each_reason_appears_once(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     old, new = (
@@ -154,20 +150,21 @@ def test_the_verdict_comes_first_and_each_reason_appears_once(
         store.open(replace(run_info, metrics=(*run_info.metrics, *further)))
         for stored in store.load_records()[0]:
             store.save(replace(stored, scores={**stored.scores, "warp": skipped_score, "glow": skipped_score}))
-    summary = f"{new} is worse on Wobble; not compared on Warp and Glow."
+    summary = "after is worse on Wobble (12 prompts)."
     assert call("compare", str(old), str(new)) == 0
     output = capsys.readouterr().out
-    assert output.startswith(f"{summary}\n")
+    assert output.startswith("metric ")
+    assert summary in output.splitlines()
     assert output.count("no weights here") == 1
     assert "FAILS" not in output
     assert call("compare", str(old), str(new), "--markdown", "-") == 0
     assert "FAILS" not in "".join(capsys.readouterr())
     assert call("compare", str(old), str(new), "--fail-if-worse") == 1
     output = capsys.readouterr().out
-    assert output.startswith(f"FAILS: {summary}\n")
+    assert f"FAILS: {summary}" in output.splitlines()
     assert output.count("no weights here") == 1
     assert call("compare", str(old), str(old), "--margin", "wobble=5%") == 0
-    assert capsys.readouterr().out.startswith(f"PASSES: {old} is equal on Wobble; ")
+    assert "\nPASSES: before is equal to before on every compared metric" in capsys.readouterr().out
 
 
 def test_a_loss_beyond_the_margin_is_reported(old: Path, tmp_path: Path) -> None:
@@ -199,7 +196,7 @@ def test_too_few_prompts_do_not_pass_silently(tmp_path: Path) -> None:
     (failure,) = compare(f"{few}:a", f"{few}:b").failures["wobble"]
     assert failure.startswith("3 prompts are too few to detect any loss: at least 6 are needed")
     summary = summarize_comparison(compare(f"{few}:a", f"{few}:b"))
-    assert summary == f"3 prompts cannot tell whether {few}:b is worse or better on Wobble."
+    assert summary == "INCONCLUSIVE: there are too few prompts to tell whether b is worse (3 prompts)."
     assert compare(f"{few}:a", f"{few}:a").passed  # nothing changed at all
 
 
@@ -208,7 +205,7 @@ def test_an_undecided_difference_gets_the_number_of_prompts_that_would_decide_it
     comparison = compare(old, new)
     needed = prompts_needed(0.4, SPREAD.std(ddof=1), 1)
     assert (comparison.rows[0].verdict, comparison.rows[0].prompts_needed) == ("no difference shown", needed)
-    assert f"about {needed} prompts" in list_comparison_notes(comparison)[1]
+    assert f"about {needed} prompts" in list_comparison_notes(comparison)[0]
     assert compare(old, old).rows[0].prompts_needed is None
 
 
@@ -299,7 +296,7 @@ def test_scores_with_other_settings_or_lengths_are_not_compared(old: Path, tmp_p
     assert "scale = 2.0" in comparison.failures["wobble"][0]
     longer = compare(old, write_scored_run(tmp_path / "longer", values, frames=20))
     assert "different lengths" in longer.failures["wobble"][0]
-    assert list_comparison_notes(longer)[0].endswith("videos from 12 prompts.")  # no p-value is mentioned
+    assert list_comparison_notes(longer)[-1].endswith("videos from 12 prompts.")  # no p-value is mentioned
 
 
 def test_the_error_for_unpaired_runs_describes_both(old: Path, tmp_path: Path) -> None:
@@ -335,7 +332,7 @@ def test_a_metric_without_a_margin_says_why_it_was_not_compared(
     for options in (("--margin", "wobble=5%"), ("--fail-if-worse", "--allow-missing")):
         assert call("compare", *map(str, folders), *options) == 0
         output = capsys.readouterr().out
-        assert output.startswith("PASSES")
+        assert "\nPASSES: " in output
         assert "\nWarp: scores are missing" in output
         assert "no weights here" in output
 

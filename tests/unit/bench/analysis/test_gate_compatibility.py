@@ -161,7 +161,7 @@ def test_a_default_metric_that_both_versions_skipped_is_only_a_note(tmp_path, ca
     assert call("compare", old, old, "--fail-if-worse") == 0
     output = capsys.readouterr().out
     assert "left out: the weights were missing for both versions" in output
-    assert "Prompt following was not checked" in output.splitlines()[0]
+    assert "Prompt following was not checked" in output.partition("PASSES: ")[2]
 
 
 def test_a_skipped_metric_fails_if_it_was_requested_or_one_version_has_it(tmp_path):

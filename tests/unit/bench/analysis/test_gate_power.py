@@ -140,11 +140,11 @@ def test_a_large_loss_that_is_not_significant_is_inconclusive(tmp_path, capsys):
     output = capsys.readouterr()
     content = json.loads(output.out)
     assert (content["passed"], content["inconclusive"], content["metrics"][0]["inconclusive"]) == (True, True, True)
-    first_line = output.err.splitlines()[0]
-    assert first_line.startswith(f"INCONCLUSIVE: {versions[1]} has a large loss on Degradation (0.20 to 1.40)")
-    assert f"Deciding this takes about {content['metrics'][0]['prompts_needed']} prompts" in first_line
+    verdict = "INCONCLUSIVE: new looks worse on Degradation, but not significantly (8 prompts)."
+    assert verdict in output.err.splitlines()
+    assert f"takes about {content['metrics'][0]['prompts_needed']} prompts" in output.err.partition(verdict)[2]
     assert call("compare", *versions) == 0
-    assert capsys.readouterr().out.startswith("The result is inconclusive. ")
+    assert verdict in capsys.readouterr().out.splitlines()
     assert not compare(*reversed(versions)).inconclusive
     assert not compare(*versions, margin={"degradation": 0.5}).passed
 
@@ -183,7 +183,7 @@ def test_a_met_margin_states_the_failure_rate_that_the_prompts_cannot_exclude(tm
     met = compare(*versions, margin="degradation=0.2")
     assert met.passed
     assert (1 - met.rows[0].unseen_failure_rate) ** 12 == pytest.approx(0.05)
-    assert "12 prompts cannot exclude a failure that affects up to 22%" in repr(met).splitlines()[0]
+    assert "12 prompts cannot exclude a failure that affects up to 22%" in repr(met).partition("PASSES: ")[2]
     assert compare(*reversed(versions), margin="degradation=0.001").rows[0].unseen_failure_rate is None
 
 

@@ -16,6 +16,7 @@ from bench.analysis.results import Results
 from bench.analysis.stats.sample_size import PromptEstimate
 from bench.analysis.stats.significance import PairedTest
 from bench.reporting.tables import comparison as formats
+from bench.reporting.terminal.comparison import format_comparison_text
 from metrics.api import MetricInfo
 from tests.support.stores import PROMPTS, info, record
 
@@ -68,9 +69,10 @@ def test_every_format_shows_every_metric_and_the_same_outcome(metrics, gate):
     junit = formats.format_comparison_junit(comparison)
     suite = ElementTree.fromstring(junit)
     assert (len(suite.findall("testcase")), len(suite.findall("testcase/failure"))) == (len(metrics), failed)
-    texts = [formats.format_comparison_text(comparison, gate), formats.format_comparison_markdown(comparison, gate)]
+    texts = [format_comparison_text(comparison, gate), formats.format_comparison_markdown(comparison, gate)]
     for text in texts:
-        assert text.count("↓") + text.count("↑") == len(metrics)
+        table = next(paragraph for paragraph in text.split("\n\n") if "minimum detectable" in paragraph)
+        assert table.count("↓") + table.count("↑") == len(metrics)
         assert ("FAILS: " in text, "PASSES: " in text) == (gate and failed > 0, gate and not failed)
     assert not any(word in text for text in (*texts, junit) for word in ("None", "nan", "<NA>"))
 

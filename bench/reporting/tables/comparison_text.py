@@ -1,0 +1,197 @@
+"""Put the comparison of two versions into words: one verdict, the videos that newly fail, and notes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from bench._system.console import abbreviate, count_noun, join_words
+from bench.analysis.metric_names import TIME_TO_FAILURE
+from bench.analysis.regression.gate import VersionComparison
+from bench.analysis.stats.joint_test import MIN_PROMPTS
+from bench.analysis.stats.sample_size import format_estimate
+from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
+from metrics.stability import DEGRADATION
+
+MAX_NAMED_METRICS = 3
+
+
+def name_versions(comparison: VersionComparison) -> tuple[str, str]:
+    """Return the names of the old and the new version without the folders and the run that they share."""
+    old, new = (re.findall(r"[/\\:]*[^/\\:]+[/\\:]*", name) for name in (comparison.old, comparison.new))
+    while len(old) > 1 and len(new) > 1 and old[0] == new[0]:
+        del old[0], new[0]
+    return "".join(old), "".join(new)
+
+
+def format_title(comparison: VersionComparison) -> str:
+    """Return the full names of both versions."""
+    return f"{comparison.new} against {comparison.old}"
+
+
+def summarize_comparison(comparison: VersionComparison, gate: bool = False) -> str:
+    """Return one sentence on whether the new version is worse. With `gate`, it starts with the gate's outcome."""
+    sentence = f"{_state_verdict(comparison, gate)} ({count_noun(comparison.prompts, 'prompt')})."
+    if gate and not comparison.passed:
+        return f"FAILS: {sentence}"
+    rows = comparison.rows
+    lacks_prompts = not gate and any(map(_has_too_few_prompts, rows)) and not _select(rows, "worse")
+    if comparison.inconclusive or lacks_prompts:
+        return f"INCONCLUSIVE: {sentence}"
+    return f"PASSES: {sentence}" if gate else sentence
+
+
+def _state_verdict(comparison: VersionComparison, gate: bool) -> str:
+    """Return the most important fact. A loss comes first, then an open question, then a gain."""
+    old, new = name_versions(comparison)
+    rows = comparison.rows
+    better = _select(rows, "better")
+    worse = _select(rows, "worse")
+    if gate and not comparison.passed:  # Beside a margin, a loss on another metric may not be the reason.
+        worse = [row for row in worse if row.failures]
+    if worse:
+        gains = f", but better on {_name_metrics(better)}" if better else ""
+        return f"{new} is worse on {_name_metrics(worse)}{gains}"
+    if any(map(_has_too_few_prompts, rows)):
+        if comparison.overview.new_failed > comparison.overview.old_failed:
+            return f"{new} looks worse, but there are too few prompts to tell"
+        return f"there are too few prompts to tell whether {new} is worse"
+    if missed := [row for row in rows if row.margin_kept is False and row.videos]:
+        return f"{new} is not shown to be within the margin on {_name_metrics(missed)}"
+    incomplete = [row for row in rows if row.lacks and row.failures]
+    compared = [row for row in rows if row.verdict != "not compared"]
+    if not compared or (gate and incomplete):
+        return f"{new} cannot be fully compared with {old} on {_name_metrics(incomplete or rows)}"
+    if large_losses := [row for row in rows if row.inconclusive]:
+        return f"{new} looks worse on {_name_metrics(large_losses)}, but not significantly"
+    if better:
+        return f"{new} is better on {_name_metrics(better)}"
+    if all(row.verdict == "equal" for row in compared):
+        return f"{new} is equal to {old} on every compared metric"
+    if kept := [row for row in rows if row.margin_kept]:
+        return f"{new} is within the margin on {_name_metrics(kept)}"
+    return f"{new} is not clearly worse or better than {old}"
+
+
+def _select(rows: Sequence[Any], verdict: str) -> list[Any]:
+    return [row for row in rows if row.verdict == verdict]
+
+
+def _name_metrics(rows: Sequence[Any]) -> str:
+    ordered = sorted(rows, key=lambda row: row.metric != TIME_TO_FAILURE.name)
+    return join_words([row.title for row in ordered], most=MAX_NAMED_METRICS)
+
+
+def _has_too_few_prompts(row: Any) -> bool:
+    return row.verdict == "no difference shown" and row.smallest is None and row.prompts < MIN_PROMPTS
+
+
+def describe_new_failures(comparison: VersionComparison, most: int) -> str:
+    """Name at most `most` videos that fail only in the new version, the earliest first. Empty if there is none."""
+    videos = [f"{video} ({cause} at {seconds:.1f} s)" for video, cause, seconds in comparison.overview.new_failures]
+    return f"Newly failing: {abbreviate(videos, most)}" if videos else ""
+
+
+def list_comparison_notes(comparison: VersionComparison, gate: bool = False, *, brief: bool = False) -> list[str]:
+    """Return the notes, the most important first. `brief` shortens long lists of metrics."""
+    rows = comparison.rows
+    # The table explains a significant loss. Any other problem needs its note.
+    significant = [row for row in rows if _is_significant_loss(row) and row.margin is None and not row.lacks]
+    others = [row for row in rows if row not in significant]
+    prompts_needed = _describe_prompts_needed(comparison)
+    notes = [
+        comparison.length_note,
+        *_describe_problems(others, gate, brief=brief),
+        _describe_unpaired(comparison),
+        prompts_needed if comparison.inconclusive else "",
+        *_describe_blind_spots(comparison, gate),
+        *comparison.notes,
+        *_describe_uncounted_changes(rows),
+        *(
+            f"Fails earlier than before: {row.cause}."
+            for row in rows
+            if row.cause and row.metric == TIME_TO_FAILURE.name
+        ),
+        prompts_needed,
+        *_describe_problems(significant if gate else [], gate, brief=brief),
+        _describe_sample(comparison),
+    ]
+    return list(dict.fromkeys(filter(None, notes)))
+
+
+def _is_significant_loss(row: Any) -> bool:
+    return row.verdict == "worse" and row.p_adjusted is not None and row.p_adjusted < SIGNIFICANCE_LEVEL
+
+
+def _describe_problems(rows: Sequence[Any], gate: bool, *, brief: bool) -> Iterator[str]:
+    """Yield one line for each failure and each gap in the scores, with all the metrics to which it applies."""
+    titles: dict[tuple[str, str], list[str]] = {}
+    for row in rows:
+        for reason in dict.fromkeys((*row.failures, *row.lacks)):
+            prefix = "FAILS on " if gate and reason in row.failures else ""
+            titles.setdefault((prefix, reason), []).append(row.title)
+    for (prefix, reason), names in titles.items():
+        is_long = brief and len(names) > MAX_NAMED_METRICS
+        yield f"{prefix}{count_noun(len(names), 'metric') if is_long else ', '.join(names)}: {reason}."
+
+
+def _describe_unpaired(comparison: VersionComparison) -> str:
+    if not comparison.only_old and not comparison.only_new:
+        return ""
+    old, new = name_versions(comparison)
+    return f"Unpaired videos: {comparison.only_old} of {old}, {comparison.only_new} of {new}."
+
+
+def _describe_prompts_needed(comparison: VersionComparison) -> str:
+    """Return the number of prompts for one undecided metric: degradation, or else the one that needs the fewest.
+
+    If the result is inconclusive, only the large losses count. A missed margin states its own number.
+    """
+    is_inconclusive = comparison.inconclusive
+    titles = {row.metric: row.title for row in comparison.rows}
+    estimates = {}
+    for compared in comparison.metrics:
+        if compared.prompts_needed and not compared.margin and (compared.inconclusive or not is_inconclusive):
+            estimates[compared.metric.name] = compared.prompts_needed
+    if not estimates:
+        return ""
+    name = DEGRADATION if DEGRADATION in estimates else min(estimates, key=lambda name: estimates[name].prompts)
+    return f"Detecting the difference in {titles[name]} with 80% power takes {format_estimate(estimates[name])}."
+
+
+def _describe_blind_spots(comparison: VersionComparison, gate: bool) -> Iterator[str]:
+    """Yield the regressions that a met margin or a pass does not rule out."""
+    if not gate:
+        return
+    met = [row for row in comparison.rows if row.unseen_failure_rate is not None]
+    if met:
+        weakest = min(met, key=lambda row: row.prompts)
+        yield (
+            f"The margin is met on {_name_metrics(met)}, but {weakest.prompts} prompts cannot "
+            f"exclude a failure that affects up to {100 * weakest.unseen_failure_rate:.2g}% of all prompts."
+        )
+    if comparison.passed and comparison.checks_prompt_following is False:
+        yield "Prompt following was not checked; the metric `clip` does that."
+
+
+def _describe_uncounted_changes(rows: Sequence[Any]) -> Iterator[str]:
+    """Yield the significant changes that count as neither worse nor better."""
+    tested = [row for row in _select(rows, "not worse") if row.difference is not None]  # `--reference` has no test.
+    losses = [row for row in tested if (row.difference > 0) == (row.better == "lower")]
+    gains = [row for row in tested if row not in losses]
+    if losses:
+        yield f"The loss on {_name_metrics(losses)} is significant, but too small to count as worse."
+    if gains:
+        yield f"The gain on {_name_metrics(gains)} is significant, but does not count as better."
+
+
+def _describe_sample(comparison: VersionComparison) -> str:
+    """Return a sentence on the number of videos and prompts, and on the meaning of the p-values."""
+    num_tests = sum(row.p_adjusted is not None for row in comparison.rows)
+    clauses = [f"{count_noun(comparison.pairs, 'pair')} of videos from {count_noun(comparison.prompts, 'prompt')}"]
+    if num_tests > 1:
+        clauses.append(f"p is corrected for {num_tests} metrics (Westfall-Young)")
+    if num_tests:
+        clauses.append(f"worse and better mean p < {SIGNIFICANCE_LEVEL:g}")
+    return f"{format_title(comparison)}: {'; '.join(clauses)}."

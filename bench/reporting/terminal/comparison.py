@@ -1,0 +1,134 @@
+"""Lay out the comparison of two versions for the terminal and for notebooks, in the form of a scorecard."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from bench._system.console import count_noun
+from bench.analysis.metric_names import STABILITY_METRICS, TIME_TO_FAILURE
+from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
+from bench.analysis.regression.gate import VersionComparison
+from bench.analysis.scorecard.card import MAX_NOTES
+from bench.analysis.sentences.footnotes import LOWER_BOUND
+from bench.analysis.temporal.paired_qualities import MOTION
+from bench.analysis.titles import display_title
+from bench.reporting.tables.comparison import COLUMN_HEADERS, MAX_LISTED_FAILURES, format_comparison_row
+from bench.reporting.tables.comparison_text import (
+    describe_new_failures,
+    list_comparison_notes,
+    name_versions,
+    summarize_comparison,
+)
+from bench.reporting.terminal.scorecard import align_right, format_card
+from bench.reporting.terminal.screen import PIPE, Screen, Table, shorten
+from metrics.api import MetricInfo
+
+MAX_ROWS = 7
+"""Maximum number of rows in the scorecard, below its header."""
+
+MAX_SHOWN_FAILURES = 3
+
+MAX_NAME_WIDTH = 16
+"""A longer name of a version is shortened in the header, so that the scorecard fits into 80 columns."""
+
+
+class PrintableComparison(VersionComparison):
+    """The result of `bench.compare`. Its `repr` is what the command prints."""
+
+    def __repr__(self) -> str:
+        return format_comparison_text(self, gate=True)
+
+
+def format_comparison_text(comparison: VersionComparison, gate: bool = False, screen: Screen = PIPE) -> str:
+    """Return the scorecard. With details, the table of all metrics and the further notes precede it.
+
+    Args:
+        comparison: The comparison of the two versions.
+        gate: If true, also state whether the regression gate passes.
+        screen: Where the text is printed. Notes are left out if they would push the verdict off the screen.
+    """
+    comparison = _apply_display_titles(comparison)
+    verdict = summarize_comparison(comparison, gate)
+    table = _tabulate(comparison)
+    has_bound = any(LOWER_BOUND in cell for row in table[1:] for cell in row)
+    legend = f"{LOWER_BOUND}: some videos end before failing." if has_bound else ""
+    notes = list_comparison_notes(comparison, gate, brief=not screen.details)
+    new_failures = describe_new_failures(comparison, MAX_LISTED_FAILURES if screen.details else MAX_SHOWN_FAILURES)
+
+    def format_scorecard(lines: list[str]) -> str:
+        return format_card(verdict, table, [line for line in (new_failures, *lines) if line], screen, legend)
+
+    if screen.details:
+        all_metrics = screen.format_table([COLUMN_HEADERS, *map(format_comparison_row, comparison.rows)])
+        parts = [all_metrics, screen.wrap("\n".join(notes[MAX_NOTES:])), format_scorecard(notes[:MAX_NOTES])]
+        return "\n\n".join(filter(None, parts))
+
+    next_step = f"{count_noun(len(comparison.rows), 'metric')} with tests, and all notes: --details"
+    # The last note describes the tests, which only the details show.
+    cards = [format_scorecard([*notes[:-1][:count], next_step]) for count in range(MAX_NOTES, 0, -1)]
+    return next((card for card in cards if screen.has_room(card, reserved_lines=1)), cards[-1])
+
+
+def _tabulate(comparison: VersionComparison) -> Table:
+    """Return the failed videos, the time to failure and the motion, and then the metrics that decide the verdict."""
+    overview = comparison.overview
+    metrics = {row.metric: row for row in comparison.rows}
+    rows = []
+    if overview.checked and TIME_TO_FAILURE.name in metrics and metrics[TIME_TO_FAILURE.name].videos:
+        time = metrics.pop(TIME_TO_FAILURE.name)
+        counts = (f"{failed}/{overview.checked}" for failed in (overview.old_failed, overview.new_failed))
+        rows.append(("failed videos", *counts, overview.main_cause and f"main cause: {overview.main_cause}"))
+        means = (_format_seconds(time.old, time.old_is_lower_bound), _format_seconds(time.new, time.new_is_lower_bound))
+        rows.append(("mean time to failure", *means, _format_verdict(time)))
+    if overview.motion is not None and MOTION.name in metrics and metrics[MOTION.name].videos:
+        rows.append(("motion", "1.0×", f"{overview.motion:.1f}×", _format_verdict(metrics.pop(MOTION.name))))
+
+    others = sorted(metrics.values(), key=_rank_by_importance)
+    if rows and len(rows) + len(others) > MAX_ROWS:
+        others = [row for row in others if _format_verdict(row)]
+    for row in others[: MAX_ROWS - len(rows)]:
+        rows.append((*_format_values(row), _format_verdict(row)))
+
+    table = [("", *(shorten(name, MAX_NAME_WIDTH) for name in name_versions(comparison)), ""), *rows]
+    numbers = align_right([cells[:-1] for cells in table])
+    return [(*cells, verdict) for cells, (*_, verdict) in zip(numbers, table, strict=True)]
+
+
+def _rank_by_importance(row: Any) -> tuple[bool, ...]:
+    """Return a sort key. A stable sort keeps the counts of broken and failed videos first among the losses."""
+    return row.verdict != "worse", row.margin is None, not row.inconclusive, row.verdict != "better", not row.videos
+
+
+def _format_values(row: Any) -> tuple[str, str, str]:
+    """Return the title of a metric, and its old and new value."""
+    if row.unit == BROKEN_VIDEOS.unit and row.p_adjusted is None and row.videos:
+        return row.title, count_noun(round(row.old), "video"), count_noun(round(row.new), "video")
+    title, old, new, *_ = format_comparison_row(row)
+    return title, old, new
+
+
+def _format_verdict(row: Any) -> str:
+    """Return the verdict on a metric, or "" if it shows no change that counts."""
+    if row.margin is not None and row.videos:
+        return "within the margin" if row.margin_kept else "margin not met"
+    if row.inconclusive:
+        return "inconclusive"
+    if row.verdict not in ("worse", "better", "not compared"):
+        return ""
+    return str(row.verdict) if row.p_adjusted is None else f"{row.verdict} (p = {row.p_adjusted:.2g})"
+
+
+def _format_seconds(seconds: float, is_lower_bound: bool) -> str:
+    return f"{LOWER_BOUND} {seconds:.1f} s" if is_lower_bound else f"{seconds:.1f} s"
+
+
+def _apply_display_titles(comparison: VersionComparison) -> VersionComparison:
+    """Return the comparison with the titles that `report` displays. Titles that name a detector are kept."""
+    titles = []
+    for row in comparison.rows:
+        if row.metric in STABILITY_METRICS:
+            titles.append(row.title)
+        else:
+            titles.append(display_title(MetricInfo(row.metric, row.title, row.unit, row.better, version="")))
+    return replace(comparison, table=comparison.table.assign(title=titles))
