@@ -69,10 +69,13 @@ MAX_DISTANCE = 0.4
 """The largest `replay_distance` of a replayed frame."""
 
 MAX_REVERSED_DISTANCE = 0.18
-"""The same for a reversed frame. A camera that retraces its path through a static scene comes nearly as close."""
+"""The same for a reversed frame, and at `TRAVEL_SPEED`. A camera that retraces its path comes nearly as close."""
 
 CALM_SPEED = 10.0
 """Below this change of the thumbnails, in gray levels per second, noise dominates and `MAX_DISTANCE` applies."""
+
+TRAVEL_SPEED = 80.0
+"""From this change of the thumbnails, a forward match may be a camera that drives another lap."""
 
 NATURAL_CORRELATION = 0.6
 """The `replay_correlation` that natural repeated motion reaches. Only the excess is evidence of a replay."""
@@ -111,8 +114,8 @@ def find_replays(series: Series, fps: float) -> Iterator[Replay]:
     if not has_replay_series(series):
         return
     lags, distances, correlations = (np.array(series[name], np.float64) for name in REPLAY_SERIES)
-    is_strict = (correlations < 0) & (_read_speeds(series, fps) >= CALM_SPEED)
-    limits = np.where(is_strict, MAX_REVERSED_DISTANCE, MAX_DISTANCE)
+    may_retrace = _read_speeds(series, fps) >= np.where(correlations < 0, CALM_SPEED, TRAVEL_SPEED)
+    limits = np.where(may_retrace, MAX_REVERSED_DISTANCE, MAX_DISTANCE)
     evidence = np.where(distances <= limits, np.abs(correlations) - NATURAL_CORRELATION, 0.0)
     threshold = MIN_EVIDENCE_SECONDS * fps
     clip_frames = CLIP_STEPS * _frames_per_step(fps)

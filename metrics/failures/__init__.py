@@ -1,5 +1,6 @@
 """The rules that decide when and why one video fails. They read the series of other metrics, and no frames.
 
 `rules.find_failures` is the entry point, and `time_to_failure` turns its result into a score. The rules build on
-`events`, which combines `jumps`, `resets` and `motion`. `encoding` tells the traces of a file from its content.
+`events`, which combines `jumps`, `resets`, `freezes` and `motion`. `encoding` tells the traces of a file from its
+content.
 """

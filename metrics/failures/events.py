@@ -6,8 +6,9 @@ from collections.abc import Sequence
 
 from metrics.continuity.replays import has_replay_series
 from metrics.failures.findings import ASSUMED_FPS, LOOP, RESET, Finding, Kind, SeriesByMetric
+from metrics.failures.freezes import find_freezes
 from metrics.failures.jumps import find_jumps
-from metrics.failures.motion import find_freezes, find_moving_stills, find_repeats
+from metrics.failures.motion import find_moving_stills, find_repeats
 from metrics.failures.resets import RETURN_SECONDS, find_resets, select_scale
 from metrics.failures.switches import Switches
 from metrics.motion.moving_stills import has_rigid_series
@@ -33,7 +34,7 @@ def find_jumps_and_resets(series: SeriesByMetric, fps: float, seams: Sequence[in
     resets = list(find_resets(series, fps))
     radius = round(RETURN_SECONDS * fps)
     during_resets = {reset.frame + offset for reset in resets for offset in range(-radius, radius + 1)}
-    return [*resets, *(jump for jump in find_jumps(series, seams) if jump.frame not in during_resets)]
+    return [*resets, *(jump for jump in find_jumps(series, fps, seams) if jump.frame not in during_resets)]
 
 
 def list_checkable_events(series: SeriesByMetric) -> frozenset[Kind]:

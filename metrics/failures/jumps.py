@@ -1,17 +1,19 @@
 """Find jumps between adjacent frames: cuts, visible seams and flashes.
 
-A jump stands out from the differences between the frames around it.
+A jump stands out from the differences between the pictures around it. Repeated frames and keyframes do not count.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
 
 import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Series
 from metrics.continuity.seams import NOISE_FLOORS
+from metrics.failures.encoding import mark_possible_keyframes, mark_repeated_frames
 from metrics.failures.findings import NEIGHBORHOOD, Array, Finding, Kind, SeriesByMetric, read_series
 from metrics.features.base import to_json_list
 
@@ -45,6 +47,13 @@ ISOLATED_SEAM_CONTRAST = 2.0
 NOISE_FLOOR = 1.0
 """Gray levels added to the numerator and denominator of a jump ratio. Smaller differences are invisible."""
 
+NEW_SCENE_CORRELATION = 0.6
+"""Thumbnails that correlate less than this show different scenes. Any other jump stays within its scene."""
+
+CUT_RATIO = 3.0
+CUT_NEIGHBORS = 2
+"""A jump to a new scene needs only this many times the mean difference of its nearest neighbors, as in SCuts."""
+
 FLASH_CORRELATION = 0.9
 """The minimum correlation at which two thumbnails show the same scene in the same pose.
 
@@ -64,10 +73,11 @@ def read_differences(series: SeriesByMetric) -> Array | None:
     return read_series(series, "flickering", "difference") if difference is None else difference
 
 
-def find_jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[Finding]:
-    """Yield every jump between adjacent frames, classified as a seam, flash or cut.
+def find_jumps(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> Iterator[Finding]:
+    """Yield every jump between adjacent pictures, classified as a seam, flash or cut.
 
-    Without a series of frame differences, the cuts of the detectors are used unfiltered.
+    A cut is labelled "jump" unless the scene changes. Without a series of frame differences, the cuts of the detectors
+    are used unfiltered.
     """
     cuts = _read_detected_cuts(series)
     difference = read_differences(series)
@@ -77,36 +87,83 @@ def find_jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[Finding
                 yield Finding(frame, "cut", 1.0, detector, 1.0, "cut")
         return
 
-    around = _neighborhoods(difference)
-    ratios = (difference + NOISE_FLOOR) / (_row_nanmedians(around) + NOISE_FLOOR)
-    largest = np.fmax.reduce(around, axis=1)
-    is_isolated = difference >= np.maximum(ISOLATED_JUMP_RATIO * largest, largest + KEYFRAME_MARGIN)
-    is_tonal = _find_tonal_changes(series, len(difference))
-    flashes = _find_flashes(difference, around, is_tonal)
+    steps = _measure_steps(series, difference, fps, cuts)
     contrasts = _read_seam_contrasts(series.get("seams", {}))
     visible = sum((contrast or 0.0) >= SEAM_CONTRAST for contrast in contrasts.values())
     min_contrast = SEAM_CONTRAST if 2 * visible >= len(contrasts) else ISOLATED_SEAM_CONTRAST
 
-    for frame, ratio in enumerate(ratios.tolist(), start=1):
-        pair = frame - 1  # The index of the frame pair that ends at this frame.
+    for step, (frame, ratio) in enumerate(zip(steps.frames.tolist(), steps.ratios.tolist(), strict=True)):
         contrast = contrasts.get(frame) or 0.0
+        is_fading_flash = step > 0 and steps.is_flash[step - 1] and steps.is_tonal[step]
         if contrast >= min_contrast:
             yield Finding(frame, "seam", contrast / SEAM_CONTRAST, "seams", contrast, "× inside of chunks")
-        elif frame - 1 in flashes and is_tonal[pair]:
-            continue  # the flash fades
-        elif ratio >= MIN_JUMP_RATIO and frame in flashes and frame not in seams:
-            yield _describe_jump(frame, "flash", ratio)
-        elif ratio >= MIN_JUMP_RATIO and (is_isolated[pair] or _is_detected_cut(frame, cuts, ratios)):
-            if frame in seams:
+        elif is_fading_flash or ratio < MIN_JUMP_RATIO:
+            continue
+        elif frame in seams:
+            if steps.stands_out[step]:
                 yield _describe_jump(frame, "seam", ratio)
-            elif is_tonal[pair]:
-                yield _describe_jump(frame, "flash", ratio)
-            else:
-                yield _describe_jump(frame, "cut", ratio)
+        elif steps.is_flash[step] or (steps.stands_out[step] and steps.is_tonal[step]):
+            yield _describe_jump(frame, "flash", ratio)
+        elif steps.stands_out[step] and not steps.may_be_keyframe[step]:
+            yield _describe_jump(frame, "cut", ratio, "cut" if steps.changes_scene[step] else "jump")
 
 
-def _describe_jump(frame: int, kind: Kind, ratio: float) -> Finding:
-    return Finding(frame, kind, ratio / MIN_JUMP_RATIO, "stillness", ratio, JUMP_UNIT)
+def _describe_jump(frame: int, kind: Kind, ratio: float, label: str = "") -> Finding:
+    return Finding(frame, kind, ratio / MIN_JUMP_RATIO, "stillness", ratio, JUMP_UNIT, label)
+
+
+@dataclass(frozen=True)
+class _Steps:
+    """The steps from each picture of a video to the next. A repeated frame is no step.
+
+    Attributes:
+        frames: The first frame after each step.
+        ratios: Its difference, as a multiple of the median difference around it.
+        stands_out: Whether it is too abrupt for motion.
+        is_tonal: Whether it changes contrast or brightness, and keeps the layout.
+        is_flash: Whether it is a tonal change that stands out.
+        changes_scene: Whether it leads to another scene. False if the thumbnails were not compared.
+        may_be_keyframe: Whether it changes only detail.
+    """
+
+    frames: NDArray[np.intp]
+    ratios: Array
+    stands_out: NDArray[np.bool_]
+    is_tonal: NDArray[np.bool_]
+    is_flash: NDArray[np.bool_]
+    changes_scene: NDArray[np.bool_]
+    may_be_keyframe: NDArray[np.bool_]
+
+
+def _measure_steps(series: SeriesByMetric, pair_differences: Array, fps: float, cuts: Collection[int]) -> _Steps:
+    stillness = {**series.get("stillness", {}), "difference": pair_differences.tolist()}
+    is_repeated = mark_repeated_frames(stillness, fps)
+    pairs = np.flatnonzero(~is_repeated)
+    difference = pair_differences[pairs]
+    around = _neighborhoods(difference)
+    ratios = (difference + NOISE_FLOOR) / (_row_nanmedians(around) + NOISE_FLOOR)
+
+    correlation = read_series(series, "stillness", "correlation")
+    changes_scene = np.zeros(len(pairs), bool) if correlation is None else correlation[pairs] < NEW_SCENE_CORRELATION
+    nearest = around[:, NEIGHBORHOOD - CUT_NEIGHBORS : NEIGHBORHOOD + CUT_NEIGHBORS + 1]
+    is_hard_cut = changes_scene & (difference >= CUT_RATIO * np.nansum(nearest, axis=1) / (2 * CUT_NEIGHBORS))
+    is_hard_cut &= difference >= np.fmax.reduce(nearest, axis=1) + KEYFRAME_MARGIN
+    # To a detector, every step after a repeated frame looks like a cut.
+    trusted_cuts = [cut for cut in cuts if not is_repeated[max(0, cut - 1 - CUT_NEIGHBORS) : cut + CUT_NEIGHBORS].any()]
+    is_detected = _mark_detected_cuts(pairs + 1, ratios, trusted_cuts)
+
+    is_tonal = _find_tonal_changes(series, len(pair_differences))[pairs]
+    # A flash that lasts one frame has a second jump at the next step.
+    around_flash = np.delete(around, NEIGHBORHOOD + 1, axis=1)
+    return _Steps(
+        frames=pairs + 1,
+        ratios=ratios,
+        stands_out=_mark_isolated(difference, around) | is_hard_cut | is_detected,
+        is_tonal=is_tonal,
+        is_flash=is_tonal & _mark_isolated(difference, around_flash),
+        changes_scene=changes_scene,
+        may_be_keyframe=mark_possible_keyframes(stillness)[pairs],
+    )
 
 
 def _read_detected_cuts(series: SeriesByMetric) -> dict[int, str]:
@@ -147,20 +204,19 @@ def _find_tonal_changes(series: SeriesByMetric, num_pairs: int) -> NDArray[np.bo
     return is_tonal
 
 
-def _find_flashes(difference: Array, around: Array, is_tonal: NDArray[np.bool_]) -> set[int]:
-    """Return the frames at which a tonal change stands out from its surroundings.
-
-    The next frame pair is not part of the surroundings, because a flash that lasts one frame has a second jump there.
-    """
-    largest = np.fmax.reduce(np.delete(around, NEIGHBORHOOD + 1, axis=1), axis=1)
-    stands_out = difference >= np.maximum(ISOLATED_JUMP_RATIO * largest, largest + KEYFRAME_MARGIN)
-    return {int(pair) + 1 for pair in np.flatnonzero(stands_out & is_tonal)}
+def _mark_isolated(difference: Array, around: Array) -> NDArray[np.bool_]:
+    """Mark the differences that far exceed all differences around them."""
+    largest = np.fmax.reduce(around, axis=1)
+    is_isolated: NDArray[np.bool_] = difference >= np.maximum(ISOLATED_JUMP_RATIO * largest, largest + KEYFRAME_MARGIN)
+    return is_isolated
 
 
-def _is_detected_cut(frame: int, cuts: Collection[int], ratios: Array) -> bool:
-    """Return whether a detector reports a cut within one frame, and this frame has the largest jump nearby."""
-    near = any(abs(cut - frame) <= 1 for cut in cuts)
-    return near and ratios[frame - 1] == ratios[max(0, frame - 3) : frame + 2].max()
+def _mark_detected_cuts(frames: NDArray[np.intp], ratios: Array, cuts: Sequence[int]) -> NDArray[np.bool_]:
+    """Mark the steps that are within one frame of a detector's cut, and are the largest jump nearby."""
+    is_near_cut = np.isin(frames, [cut + offset for cut in cuts for offset in (-1, 0, 1)])
+    nearby = np.lib.stride_tricks.sliding_window_view(np.pad(ratios, CUT_NEIGHBORS), 2 * CUT_NEIGHBORS + 1)
+    is_detected: NDArray[np.bool_] = is_near_cut & (ratios == nearby.max(axis=1))
+    return is_detected
 
 
 def _neighborhoods(difference: Array) -> Array:

@@ -1,4 +1,4 @@
-"""Find the spans in which a video shows nothing new: freezes, loops, reversals and moving stills.
+"""Find the spans in which a video shows nothing new: loops, reversals and moving stills.
 
 All of them are read from the series of `stillness`.
 """
@@ -7,35 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-import numpy as np
-
 from metrics.continuity.replays import find_replays, has_replay_series
-from metrics.failures.findings import LOOP, NEIGHBORHOOD, Finding, SeriesByMetric, read_series
+from metrics.failures.findings import LOOP, Finding, SeriesByMetric
 from metrics.motion.moving_stills import find_still_spans
 from metrics.motion.stillness import MIN_LOOP_FRACTION
 from metrics.stability.variants import ScoreLike
 
-FROZEN_SECONDS = 0.4
-"""The shortest freeze that counts as a break."""
-
 SEAM_TOLERANCE_SECONDS = 0.75
 """A jump this close to the estimated start of a replay is its exact start."""
-
-
-def find_freezes(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
-    """Yield the start of every freeze that follows motion."""
-    frozen = read_series(series, "stillness", "frozen")
-    if frozen is None:
-        return
-    min_frames = max(3, round(FROZEN_SECONDS * fps))
-    edges = np.flatnonzero(np.diff(np.concatenate([[0.0], frozen, [0.0]])))
-    for start, stop in zip(edges[::2].tolist(), edges[1::2].tolist(), strict=True):
-        length = stop - start
-        if start == 0 or length < min_frames:
-            continue
-        was_mostly_frozen = frozen[max(0, start - NEIGHBORHOOD) : start].mean() > 0.5
-        if not was_mostly_frozen:
-            yield Finding(start + 1, "freeze", length / min_frames, "stillness", float(length), "frames")
 
 
 def find_repeats(series: SeriesByMetric, fps: float, jumps: Collection[int]) -> Iterator[Finding]:

@@ -14,6 +14,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
+from metrics.failures.encoding import mark_repeated_frames
 from metrics.failures.findings import RESET, Array, Finding, SeriesByMetric, read_series
 from metrics.failures.jumps import ISOLATED_JUMP_RATIO, NOISE_FLOOR, read_differences
 
@@ -51,8 +52,12 @@ MIN_PIXEL_DROP = 0.25
 MIN_PIXEL_DEPARTURE = 20.0
 """A partial return also undoes this fraction of `distance`, or of this many gray levels. A similar layout does not."""
 
-MIN_SLOWDOWN = 1.2
+MIN_SLOWDOWN = 1.6
 """A reset that does not stand out is still this much faster than the motion a second later. A camera keeps moving."""
+
+MIN_VISIBLE_STEP = 10.0
+MIN_VISIBLE_FADE = 30.0
+"""A reset changes one frame by this many gray levels, or lowers `distance` by this many. A swinging leaf does not."""
 
 NEW_VIEW_FRACTION = 0.8
 """If this fraction of the image has changed, the video has left its opening view, and not only moved its subject."""
@@ -85,7 +90,7 @@ def find_resets(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
         scale=scale,
         distance=distance,
         pixel_distance=pixel_distance,
-        speed=np.concatenate([difference[:1], difference]) + NOISE_FLOOR,
+        speed=_measure_speed(difference, fps),
         changed=read_series(series, "collapse", "changed_fraction"),
         return_frames=max(1, round(RETURN_SECONDS * fps)),
         away_frames=max(2, round(AWAY_SECONDS * fps)),
@@ -100,9 +105,17 @@ def find_resets(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
         yield Finding(frame, RESET, drop / scale.min_drop, "collapse", 100 * drop, "% of the way back", "reset")
 
 
+def _measure_speed(difference: Array, fps: float) -> Array:
+    """Return each frame's difference from the previous picture. A repeated frame keeps the value of its picture."""
+    pairs = np.arange(len(difference))
+    is_repeated = mark_repeated_frames({"difference": difference.tolist()}, fps)
+    last_new_pairs = np.maximum.accumulate(np.where(is_repeated, 0, pairs))
+    return np.concatenate([difference[:1], difference[last_new_pairs]]) + NOISE_FLOOR
+
+
 @dataclass(frozen=True)
 class _ResetSearch:
-    """The per-frame series of one video. `speed` is a frame's difference from the previous frame."""
+    """The per-frame series of one video."""
 
     scale: DistanceScale
     distance: Array
@@ -120,7 +133,7 @@ class _ResetSearch:
             start = frame - self.return_frames + 1
             peak = start + int(self.speed[start : frame + 1].argmax())
             is_return = drops[frame] >= FULL_DROP or self._is_partial_return(start, frame)
-            if is_return and self._is_sudden(start, peak):
+            if is_return and self._is_visible(start, peak) and self._is_sudden(start, peak):
                 yield peak, float(drops[frame])
 
     def find_jumps_back(self) -> Iterator[tuple[int, float]]:
@@ -145,6 +158,11 @@ class _ResetSearch:
         departure = self.pixel_distance[start - self.away_frames : start].min()
         pixel_drop = (departure - self.pixel_distance[end]) / max(departure, MIN_PIXEL_DEPARTURE)
         return bool(pixel_drop >= MIN_PIXEL_DROP and closer_fraction <= MAX_CLOSER_FRACTION)
+
+    def _is_visible(self, start: int, peak: int) -> bool:
+        """Return whether a return that begins at `start` and is fastest at `peak` is a jump or a fade, not a twitch."""
+        fade = self.pixel_distance[start - 1] - self.pixel_distance[peak : peak + self.return_frames].min()
+        return bool(self.speed[peak] - NOISE_FLOOR >= MIN_VISIBLE_STEP or fade >= MIN_VISIBLE_FADE)
 
     def _is_sudden(self, start: int, peak: int) -> bool:
         """Return whether a return that begins at `start` and is fastest at `peak` is too fast for natural motion."""

@@ -1,7 +1,7 @@
 """The ways in which a video can fail, and the frame at which it first does.
 
 `FAILURE_KINDS` is the only list of them. A new kind needs a rule that finds its first frame, and an entry there.
-Stagnation, a new subject and a single cut are not failures, because a prompt may ask for them.
+Stagnation, a new subject and a single jump are not failures, because a prompt may ask for them.
 
 Example: a video of 10 fps that freezes after its twentieth frame.
     >>> from metrics.api import Score
@@ -12,40 +12,42 @@ Example: a video of 10 fps that freezes after its twentieth frame.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property, partial
 from types import MappingProxyType
 
-import numpy as np
-
 from metrics.continuity.opening import OPENING_SERIES
-from metrics.failures.encoding import mark_possible_keyframes
 from metrics.failures.events import find_events, list_checkable_events
 from metrics.failures.findings import LOOP, RESET, Finding, Kind, SeriesByMetric
+from metrics.failures.freezes import find_lasting_freeze
+from metrics.failures.jumps import CUT_DETECTORS
 from metrics.failures.motion import find_flagged_loop
 from metrics.failures.switches import NO_SWITCHES, Switches
+from metrics.motion.local_change import LOCAL_CHANGE
 from metrics.stability import DEGRADATION, STABLE_TIME, reports_onset
+from metrics.stability.persistence import find_degraded_spans
+from metrics.stability.severity import summarize_severity
 from metrics.stability.variants import ScoreLike
 
 BROKEN = "broken"
 STILLNESS = "stillness"
 
-FREEZE_SECONDS = 4.0
-"""The shortest freeze that is a failure. Quiet scenes of real videos pause for up to 3 s."""
-
-MIN_FROZEN_FRACTION = 0.9
-"""The fraction of frame pairs that are frozen during a freeze. A keyframe changes even a frozen picture slightly."""
+MILD_SEVERITY = 2.0
+"""A degradation that stays below this severity is mild. It is no failure if the video recovers from it."""
 
 RECURRING_JUMPS = 3
 RECURRENCE_SECONDS = 30.0
-"""Cuts and flashes keep recurring once there have been this many within this time."""
+"""Jumps and flashes keep recurring once there have been this many within this time."""
 
 SAME_EVENT_SECONDS = 1.0
 """Findings that are closer than this describe one event, such as the start and the end of a flash."""
 
-OPTIONAL_SERIES = (("scuts", "cuts"), ("tcuts", "cuts"), *(("collapse", name) for name in OPENING_SERIES))
+OPTIONAL_SERIES = ((STILLNESS, LOCAL_CHANGE), *(("collapse", name) for name in OPENING_SERIES))
 """The series, as (metric, name), that refine a rule which also works without them. Older results lack some."""
+
+IGNORED_METRICS = ("seams", *CUT_DETECTORS)
+"""A jump counts the same whether or not the chunks are declared, and whichever cut detector was run."""
 
 
 @dataclass(frozen=True)
@@ -72,8 +74,8 @@ class ScoredVideo:
 
     @cached_property
     def series(self) -> SeriesByMetric:
-        """The series by metric, without `seams`: a jump counts the same whether or not the chunks are declared."""
-        series = {name: dict(score.series) for name, score in self.scores.items() if name != "seams"}
+        """The series by metric, without `IGNORED_METRICS`."""
+        series = {name: dict(score.series) for name, score in self.scores.items() if name not in IGNORED_METRICS}
         for metric, name in self.ignored_series:
             series.get(metric, {}).pop(name, None)
         return series
@@ -150,9 +152,27 @@ def _find_broken_start(video: ScoredVideo) -> int | None:
 
 
 def _find_degradation(video: ScoredVideo) -> int | None:
+    """Return the onset of the first degradation that lasts to the end, or is more than mild."""
     metric = find_degradation_metric(video.scores)
-    onset = video.scores[metric].parts["onset_frame"] if metric else None
-    return None if onset is None else int(onset)
+    if metric is None:
+        return None
+    score = video.scores[metric]
+    for start, stop in _join_relapses(find_degraded_spans(score, video.num_frames)):
+        if stop >= video.num_frames or (summarize_severity(score.series, start, stop) or 0.0) >= MILD_SEVERITY:
+            return start
+    return None
+
+
+def _join_relapses(spans: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:
+    """Join degraded spans across every recovery that is shorter than the degradation before it."""
+    joined = list(spans[:1])
+    for start, stop in spans[1:]:
+        onset, recovery = joined[-1]
+        if start - recovery < recovery - onset:
+            joined[-1] = onset, stop
+        else:
+            joined.append((start, stop))
+    return joined
 
 
 def _find_first_event(kind: Kind, video: ScoredVideo) -> int | None:
@@ -166,23 +186,8 @@ def _find_lasting_freeze(video: ScoredVideo) -> int | None:
     """Return the first repeated frame of the first lasting freeze, or 0 if the video never moves before it."""
     if not _has_frame_differences(video):
         return None
-    first_pair = max(0, video.shared_frames - 1)
-    is_frozen = np.array(video.scores[STILLNESS].series["frozen"][first_pair:], dtype=float) == 1
-    window = max(2, round(FREEZE_SECONDS * video.fps))
-    if len(is_frozen) < window:
-        return None
-    fractions = np.lib.stride_tricks.sliding_window_view(is_frozen, window).mean(axis=1)
-    starts = np.flatnonzero((fractions >= MIN_FROZEN_FRACTION) & is_frozen[: len(fractions)])
-    if not len(starts):
-        return None
-    pair = first_pair + int(starts[0])
-    return pair + 1 if pair else 0
-
-
-def _is_visible_jump(event: Finding, video: ScoredVideo) -> bool:
-    if event.kind != "cut":
-        return event.kind == "flash"
-    return not mark_possible_keyframes(video.series[STILLNESS])[event.frame - 1]
+    pair = find_lasting_freeze(video.series, video.fps, first_pair=max(0, video.shared_frames - 1))
+    return pair + 1 if pair else pair
 
 
 def _find_recurring_jumps(kind: Kind, video: ScoredVideo) -> int | None:
@@ -194,7 +199,7 @@ def _find_recurring_jumps(kind: Kind, video: ScoredVideo) -> int | None:
         return None
     jumps: list[Finding] = []
     for event in video.events:
-        if not _is_visible_jump(event, video) or event.frame < video.shared_frames:
+        if event.kind not in ("cut", "flash") or event.frame < video.shared_frames:
             continue
         if jumps and event.frame - jumps[-1].frame < SAME_EVENT_SECONDS * video.fps:
             continue
@@ -223,7 +228,7 @@ FAILURE_KINDS: Mapping[str, FailureKind] = MappingProxyType(
         "reversal": _fail_at_first("reversal", "reversal", "plays backwards"),
         "reset": _fail_at_first(RESET, "reset", "returns to its opening"),
         DEGRADATION: FailureKind("degradation", "degrades", _has_degradation_score, _find_degradation),
-        "cuts": _fail_if_recurring("cut", "recurring cuts", "keeps cutting"),
+        "cuts": _fail_if_recurring("cut", "recurring jumps", "keeps jumping"),
         "flashes": _fail_if_recurring("flash", "recurring flashes", "keeps flashing"),
     }
 )

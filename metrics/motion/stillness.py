@@ -24,6 +24,7 @@ from metrics.features.base import SERIES_REVISION, Arrays, Feature, FeatureReade
 from metrics.features.flow_statistics import FlowSettings
 from metrics.features.frame_statistics import THUMBNAIL_SIDE, FrameStatistics, frame_columns
 from metrics.features.rigid_motion import RIGID_SERIES, RigidMotion
+from metrics.motion.local_change import LOCAL_CHANGE, measure_local_change
 from metrics.motion.moving_stills import find_still_spans
 from metrics.per_frame import SeriesMean
 from metrics.runtime.availability import OMITTED, OptionalPart
@@ -69,7 +70,7 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
 
     Series, where index i is the pair of frames i and i + 1: `frozen` (0 or 1), `difference` and `thumbnail_difference`
     (gray levels), and `correlation` (between the thumbnails, -1 to 1), which distinguishes a flash from a cut. The
-    series of `match_earlier_frames` and `RigidMotionPass` have one value per frame.
+    series of `measure_local_change`, `match_earlier_frames` and `RigidMotionPass` have one value per frame.
 
     Attributes:
         flow: The optical flow estimator, used only for the motion floor. The motion floor is omitted if this is empty
@@ -78,7 +79,7 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
 
     column = "frozen"
     compares = 2
-    series_revision = 1
+    series_revision = 2
     too_short = "stillness needs at least two frames"
     optional_part: ClassVar[OptionalPart] = OptionalPart("motion floor", "flow_weights", changes_value=False)
 
@@ -110,6 +111,7 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
             "difference": to_json_list(statistics["difference"]),
             "thumbnail_difference": to_json_list(mean_differences(thumbnails[1:], thumbnails[:-1]).round(3)),
             "correlation": to_json_list(consecutive_correlations(statistics["thumbnail"]).round(2)),
+            LOCAL_CHANGE: measure_local_change(statistics["gray"], video.fps).tolist(),
             **match_earlier_frames(statistics["gray"], video.fps),
             **{name: to_json_list(alignment[name].round(3)) for name in RIGID_SERIES},
         }

@@ -14,6 +14,7 @@ import numpy as np
 
 from metrics.api import Series
 from metrics.stability.severity import LASTING_SECONDS, build_series, find_onset
+from metrics.stability.variants import ScoreLike
 
 Persistence = Literal["lasting", "recovered", "only_at_end"]
 """The course of a degradation.
@@ -45,3 +46,25 @@ def classify_persistence(series: Series, num_frames: int) -> Persistence | None:
     is_kept = frames < num_frames
     prefix = build_series(frames[is_kept].tolist(), np.array(series["severity"], float)[is_kept], fps)
     return "lasting" if prefix["degraded"][-1] else "recovered"
+
+
+def find_degraded_spans(score: ScoreLike, num_frames: int) -> list[tuple[int, int]]:
+    """Return the frame ranges (start, stop) in which a video is degraded. A range ends where the video recovers.
+
+    Scores of earlier releases do not record recoveries, so their only range lasts from the onset to the end.
+
+    Example:
+        >>> from metrics.api import Score
+        >>> series = {"frame": [0, 8, 16, 24, 32], "degraded": [0, 1, 1, 0, 1]}
+        >>> find_degraded_spans(Score(2.0, {"onset_frame": 8}, series), 40)
+        [(8, 24), (32, 40)]
+    """
+    onset = score.parts.get("onset_frame")
+    if onset is None:
+        return []
+    if not any(score.series.get("degraded", ())):
+        return [(int(onset), num_frames)]
+    frames = [*(int(frame or 0) for frame in score.series["frame"]), num_frames]
+    is_degraded = np.array(score.series["degraded"], dtype=bool)
+    edges = np.flatnonzero(np.diff(is_degraded, prepend=False, append=False))  # a start, a stop, a start, ...
+    return [(frames[start], frames[stop]) for start, stop in edges.reshape(-1, 2)]

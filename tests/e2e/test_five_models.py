@@ -63,10 +63,10 @@ def test_a_diagnostic_that_cannot_be_shortened_is_named_in_a_footnote_and_not_in
     assert "Repetition covers the whole videos." in report.notes
 
 
-def test_only_the_first_and_the_last_model_differ_significantly_from_the_others(report):
+def test_all_but_two_models_differ_significantly(report):
     tests = report.comparisons.query("metric == 'time_to_failure'")
-    has_an_extreme = tests[["first", "second"]].isin(["reward_forcing", "causvid"]).any(axis=1)
-    assert significant_pairs(tests).equals(tests[has_an_extreme])
+    is_close_pair = tests[["first", "second"]].isin(["self_forcing", "skyreels"]).all(axis=1)
+    assert significant_pairs(tests).equals(tests[~is_close_pair])
 
 
 def test_the_readme_shows_the_scorecard(tmp_path):

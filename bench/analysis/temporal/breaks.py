@@ -43,6 +43,7 @@ from metrics.failures.jumps import CUT_DETECTORS, JUMP_UNIT, find_jumps
 from metrics.failures.motion import find_flagged_loop
 from metrics.failures.switches import NO_SWITCHES, Switches
 from metrics.features.rigid_motion import RIGID_SERIES
+from metrics.motion.local_change import LOCAL_CHANGE
 from metrics.stability import DEGRADATION, STAGNATION
 from metrics.stability.variants import ScoreLike
 
@@ -50,7 +51,7 @@ __all__ = ["CUT_DETECTORS", "DRIFTS", "GAUGES", "JUMP_UNIT", "KINDS", "Break", "
 
 KINDS: Mapping[Kind, str] = MappingProxyType(
     {
-        "cut": "an abrupt change of scene",
+        "cut": "the picture jumps",
         "seam": "a jump where two chunks were joined",
         RESET: "a jump back to the beginning",
         "freeze": "the video freezes",
@@ -84,8 +85,8 @@ class Break:
         metric: The metric whose series shows the break.
         size: The size of the effect, in `unit`.
         unit: The unit of `size`.
-        label: The name to display: "reset" for the kind "loop", "loop" for "repeat", the kinds of degradation as that
-            metric names them, and otherwise `kind` in words.
+        label: The name to display: "reset" for the kind "loop", "loop" for "repeat", "jump" for a "cut" within one
+            scene, the kinds of degradation as that metric names them, and otherwise `kind` in words.
     """
 
     frame: int
@@ -166,9 +167,10 @@ def breaks_of(
     return to_breaks([*find_events(series, fps, seams, switches), *drifts], fps)
 
 
-def find_jump_frames(scores: Mapping[str, ScoreLike], seams: Sequence[int] = ()) -> list[int]:
+def find_jump_frames(scores: Mapping[str, ScoreLike], fps: float, seams: Sequence[int] = ()) -> list[int]:
     """Return the first frame after every cut, visible seam and flash, whether or not a prompt requests it."""
-    return [jump.frame for jump in find_jumps({name: score.series for name, score in scores.items()}, seams)]
+    series = {name: score.series for name, score in scores.items()}
+    return [jump.frame for jump in find_jumps(series, fps or ASSUMED_FPS, seams)]
 
 
 def checkable_kinds(scores: Mapping[str, ScoreLike]) -> frozenset[Kind]:
@@ -179,7 +181,7 @@ def checkable_kinds(scores: Mapping[str, ScoreLike]) -> frozenset[Kind]:
 def drop_newer_series(scores: Mapping[str, StoredScore]) -> dict[str, StoredScore]:
     """Return the scores without the series that release 0.6.0 lacked, to judge old and new videos by the same rules."""
     reduced = dict(scores)
-    for metric, newer in (("collapse", OPENING_SERIES), ("stillness", REPLAY_SERIES + RIGID_SERIES)):
+    for metric, newer in (("collapse", OPENING_SERIES), ("stillness", (*REPLAY_SERIES, *RIGID_SERIES, LOCAL_CHANGE))):
         if metric in scores:
             series = {name: values for name, values in scores[metric].series.items() if name not in newer}
             reduced[metric] = replace(scores[metric], series=series)

@@ -9,8 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from types import MappingProxyType
 
-import numpy as np
-
 from bench.errors import PluginError
 from metrics.api import MetricInfo
 from metrics.cards import apply_card, metrics_with_onset
@@ -88,28 +86,6 @@ def find_degradation(score: ScoreLike) -> Iterator[Finding]:
     for kind, names in labels.items():
         label = ", ".join(names)
         yield Finding(int(onset), kind, score.value / CLEAR, DEGRADATION, score.value, "on a scale of 0 to 3", label)
-
-
-def find_degraded_spans(score: ScoreLike, num_frames: int) -> list[tuple[int, int]]:
-    """Return the frame ranges (start, stop) in which a video is degraded. A range ends where the video recovers.
-
-    Scores of earlier releases do not record recoveries, so their only range lasts from the onset to the end.
-
-    Example:
-        >>> from metrics.api import Score
-        >>> series = {"frame": [0, 8, 16, 24, 32], "degraded": [0, 1, 1, 0, 1]}
-        >>> find_degraded_spans(Score(2.0, {"onset_frame": 8}, series), 40)
-        [(8, 24), (32, 40)]
-    """
-    onset = score.parts.get("onset_frame")
-    if onset is None:
-        return []
-    if not any(score.series.get("degraded", ())):
-        return [(int(onset), num_frames)]
-    frames = [*(int(frame or 0) for frame in score.series["frame"]), num_frames]
-    is_degraded = np.array(score.series["degraded"], dtype=bool)
-    edges = np.flatnonzero(np.diff(is_degraded, prepend=False, append=False))  # a start, a stop, a start, ...
-    return [(frames[start], frames[stop]) for start, stop in edges.reshape(-1, 2)]
 
 
 def describe_detector_notes(scores: Mapping[str, ScoreLike]) -> tuple[str, ...]:

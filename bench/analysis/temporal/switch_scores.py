@@ -61,7 +61,8 @@ def _count_unrequested_cuts(record: Record, score: StoredScore, switches: Switch
 
 def _find_made_cuts(record: Record, switches: Switches) -> dict[int, int]:
     """Return the frame of the cut in the video, for each requested cut that the model made."""
-    return switches.match_cuts(find_jump_frames(record.scores, record.seams), stated_rate(record))
+    fps = stated_rate(record)
+    return switches.match_cuts(find_jump_frames(record.scores, fps, record.seams), fps)
 
 
 def _percent_cuts_made(record: Record, score: StoredScore, switches: Switches) -> float | None:

@@ -10,7 +10,7 @@ from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.sentences.outcomes import name_cause
 from bench.analysis.temporal.breaks import DRIFTS
-from bench.analysis.temporal.onset_breaks import describe_detector_notes, find_degraded_spans
+from bench.analysis.temporal.onset_breaks import describe_detector_notes
 from bench.analysis.temporal.stability import VideoStability, read_record_stability
 from bench.config.prompt import Prompt
 from bench.reporting.html.previews import Preview, Previews, choose_strip_frames
@@ -19,6 +19,7 @@ from metrics.failures.rules import FAILURE_KINDS, SAME_EVENT_SECONDS, find_degra
 from metrics.failures.switches import Switches
 from metrics.failures.time_to_failure import read_checks
 from metrics.stability import DEGRADATION
+from metrics.stability.persistence import find_degraded_spans
 
 JUMP_KINDS = frozenset({"cut", "seam", "loop", "flash"})
 """Kinds of breaks that happen from one frame to the next."""
