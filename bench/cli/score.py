@@ -233,8 +233,7 @@ def score(
         check_output(json_path, "--json", ".json", made=Path(score_options.out))
     work, summary = score_videos(score_options, None if dry_run else ProgressDisplay())
     if summary is not None:
-        requested = tuple(work.part.metrics) if metrics else ()
-        _finish(work.part, work.store, summary, json_path, detect_screen(details=details), requested)
+        _finish(work.part, work.store, summary, json_path, detect_screen(details=details), score_options.metrics)
     print_output(format_pairs(work.part, work.pairs))
     for line in describe_dry_run(work):
         print_output(line)

@@ -105,8 +105,6 @@ def read_stability(
     with_onset = {name: score for name, score in scores.items() if score.value is not None and reports_onset(score)}
     subject_changes = find_declared_onsets(with_onset).get("identity", [])
     onset = _read_onset(failure, fps)
-    if read_checks(failure) and failure.value is not None and (onset is None or onset > failure.value):
-        length = min(length, failure.value)  # The table compares only this part of the video.
     # The time to failure describes a degradation itself if the other scores end before it.
     kinds = failure.parts.get("kinds") or (degradation.parts.get("kinds") if degradation else None)
     severity = failure.parts.get("severity", with_onset[DEGRADATION].value if DEGRADATION in with_onset else None)

@@ -74,7 +74,8 @@ def _select_videos(store: Store, keys: Collection[str]) -> Sources:
 
 
 def _with_time_to_failure(records: Sequence[Record], report: Report) -> list[Record]:
-    """Add the scorecard's time to failure to the stored scores, so that the tables agree with it."""
+    """Add the time to failure that the report found in the whole videos to the stored scores."""
     name = TIME_TO_FAILURE.name
-    times = {record.key: {name: record.scores[name]} for record in report.results.records if name in record.scores}
+    checked = [record for record in report.with_whole_videos.results.records if name in record.scores]
+    times = {record.key: {name: record.scores[name]} for record in checked}
     return [replace(record, scores={**record.scores, **times.get(record.key, {})}) for record in records]
