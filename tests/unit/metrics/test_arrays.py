@@ -191,7 +191,7 @@ def test_profile_gives_the_same_scores_as_bench(tmp_path: Path, monkeypatch: pyt
     expected = dict(zip(table.metric, table.value, strict=True))
     scores = score_frames(frames, fps=8, prompt="a red circle on sand", metrics=names, profile="mini")
     assert {name: result.value for name, result in scores.items()} == expected
-    assert list(score_frames(frames, fps=8, profile="mini")) == list(load_profile("mini").run.metrics)
+    assert list(score_frames(frames, fps=8, profile="mini")) == [*load_profile("mini").run.metrics, "time_to_failure"]
 
 
 def test_missing_weights_skip_only_the_affected_metric(tmp_path: Path) -> None:
