@@ -19,6 +19,9 @@ from numpy.typing import NDArray
 
 from metrics.api import Series
 
+SeriesLike = Mapping[str, Sequence[float | None] | NDArray[np.float64]]
+"""Series as lists, as arrays, or packed."""
+
 
 class PackedSeries(Mapping[str, Sequence[float | None]]):
     """One score's series in a quarter of the memory of lists.
@@ -74,13 +77,13 @@ def _pack(values: Sequence[float | None]) -> NDArray[np.float64]:
     return np.frombuffer(struct.pack(f"{len(values)}d", *values), np.float64)
 
 
-def to_array(series: Series, name: str) -> NDArray[np.float64]:
+def to_array(series: SeriesLike, name: str) -> NDArray[np.float64]:
     """Return one series as a new array, with NaN for undefined values. Packed series skip the conversion to a list."""
     values = series.arrays[name] if isinstance(series, PackedSeries) else series[name]
     return np.array(values, dtype=np.float64)
 
 
-def has_values(series: Series, name: str) -> bool:
+def has_values(series: SeriesLike, name: str) -> bool:
     """Return whether a series exists and is not empty."""
     by_name = series.arrays if isinstance(series, PackedSeries) else series
     return name in by_name and len(by_name[name]) > 0

@@ -23,6 +23,7 @@ from metrics.api import Series
 from metrics.continuity.opening import standardize
 from metrics.continuity.spans import find_spans
 from metrics.features.base import to_json_list
+from metrics.packed_series import has_values, to_array
 
 REPLAY_SERIES = ("replay_lag", "replay_distance", "replay_correlation")
 """The series of `match_earlier_frames`."""
@@ -113,7 +114,7 @@ def find_replays(series: Series, fps: float) -> Iterator[Replay]:
     """Yield the replays that the series of `match_earlier_frames` show."""
     if not has_replay_series(series):
         return
-    lags, distances, correlations = (np.array(series[name], np.float64) for name in REPLAY_SERIES)
+    lags, distances, correlations = (to_array(series, name) for name in REPLAY_SERIES)
     may_retrace = _read_speeds(series, fps) >= np.where(correlations < 0, CALM_SPEED, TRAVEL_SPEED)
     limits = np.where(may_retrace, MAX_REVERSED_DISTANCE, MAX_DISTANCE)
     evidence = np.where(distances <= limits, np.abs(correlations) - NATURAL_CORRELATION, 0.0)
@@ -134,10 +135,9 @@ def find_replays(series: Series, fps: float) -> Iterator[Replay]:
 
 def _read_speeds(series: Series, fps: float) -> NDArray[np.float64]:
     """Return how much the thumbnails changed in the second before each frame, or zeros if that is not stored."""
-    differences = series.get("thumbnail_difference")
-    if not differences:
+    if not has_values(series, "thumbnail_difference"):
         return np.zeros(len(series["replay_lag"]))
-    per_frame = np.array([0.0, *differences], np.float64)
+    per_frame = np.append(0.0, to_array(series, "thumbnail_difference"))
     return np.convolve(per_frame, np.ones(max(1, round(fps))))[: len(per_frame)]
 
 

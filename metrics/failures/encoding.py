@@ -13,8 +13,8 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-from metrics.api import Series
 from metrics.failures.findings import Array
+from metrics.packed_series import SeriesLike, has_values, to_array
 
 SAME_LAYOUT_CORRELATION = 0.98
 """Thumbnails that correlate this much show the same picture. Only finer detail can have changed."""
@@ -33,20 +33,21 @@ CADENCE_SECONDS = 2.0
 """A conversion repeats at least this fraction of the frames, within this time on either side of a repeated frame."""
 
 
-def mark_possible_keyframes(stillness: Series) -> NDArray[np.bool_]:
+def mark_possible_keyframes(stillness: SeriesLike) -> NDArray[np.bool_]:
     """Mark the frame pairs at which a jump can be a keyframe, because it changes only detail and keeps the layout."""
-    if not len(stillness.get("correlation", ())):
+    if not has_values(stillness, "correlation"):
         return np.zeros(len(stillness.get("difference", ())), bool)
-    return np.asarray(stillness["correlation"], np.float64) >= SAME_LAYOUT_CORRELATION
+    return to_array(stillness, "correlation") >= SAME_LAYOUT_CORRELATION
 
 
-def mark_repeated_frames(stillness: Series, fps: float) -> NDArray[np.bool_]:
+def mark_repeated_frames(stillness: SeriesLike, fps: float) -> NDArray[np.bool_]:
     """Mark the frame pairs that show one picture twice, because the file has a higher frame rate than its content."""
-    difference = np.asarray(stillness.get("difference", ()), np.float64)
-    if not len(difference):
+    if not has_values(stillness, "difference"):
         return np.zeros(0, bool)
+    difference = to_array(stillness, "difference")
     hold = max(1, round(MAX_HOLD_SECONDS * fps))
-    largest = sliding_window_view(np.pad(difference, hold, mode="reflect"), hold).max(axis=1)
+    padded = np.pad(difference, hold, mode="reflect")
+    largest = sliding_window_view(padded, len(padded) - hold + 1).max(axis=0)  # the maximum of `hold` adjacent pairs
     step = np.minimum(largest[: len(difference)], largest[hold + 1 :])  # the largest before, and the largest after
     is_repeat = (difference < REPEAT_RATIO * step) & (difference <= MAX_REPEAT_DIFFERENCE)
     is_regular = _average_around(is_repeat.astype(float), round(CADENCE_SECONDS * fps)) >= MIN_REPEATED_FRACTION

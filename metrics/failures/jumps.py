@@ -92,12 +92,16 @@ def find_jumps(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> Iter
     visible = sum((contrast or 0.0) >= SEAM_CONTRAST for contrast in contrasts.values())
     min_contrast = SEAM_CONTRAST if 2 * visible >= len(contrasts) else ISOLATED_SEAM_CONTRAST
 
-    for step, (frame, ratio) in enumerate(zip(steps.frames.tolist(), steps.ratios.tolist(), strict=True)):
+    is_small = steps.ratios < MIN_JUMP_RATIO
+    is_declared_seam = np.isin(steps.frames, np.array([*contrasts], np.float64))
+    for step in np.flatnonzero(~is_small | is_declared_seam).tolist():
+        frame = int(steps.frames[step])
+        ratio = float(steps.ratios[step])
         contrast = contrasts.get(frame) or 0.0
         is_fading_flash = step > 0 and steps.is_flash[step - 1] and steps.is_tonal[step]
         if contrast >= min_contrast:
             yield Finding(frame, "seam", contrast / SEAM_CONTRAST, "seams", contrast, "× inside of chunks")
-        elif is_fading_flash or ratio < MIN_JUMP_RATIO:
+        elif is_fading_flash or is_small[step]:
             continue
         elif frame in seams:
             if steps.stands_out[step]:
@@ -136,14 +140,14 @@ class _Steps:
 
 
 def _measure_steps(series: SeriesByMetric, pair_differences: Array, fps: float, cuts: Collection[int]) -> _Steps:
-    stillness = {**series.get("stillness", {}), "difference": pair_differences.tolist()}
+    correlation = read_series(series, "stillness", "correlation")
+    stillness = {"difference": pair_differences, "correlation": np.zeros(0) if correlation is None else correlation}
     is_repeated = mark_repeated_frames(stillness, fps)
     pairs = np.flatnonzero(~is_repeated)
     difference = pair_differences[pairs]
     around = _neighborhoods(difference)
     ratios = (difference + NOISE_FLOOR) / (_row_nanmedians(around) + NOISE_FLOOR)
 
-    correlation = read_series(series, "stillness", "correlation")
     changes_scene = np.zeros(len(pairs), bool) if correlation is None else correlation[pairs] < NEW_SCENE_CORRELATION
     nearest = around[:, NEIGHBORHOOD - CUT_NEIGHBORS : NEIGHBORHOOD + CUT_NEIGHBORS + 1]
     is_hard_cut = changes_scene & (difference >= CUT_RATIO * np.nansum(nearest, axis=1) / (2 * CUT_NEIGHBORS))
@@ -213,6 +217,8 @@ def _mark_isolated(difference: Array, around: Array) -> NDArray[np.bool_]:
 
 def _mark_detected_cuts(frames: NDArray[np.intp], ratios: Array, cuts: Sequence[int]) -> NDArray[np.bool_]:
     """Mark the steps that are within one frame of a detector's cut, and are the largest jump nearby."""
+    if not cuts:
+        return np.zeros(len(frames), bool)
     is_near_cut = np.isin(frames, [cut + offset for cut in cuts for offset in (-1, 0, 1)])
     nearby = np.lib.stride_tricks.sliding_window_view(np.pad(ratios, CUT_NEIGHBORS), 2 * CUT_NEIGHBORS + 1)
     is_detected: NDArray[np.bool_] = is_near_cut & (ratios == nearby.max(axis=1))
@@ -222,7 +228,8 @@ def _mark_detected_cuts(frames: NDArray[np.intp], ratios: Array, cuts: Sequence[
 def _neighborhoods(difference: Array) -> Array:
     """Return a window of differences around each frame pair, with NaN for the pair itself and beyond the ends."""
     padded = np.pad(difference, NEIGHBORHOOD, constant_values=np.nan)
-    around = np.lib.stride_tricks.sliding_window_view(padded, 2 * NEIGHBORHOOD + 1).copy()
+    around = np.lib.stride_tricks.sliding_window_view(padded, 2 * NEIGHBORHOOD + 1)
+    around = around.copy(order="F")  # Reductions over such short rows are faster in this order.
     around[:, NEIGHBORHOOD] = np.nan
     return around
 

@@ -17,6 +17,7 @@ from numpy.lib.stride_tricks import sliding_window_view
 from metrics.failures.encoding import mark_repeated_frames
 from metrics.failures.findings import RESET, Array, Finding, SeriesByMetric, read_series
 from metrics.failures.jumps import ISOLATED_JUMP_RATIO, NOISE_FLOOR, read_differences
+from metrics.packed_series import has_values
 
 
 class DistanceScale(NamedTuple):
@@ -71,9 +72,9 @@ MIN_PEAK_RATIO = 1.15
 
 def select_scale(series: SeriesByMetric) -> DistanceScale | None:
     """Return the best stored distance to the opening, or None if the series cannot show resets."""
-    if not any(series.get(metric, {}).get("difference") for metric in ("stillness", "flickering")):
+    if not any(has_values(series.get(metric, {}), "difference") for metric in ("stillness", "flickering")):
         return None
-    return next((scale for scale in SCALES if series.get("collapse", {}).get(scale.name)), None)
+    return next((scale for scale in SCALES if has_values(series.get("collapse", {}), scale.name)), None)
 
 
 def find_resets(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
@@ -108,7 +109,7 @@ def find_resets(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
 def _measure_speed(difference: Array, fps: float) -> Array:
     """Return each frame's difference from the previous picture. A repeated frame keeps the value of its picture."""
     pairs = np.arange(len(difference))
-    is_repeated = mark_repeated_frames({"difference": difference.tolist()}, fps)
+    is_repeated = mark_repeated_frames({"difference": difference}, fps)
     last_new_pairs = np.maximum.accumulate(np.where(is_repeated, 0, pairs))
     return np.concatenate([difference[:1], difference[last_new_pairs]]) + NOISE_FLOOR
 

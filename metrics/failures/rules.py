@@ -75,9 +75,10 @@ class ScoredVideo:
     @cached_property
     def series(self) -> SeriesByMetric:
         """The series by metric, without `IGNORED_METRICS`."""
-        series = {name: dict(score.series) for name, score in self.scores.items() if name not in IGNORED_METRICS}
-        for metric, name in self.ignored_series:
-            series.get(metric, {}).pop(name, None)
+        series = {name: score.series for name, score in self.scores.items() if name not in IGNORED_METRICS}
+        for metric, ignored in self.ignored_series:
+            if metric in series:
+                series[metric] = {name: values for name, values in series[metric].items() if name != ignored}
         return series
 
     @cached_property

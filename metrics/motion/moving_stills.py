@@ -9,6 +9,7 @@ import numpy as np
 from metrics.api import Series
 from metrics.continuity.spans import Span, find_spans
 from metrics.features.rigid_motion import RIGID_SERIES, SPAN_STEPS, RigidMotion
+from metrics.packed_series import to_array
 
 MAX_STILL_RESIDUAL = 0.02
 """The largest `rigid_residual` of a moving still. Compression and noise leave up to this much."""
@@ -36,7 +37,7 @@ def find_still_spans(series: Series, fps: float) -> Iterator[Span]:
     """Yield the moving stills in the series of `stillness`. Their evidence is relative to the threshold."""
     if not has_rigid_series(series):
         return
-    shift, residual = (np.array(series[name], np.float64) for name in RIGID_SERIES)
+    shift, residual = (to_array(series, name) for name in RIGID_SERIES)
     is_rigid = residual <= np.minimum(MAX_STILL_RESIDUAL, MAX_RESIDUAL_PER_SHIFT * shift)
     is_moving_still = is_rigid & (shift >= MIN_STILL_SHIFT)
     min_frames = STILL_SECONDS * fps

@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 from bench.analysis.metric_names import EXPOSURE, STILLNESS
 from metrics.failures.encoding import mark_possible_keyframes, mark_repeated_frames
 from metrics.failures.findings import Array, SeriesByMetric
+from metrics.packed_series import to_array
 
 Matrix = NDArray[np.float32]
 """A row per video and a column per frame. NaN marks the frames that a video lacks."""
@@ -79,7 +80,7 @@ def _read_arrays(series: Mapping[str, Sequence[float | None]], names: Sequence[s
     """Return the series that have this length, with their undefined values interpolated."""
     arrays = {}
     for name in names:
-        values = np.asarray(series.get(name, ()), np.float64)
+        values = to_array(series, name) if name in series else np.zeros(0)
         is_undefined = ~np.isfinite(values)
         if len(values) == length and not is_undefined.all():
             arrays[name] = _interpolate(values, is_undefined)

@@ -21,6 +21,7 @@ from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.failures.findings import ASSUMED_FPS, Array, SeriesByMetric
 from metrics.failures.switches import CUT_TOLERANCE_SECONDS, TRANSITION_FRAMES, Switches
+from metrics.packed_series import has_values, to_array
 
 APPEARANCE_SERIES = ("luma", "contrast", "saturation")
 SAME_APPEARANCE = 0.005
@@ -170,8 +171,8 @@ def _find_shared_openings(records: Sequence[Record]) -> dict[str, int]:
     appearances = {}
     for record in records:
         series = record.scores[EXPOSURE].series if EXPOSURE in record.scores else {}
-        if record.source and all(series.get(name) for name in APPEARANCE_SERIES):
-            appearances[record.key] = np.array([series[name] for name in APPEARANCE_SERIES], np.float64)
+        if record.source and all(has_values(series, name) for name in APPEARANCE_SERIES):
+            appearances[record.key] = np.array([to_array(series, name) for name in APPEARANCE_SERIES])
             by_prompt[record.prompt_key, record.seed].append(record)
             by_model[record.method].append(record)
 

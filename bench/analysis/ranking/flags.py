@@ -19,6 +19,7 @@ from bench.store.run_info import EXTERNAL
 from generators.api import MethodInfo
 from metrics.decoding import END_UNKNOWN, UNEVEN_FPS_PREFIX
 from metrics.decoding.sources import IRREGULAR_STEPS
+from metrics.packed_series import has_values, to_array
 
 APPEARANCE_SERIES = ("luma", "saturation", "contrast")
 """Per-frame series of the `exposure` metric, each in the range 0 to 1."""
@@ -274,9 +275,9 @@ def detect_static(record: Record) -> str | None:
         if float(score.parts.get("moving_still_share") or 0) >= MIN_STATIC_FRACTION:
             return "moving still"
         return str(score.parts.get("flag") or "")
-    if exposure is None or not all(exposure.series.get(name) for name in APPEARANCE_SERIES):
+    if exposure is None or not all(has_values(exposure.series, name) for name in APPEARANCE_SERIES):
         return None
-    appearance = np.array([exposure.series[name] for name in APPEARANCE_SERIES], dtype=np.float64)
+    appearance = np.array([to_array(exposure.series, name) for name in APPEARANCE_SERIES])
     is_unchanged = np.abs(np.diff(appearance)).max(axis=0) <= FROZEN_TOLERANCE
     if len(is_unchanged) and is_unchanged.mean() >= MIN_STATIC_FRACTION:
         return "frozen"

@@ -219,7 +219,7 @@ def _shorten_score(score: StoredScore, cls: type[Any] | None, record: Record, fr
 
 def _score_first_frames(metric: Metric, series: Series, frames: int) -> float | None:
     """Return a metric's score on the first frames. Only our own `window` receives packed series."""
-    accepts_packed = type(metric).window is WindowedMetric.window
+    accepts_packed = isinstance(metric, WindowedMetric) and type(metric).window is WindowedMetric.window
     return window_value(metric, series if accepts_packed else dict(series), 0, frames)
 
 
