@@ -69,8 +69,8 @@ def score(
         prompt: The video's prompt. Required by the CLIP score.
         metrics: A list of metric names or metric objects, or one string with comma-separated names. See `BUILT_IN` and
             `GROUPS`; installed packages can add more. Built-in metrics default to their published settings. None
-            selects the metrics of `profile`, or MAWE and SCuts. "time_to_failure" selects the five metrics from which
-            it is derived, as `python -m bench score` configures them. The result has it whenever it has all five.
+            selects the metrics of `profile`, or MAWE and SCuts. "time_to_failure" selects the four metrics from which
+            it is derived, as `python -m bench score` configures them. The result has it whenever it has all four.
         seams: The first frame of every chunk except the first, if the video was generated in chunks.
         num_frames: Score at most this many frames (at least 2) from the start. None scores all frames.
         cache: Whether to cache optical flow statistics and CLIP features on disk, which makes rescoring take seconds.

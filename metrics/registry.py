@@ -58,7 +58,7 @@ FAILURE_GROUP = "time_to_failure"
 GROUPS: Mapping[str, tuple[str, ...]] = MappingProxyType(
     {
         "table1": ("mawe", "scuts", "clip"),
-        FAILURE_GROUP: ("degradation", "stillness", "exposure", "collapse", "scuts"),
+        FAILURE_GROUP: ("degradation", "stillness", "exposure", "collapse"),
         "drift": ("exposure", "collapse", "repetition"),
         "fidelity": ("psnr", "ssim", "lpips"),
         "vbench": (

@@ -8,7 +8,7 @@ Example:
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from statistics import fmean
@@ -24,6 +24,7 @@ from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
 from metrics.api import MetricInfo
 from metrics.failures.switches import Switches
+from metrics.motion.local_change import LOCAL_CHANGE
 from metrics.packed_series import has_values, to_array
 from metrics.stability import DEGRADATION, STAGNATION
 from metrics.vbench.long import count_dynamic_clips
@@ -121,10 +122,10 @@ def _add_moving_fraction(record: Record) -> Record:
     return replace(record, scores={**record.scores, DYNAMIC_DEGREE_LONG.name: fraction})
 
 
-def can_detect_flashes(records: Sequence[Record]) -> bool:
-    """Return whether every `stillness` score has the series that tells flashes from cuts."""
+def _list_unshared_series(records: Sequence[Record]) -> list[str]:
+    """Return the series of `stillness` that refine the breaks, but that some of the records lack."""
     scores = [record.scores["stillness"] for record in records if "stillness" in record.scores]
-    return all("correlation" in score.series for score in scores)
+    return [name for name in ("correlation", LOCAL_CHANGE) if any(name not in score.series for score in scores)]
 
 
 def shared_break_metrics(records: Sequence[Record]) -> tuple[str, ...]:
@@ -143,7 +144,7 @@ def create_break_counter(records: Sequence[Record]) -> Callable[[Record], Record
     return partial(
         with_breaks,
         metrics=shared_break_metrics(records),
-        flashes=can_detect_flashes(records),
+        ignored_series=_list_unshared_series(records),
         legacy=any(map(is_legacy_record, records)),
         newer_series=len(checks) == 1,
     )
@@ -153,22 +154,22 @@ def with_breaks(
     record: Record,
     metrics: Sequence[str] = BREAK_METRICS,
     *,
-    flashes: bool = True,
+    ignored_series: Collection[str] = (),
     legacy: bool = True,
     newer_series: bool = True,
 ) -> Record:
     """Add the number of breaks that `metrics` show as a score. Return the record unchanged if one has no series.
 
-    With `flashes=False`, jumps are found as in records that lack the series for flashes. For `legacy`, see
-    `find_breaks`. With `newer_series=False`, see `drop_newer_series`.
+    The breaks are found as if `stillness` lacked the `ignored_series`. For `legacy`, see `find_breaks`. With
+    `newer_series=False`, see `drop_newer_series`.
     """
     scores = {name: record.scores[name] for name in metrics if name in record.scores}
     if record.status != "ok" or len(scores) < len(metrics) or not all(score.series for score in scores.values()):
         return record
     if not newer_series:
         scores = drop_newer_series(scores)
-    if not flashes:
-        series = {name: values for name, values in scores["stillness"].series.items() if name != "correlation"}
+    if ignored_series:
+        series = {name: values for name, values in scores["stillness"].series.items() if name not in ignored_series}
         scores["stillness"] = replace(scores["stillness"], series=series)
     breaks = find_breaks(scores, stated_rate(record), record.seams, Switches.of(record), legacy=legacy)
     count = StoredScore(

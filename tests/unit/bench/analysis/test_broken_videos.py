@@ -140,7 +140,7 @@ def test_a_blank_stretch_is_reported_and_an_old_false_alarm_is_corrected(tmp_pat
     command = ("score", "gap.npy", "--metrics", "flickering", "--fps", "8", "--executor", "serial", "--out", "out")
     assert call(*command) == 0
     assert "gap.npy is blank from 2.0 to 3.0 s" in capsys.readouterr().err
-    assert "gap.npy is blank from 2.0 to 3.0 s" in Path(report("out")).read_text("utf-8")
+    assert "gap.npy is blank from 2.0 to 3.0 s" in " ".join(Path(report("out")).read_text("utf-8").split())
 
     store = Store(tmp_path / "out")
     (video,) = store.records_without_series()
