@@ -76,7 +76,7 @@ CALM_SPEED = 10.0
 """Below this change of the thumbnails, in gray levels per second, noise dominates and `MAX_DISTANCE` applies."""
 
 TRAVEL_SPEED = 80.0
-"""From this change of the thumbnails, a forward match may be a camera that drives another lap."""
+"""From this change of the thumbnails, a return to an earlier image may be a camera that drives another lap."""
 
 NATURAL_CORRELATION = 0.6
 """The `replay_correlation` that natural repeated motion reaches. Only the excess is evidence of a replay."""

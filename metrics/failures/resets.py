@@ -14,6 +14,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
+from metrics.continuity.replays import TRAVEL_SPEED
 from metrics.failures.encoding import mark_repeated_frames
 from metrics.failures.findings import RESET, Array, Finding, SeriesByMetric, read_series
 from metrics.failures.jumps import ISOLATED_JUMP_RATIO, NOISE_FLOOR, read_differences
@@ -92,6 +93,8 @@ def find_resets(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
         distance=distance,
         pixel_distance=pixel_distance,
         speed=_measure_speed(difference, fps),
+        thumbnail_difference=read_series(series, "stillness", "thumbnail_difference"),
+        fps=fps,
         changed=read_series(series, "collapse", "changed_fraction"),
         return_frames=max(1, round(RETURN_SECONDS * fps)),
         away_frames=max(2, round(AWAY_SECONDS * fps)),
@@ -122,6 +125,8 @@ class _ResetSearch:
     distance: Array
     pixel_distance: Array
     speed: Array
+    thumbnail_difference: Array | None
+    fps: float
     changed: Array | None
     return_frames: int
     away_frames: int
@@ -173,9 +178,18 @@ class _ResetSearch:
         peak_ratio = float(self.speed[peak] / self.speed[before].max())
         if peak_ratio >= ISOLATED_JUMP_RATIO:
             return True
-        later = self.speed[peak + self.return_frames : peak + 3 * self.return_frames]
+        after = slice(peak + self.return_frames, peak + 3 * self.return_frames)
+        if self._travels(before) and self._travels(after):
+            return False
+        later = self.speed[after]
         if len(later) and self.speed[peak] < MIN_SLOWDOWN * np.quantile(later, 0.75):
             return False
         if self.changed is None:
             return peak_ratio >= MIN_PEAK_RATIO
         return float(np.median(self.changed[before])) >= NEW_VIEW_FRACTION
+
+    def _travels(self, frames: slice) -> bool:
+        """Return whether the view changes as fast as that of a driving camera, which may pass its starting point."""
+        if self.thumbnail_difference is None or not len(self.thumbnail_difference[frames]):
+            return False
+        return bool(self.thumbnail_difference[frames].mean() * self.fps >= TRAVEL_SPEED)
