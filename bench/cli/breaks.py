@@ -43,6 +43,7 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     from bench.planning.scoring_settings import parse_seams
     from bench.reporting.tables.breaks import (
         describe_clip_score,
+        describe_file_cuts,
         describe_seam_faults,
         describe_skipped_checks,
         describe_slight_degradation,
@@ -61,7 +62,7 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
         return
     for warning in scored.content_warnings:
         print_output(f"The video {warning}.")
-    for note in describe_detector_notes(scored.scores):
+    for note in (*describe_detector_notes(scored.scores), *describe_file_cuts(scored)):
         log_message(f"note: {note}")
     if stability := read_file_stability(scored):
         sentences = filter(None, [describe_video(stability), describe_slight_degradation(stability)])

@@ -38,6 +38,9 @@ Fast motion lasts several frames, and a jump only one.
 KEYFRAME_MARGIN = 5.0
 """Gray levels by which such a jump must also exceed its neighbors. Keyframes can cause smaller differences."""
 
+KEYFRAME_RATIO = 1.5
+"""A keyframe that a detector takes for a cut is at least this many times the median frame difference around it."""
+
 SEAM_CONTRAST = 1.5
 """The contrast at which a declared seam is visible, if half of a video's seams reach it. See the `seams` metric."""
 
@@ -112,6 +115,25 @@ def find_jumps(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> Iter
             yield _describe_jump(frame, "cut", ratio, "cut" if steps.changes_scene[step] else "jump")
 
 
+def count_encoding_cuts(series: SeriesByMetric, fps: float) -> int:
+    """Return how many of the cuts of SCuts are no jumps, but look like a keyframe or follow a repeated frame."""
+    cuts = [int(cut) for cut in series.get("scuts", {}).get("cuts", ()) if cut is not None]
+    difference = read_series(series, "stillness", "difference") if cuts else None
+    if difference is None:
+        return 0
+    is_peak = difference >= KEYFRAME_RATIO * _row_nanmedians(_neighborhoods(difference))
+    is_keyframe = is_peak & mark_possible_keyframes(series["stillness"])
+    is_repeated = mark_repeated_frames(series["stillness"], fps)
+    jumps = {jump.frame + offset for jump in find_jumps(series, fps, ()) for offset in (-1, 0, 1)}
+    unexplained = [cut for cut in cuts if cut not in jumps and cut <= len(difference)]
+    return sum(bool(is_keyframe[cut - 1]) or _is_beside_repeat(cut, is_repeated) for cut in unexplained)
+
+
+def _is_beside_repeat(cut: int, is_repeated: NDArray[np.bool_]) -> bool:
+    """Return whether a detector compared a cut with a repeated frame, beside which every step looks like a cut."""
+    return bool(is_repeated[max(0, cut - 1 - CUT_NEIGHBORS) : cut + CUT_NEIGHBORS].any())
+
+
 def _describe_jump(frame: int, kind: Kind, ratio: float, label: str = "") -> Finding:
     return Finding(frame, kind, ratio / MIN_JUMP_RATIO, "stillness", ratio, JUMP_UNIT, label)
 
@@ -152,8 +174,7 @@ def _measure_steps(series: SeriesByMetric, pair_differences: Array, fps: float, 
     nearest = around[:, NEIGHBORHOOD - CUT_NEIGHBORS : NEIGHBORHOOD + CUT_NEIGHBORS + 1]
     is_hard_cut = changes_scene & (difference >= CUT_RATIO * np.nansum(nearest, axis=1) / (2 * CUT_NEIGHBORS))
     is_hard_cut &= difference >= np.fmax.reduce(nearest, axis=1) + KEYFRAME_MARGIN
-    # To a detector, every step after a repeated frame looks like a cut.
-    trusted_cuts = [cut for cut in cuts if not is_repeated[max(0, cut - 1 - CUT_NEIGHBORS) : cut + CUT_NEIGHBORS].any()]
+    trusted_cuts = [cut for cut in cuts if not _is_beside_repeat(cut, is_repeated)]
     is_detected = _mark_detected_cuts(pairs + 1, ratios, trusted_cuts)
 
     is_tonal = _find_tonal_changes(series, len(pair_differences))[pairs]

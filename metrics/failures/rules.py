@@ -43,7 +43,11 @@ RECURRENCE_SECONDS = 30.0
 SAME_EVENT_SECONDS = 1.0
 """Findings that are closer than this describe one event, such as the start and the end of a flash."""
 
-OPTIONAL_SERIES = ((STILLNESS, LOCAL_CHANGE), *(("collapse", name) for name in OPENING_SERIES))
+OPTIONAL_SERIES = (
+    (STILLNESS, LOCAL_CHANGE),
+    (STILLNESS, "thumbnail_difference"),
+    *(("collapse", name) for name in OPENING_SERIES),
+)
 """The series, as (metric, name), that refine a rule which also works without them. Older results lack some."""
 
 IGNORED_METRICS = ("seams", *CUT_DETECTORS)

@@ -13,12 +13,15 @@ from dataclasses import astuple, fields, replace
 import pandas as pd
 
 from bench._compat.drift_rules import is_legacy_record
+from bench._system.console import count_noun
 from bench.analysis.temporal.breaks import CUT_DETECTORS, LASTING_KINDS, Break, find_breaks, to_breaks
 from bench.analysis.temporal.onset_breaks import find_stagnation
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.content import KINDS as BROKEN_KINDS
+from metrics.failures.findings import ASSUMED_FPS
+from metrics.failures.jumps import count_encoding_cuts
 from metrics.failures.switches import Switches
 from metrics.stability import STAGNATION
 
@@ -121,4 +124,24 @@ def describe_detector_agreement(records: Sequence[Record]) -> tuple[str, ...]:
     return (
         f"Of the cuts in {num_videos} videos that SCuts and TCuts both scored, both see {counts['both']}, "
         f"SCuts alone {counts['scuts']}, TCuts alone {counts['tcuts']}: `cuts.csv` names them.",
+    )
+
+
+def describe_encoding_cuts(records: Sequence[Record]) -> tuple[str, ...]:
+    """Return a note if SCuts counts keyframes or repeated frames of compressed videos as cuts."""
+    num_cuts = num_encoding_cuts = 0
+    for record in records:
+        cuts = _read_cuts(record, "scuts")
+        num_cuts += len(cuts)
+        if cuts and record.lossy:
+            series = {name: score.series for name, score in record.scores.items()}
+            num_encoding_cuts += count_encoding_cuts(series, stated_rate(record) or ASSUMED_FPS)
+    return (explain_encoding_cuts(num_encoding_cuts, num_cuts),) if num_encoding_cuts else ()
+
+
+def explain_encoding_cuts(num_encoding_cuts: int, num_cuts: int) -> str:
+    """Return the sentence that says how many of the cuts of SCuts come from the encoding."""
+    return (
+        f"SCuts counts {count_noun(num_cuts, 'cut')}, {num_encoding_cuts} of them at keyframes or repeated frames. "
+        "These come from the encoding, and are no breaks."
     )

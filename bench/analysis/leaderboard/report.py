@@ -18,7 +18,7 @@ import pandas as pd
 
 from bench._system.console import log_message
 from bench._system.garbage_collection import gc_disabled
-from bench.analysis.dataframes.breaks import describe_detector_agreement
+from bench.analysis.dataframes.breaks import describe_detector_agreement, describe_encoding_cuts
 from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.leaderboard import fidelity
 from bench.analysis.leaderboard.main_columns import find_table_1_columns, has_own_main_table, omit_diagnostics
@@ -469,7 +469,12 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
         published = protocol_table(protocol, whole_results, report.rows, column_titles)
         caveats = (*published.caveats, *caveats)
         warnings = (*published.caveats, *warnings)
-    remarks = (*common.sources.notes, *missing, *describe_detector_agreement(results.records))
+    remarks = (
+        *common.sources.notes,
+        *missing,
+        *describe_detector_agreement(results.records),
+        *describe_encoding_cuts(results.records),
+    )
     footnotes = (*report.footnotes, *outdated, *_as_notes(remarks))
     return replace(report, protocol=published, caveats=caveats, footnotes=footnotes, warnings=warnings)
 

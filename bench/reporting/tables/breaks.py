@@ -10,6 +10,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 
+from bench.analysis.dataframes.breaks import explain_encoding_cuts
 from bench.analysis.model_events.pooling import find_seam_faults
 from bench.analysis.model_events.videos import Video
 from bench.analysis.sentences.model_events import name_fault
@@ -18,6 +19,7 @@ from bench.analysis.temporal.stability import VideoStability
 from bench.reporting.terminal.text_table import format_text_table
 from metrics.api import Score, mean_or_none
 from metrics.cards import load_cards
+from metrics.failures.jumps import count_encoding_cuts
 from metrics.files import ScoredFile
 from metrics.stability import DEGRADATION
 from metrics.stability.severity import CLEAR
@@ -70,6 +72,13 @@ def describe_clip_score(score: Score) -> str:
     if first is None or last is None:
         return ""
     return f"The CLIP score is {100 * first:.1f} in the first quarter of the video and {100 * last:.1f} in the last."
+
+
+def describe_file_cuts(scored: ScoredFile) -> tuple[str, ...]:
+    """Return a note if SCuts counts keyframes or repeated frames of a video as cuts."""
+    series = {name: score.series for name, score in scored.scores.items()}
+    num_encoding_cuts = count_encoding_cuts(series, scored.probe.fps)
+    return (explain_encoding_cuts(num_encoding_cuts, len(series["scuts"]["cuts"])),) if num_encoding_cuts else ()
 
 
 def describe_skipped_checks(reasons: Mapping[str, str]) -> list[str]:
