@@ -68,7 +68,7 @@ from bench.cli.options import (
 @click.option(
     "--all-videos",
     is_flag=True,
-    help="Preview every video. Default: at most 24 per model, and only the first prompts if the videos are long.",
+    help="Preview every video. Default: at most 24 per model, and fewer if the videos are long.",
 )
 @click.option("--title", default="", help="The heading of the page. Default: the name of the results folder.")
 @click.option("--highlight", default="", metavar="MODEL", help="A model to emphasize in the PDF figures.")

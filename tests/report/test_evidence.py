@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from bench.analysis.leaderboard import failed_videos
+from bench.analysis.leaderboard import failed_videos, preview_selection
 from bench.analysis.leaderboard.failed_videos import FailedVideo, limit_evidence, list_failed_videos
-from bench.analysis.leaderboard.report import ReportOptions
+from bench.analysis.leaderboard.report import ReportOptions, build_full_report
 from bench.analysis.records.sources import gather
 from bench.reporting import write_report
 from bench.reporting.html.evidence import STILL_HEIGHT, plan_evidence
@@ -80,6 +80,20 @@ def test_every_model_gets_evidence_and_then_borderline_failures_come_first(monke
     report = stability_report({"a": [*clear, borderline_scores(5.0), borderline_scores(7.0)], "b": clear})
     monkeypatch.setattr(failed_videos, "EVIDENCE_PIXELS", num_frames * 16 * 16)
     assert [video.record.key for video in limit_evidence(list_failed_videos(report))] == keys
+
+
+def test_previews_go_to_borderline_failures_and_then_to_other_failures(tmp_path, monkeypatch):
+    clean = [stability_scores()] * 4
+    store = write_run(tmp_path, {"a": [*clean[:2], stability_scores(2.0), borderline_scores(5.0)], "b": clean})
+    monkeypatch.setattr(preview_selection, "MAX_PREVIEWS", 1)
+    monkeypatch.setattr(preview_selection, "SHARED_PROMPTS", 2)
+    monkeypatch.setattr(preview_selection, "pick_best_middle_worst", lambda *_: [])
+    report = build_full_report(gather([store]), ReportOptions())
+    keys, _ = preview_selection.sample_videos(report)
+    assert keys == {"a-p2", "b-p2", "a-p3", "b-p3"}
+    monkeypatch.setattr(preview_selection, "PREVIEW_PIXELS", 0)
+    assert preview_selection.limit_previews(report, keys, required=()) == {"a-p3", "b-p3"}
+    assert write_report(store).with_name("together.png").exists()
 
 
 def test_failures_beyond_the_limit_are_listed_and_all_videos_adds_their_frames(tmp_path, monkeypatch):

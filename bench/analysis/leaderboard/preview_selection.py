@@ -9,12 +9,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Sequence
-from itertools import islice
 from typing import TypeVar
 
 from bench._system.console import join_words
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.leaderboard.failed_videos import list_failed_videos
+from bench.analysis.leaderboard.failed_videos import FailedVideo, list_failed_videos
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.stats.intervals import is_defined
 from bench.analysis.titles import display_title
@@ -50,14 +49,12 @@ def sample_videos(report: Report, *, every: bool = False) -> tuple[frozenset[str
     if viewable:
         records = [record for record in records if record.key in viewable or record.method in shown_in_full]
 
-    first_seeds: dict[str, int] = {}
-    for record in records:
-        first_seeds.setdefault(record.prompt_key, record.seed)
-    shared = set(islice(first_seeds.items(), SHARED_PROMPTS))
-    keys = set()
-    for record in records:
-        if record.method in shown_in_full or (record.prompt_key, record.seed) in shared:
-            keys.add(record.key)
+    first_groups: dict[str, list[Record]] = {}
+    for group in _group_by_prompt(records, list_failed_videos(report)):
+        first_groups.setdefault(group[0].prompt_key, group)
+    shared = list(first_groups.values())[:SHARED_PROMPTS]
+    keys = {record.key for group in shared for record in group}
+    keys.update(record.key for record in records if record.method in shown_in_full)
 
     parts = []
     column = next((column for column in report.columns if column.better != "neither"), None)
@@ -70,7 +67,7 @@ def sample_videos(report: Report, *, every: bool = False) -> tuple[frozenset[str
             f"the {PREVIEWS_PER_RANK} middle",
             f"the {PREVIEWS_PER_RANK} worst by {without_backticks(display_title(column))}",
         ]
-    parts.append(f"those of the first {len(shared)} prompts")
+    parts.append(f"those of {len(shared)} prompts, chosen by their failures")
     rule = f"For a model with more than {MAX_PREVIEWS} videos, the page shows {join_words(parts)}."
     return frozenset(keys), f"{rule} `python -m bench report --all-videos` shows all videos."
 
@@ -78,7 +75,7 @@ def sample_videos(report: Report, *, every: bool = False) -> tuple[frozenset[str
 def limit_previews(report: Report, keys: Collection[str], required: Sequence[Record]) -> frozenset[str]:
     """Return `keys` without the videos that exceed `PREVIEW_PIXELS`, and with the `required` videos.
 
-    A prompt is kept for all models or for none, and prompts with many failures are preferred. Whatever the limit,
+    A prompt is kept for all models or for none, and prompts with failures are preferred. Whatever the limit,
     every model keeps a video. A preview that already exists is kept too.
     """
     sources = report.results.sources
@@ -87,8 +84,7 @@ def limit_previews(report: Report, keys: Collection[str], required: Sequence[Rec
     kept: set[str] = set()
     shown_methods: set[str] = set()
     pixels = 0
-    failed_keys = {video.record.key for video in list_failed_videos(report)}
-    for group in _group_by_prompt(candidates, failed_keys):
+    for group in _group_by_prompt(candidates, list_failed_videos(report)):
         pixels += sum(record.num_frames * record.height * record.width for record in group)
         methods = {record.method for record in group}
         if pixels <= PREVIEW_PIXELS or not methods <= shown_methods:
@@ -98,8 +94,10 @@ def limit_previews(report: Report, keys: Collection[str], required: Sequence[Rec
     return frozenset(keys).difference(omitted).union(record.key for record in required)
 
 
-def _group_by_prompt(records: Sequence[Record], failed_keys: Collection[str]) -> list[list[Record]]:
-    """Group videos by prompt and seed. Groups with more models, and then with more failures, come first."""
+def _group_by_prompt(records: Sequence[Record], failed: Sequence[FailedVideo]) -> list[list[Record]]:
+    """Group videos by prompt and seed. Sort by the number of models, of borderline failures, and of all failures."""
+    failed_keys = {video.record.key for video in failed}
+    borderline_keys = {video.record.key for video in failed if video.stability.is_borderline}
     groups: dict[tuple[str, int], list[Record]] = {}
     positions = {}  # The position of each video among its model's videos with the same seed.
     counts: Counter[tuple[str, int]] = Counter()
@@ -108,9 +106,10 @@ def _group_by_prompt(records: Sequence[Record], failed_keys: Collection[str]) ->
         positions[record.key] = counts[record.method, record.seed]
         counts[record.method, record.seed] += 1
 
-    def priority(group: Sequence[Record]) -> tuple[int, int, int, int]:
-        failures = sum(record.key in failed_keys for record in group)
-        return -len(group), -failures, group[0].seed, positions[group[0].key]  # Models with own prompts take turns.
+    def priority(group: Sequence[Record]) -> tuple[int, ...]:
+        keys = {record.key for record in group}
+        position = positions[group[0].key]  # Models with their own prompts take turns.
+        return -len(keys), -len(keys & borderline_keys), -len(keys & failed_keys), group[0].seed, position
 
     return sorted(groups.values(), key=priority)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import textwrap
 import zlib
+from collections import Counter
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 from urllib.parse import quote
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
     from PIL.Image import Image
 
 SHEET_VIDEOS = 5
-"""Number of videos on a model's contact sheet. They belong to the first prompts, which are shown for every model."""
+"""Number of videos on a model's contact sheet."""
 
 DPI = 100
 ROW_PITCH = STRIP_HEIGHT + 4
@@ -33,12 +34,11 @@ CAPTION_LINES = 4
 
 
 def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> None:
-    """Write a contact sheet for every model, and `together.png` if several models have a video of the first prompt."""
-    finished = [record for record in report.results.records if record.status == "ok"]
-    if not finished:
+    """Write a contact sheet for every model, and `together.png` for the prompt that has the most previews."""
+    shown = [record for record in report.results.records if record.status == "ok" and record.key in previews.by_key]
+    if not shown:
         return
-    first_prompt_and_seed = (finished[0].prompt_key, finished[0].seed)
-    shown = [record for record in finished if record.key in previews.by_key]
+    ((shared_prompt_and_seed, _),) = Counter((record.prompt_key, record.seed) for record in shown).most_common(1)
     combined = []
     with report_style():
         for row in report.rows:
@@ -49,7 +49,7 @@ def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> Non
             safe_name = quote(row.method, safe="")[:100]
             _draw_sheet(strips, f"contact-{safe_name}.png", folder)
             for record in records:
-                if (record.prompt_key, record.seed) == first_prompt_and_seed:
+                if (record.prompt_key, record.seed) == shared_prompt_and_seed:
                     combined.append((row.title, previews.by_key[record.key]))
         if len(combined) > 1:
             _draw_sheet(combined, "together.png", folder)

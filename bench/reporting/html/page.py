@@ -244,13 +244,13 @@ def format_inline_code(sentence: str) -> Markup:
 
 
 def keep_together(text: str) -> str:
-    r"""Prevent line breaks between a number and its "≥" or its unit "s", and before the arrow of a column header.
+    r"""Prevent line breaks between a number and its sign or unit, and before the arrow of a column header.
 
     Example:
         >>> keep_together("2 stagnate after 4.5 s, MAWE ↓").split(" ")
         ['2', 'stagnate', 'after', '4.5\xa0s,', 'MAWE\xa0↓']
     """
-    return re.sub(r"(?<=\d) (?=s\b)|(?<=≥) | (?=[↑↓])", "\N{NO-BREAK SPACE}", text)
+    return re.sub(r"(?<=\d) (?=(?:s|prompts?)\b)|(?<=≥) | (?=[↑↓])", "\N{NO-BREAK SPACE}", text)
 
 
 def _format_timestamp(time: str) -> str:

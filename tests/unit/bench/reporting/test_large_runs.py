@@ -52,7 +52,7 @@ def test_sampling_selects_the_best_median_and_worst_videos() -> None:
 
 def test_a_large_run_shows_a_sample_of_videos_and_explains_it(page: Path) -> None:
     text = page.read_text()
-    assert "the 2 best, the 2 middle, the 2 worst by Wobble and those of the first 5 prompts" in text
+    assert "the 2 best, the 2 middle, the 2 worst by Wobble and those of 5 prompts" in text
     shown = re.findall(r'"key":"first-(p\d+)-24"', text)
     assert {"p000", "p023", "p047"} <= set(shown)  # Later videos score worse.
     assert 6 <= len(shown) <= MAX_PREVIEWS
