@@ -143,5 +143,6 @@ def open_page(browser: Chrome, report: Path, hash_: str = "", width: int = 1400,
     scheme = [{"name": "prefers-color-scheme", "value": "dark" if dark else "light"}]
     browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": scheme})
     browser.get("about:blank")
+    browser.get_log("browser")  # Reading the log clears the errors of earlier pages.
     browser.get(report.as_uri() + hash_)
     return browser

@@ -99,6 +99,7 @@ def list_comparison_notes(comparison: VersionComparison, gate: bool = False, *, 
     # The table explains a significant loss. Any other problem needs its note.
     significant = [row for row in rows if _is_significant_loss(row) and row.margin is None and not row.lacks]
     others = [row for row in rows if row not in significant]
+    times = [row for row in rows if row.metric == TIME_TO_FAILURE.name]
     prompts_needed = _describe_prompts_needed(comparison)
     notes = [
         comparison.length_note,
@@ -108,11 +109,7 @@ def list_comparison_notes(comparison: VersionComparison, gate: bool = False, *, 
         *_describe_blind_spots(comparison, gate),
         *comparison.notes,
         *_describe_uncounted_changes(rows),
-        *(
-            f"Fails earlier than before: {row.cause}."
-            for row in rows
-            if row.cause and row.metric == TIME_TO_FAILURE.name
-        ),
+        *(f"Fails earlier than before: {row.cause}." for row in times if row.cause),
         prompts_needed,
         *_describe_problems(significant if gate else [], gate, brief=brief),
         _describe_sample(comparison),
