@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.summary import format_summary
 from bench.store.records import StoredScore
@@ -132,6 +133,14 @@ def test_the_scorecard_and_the_next_step_fit_on_the_screen(count):
 def test_no_line_is_wider_than_the_terminal(width, details):
     text = format_summary(make_models(5, "a-model-with-a-very-long-name-" * 2), Screen(width, details, height=24))
     assert max(map(len, text.splitlines())) <= width
+
+
+def test_a_long_finding_is_abbreviated_instead_of_splitting_the_table():
+    scorecard = make_models(2).scorecard
+    finding = "jumps in contrast by 10% every 48 frames, at the joins between chunks"
+    rows = tuple(replace(row, findings=(finding,), brief_finding="jumps in contrast") for row in scorecard.rows)
+    lines = format_scorecard(replace(scorecard, rows=rows), TERMINAL).splitlines()
+    assert [line.endswith(" s  jumps in contrast") for line in lines if line.startswith("Model")] == [True, True]
 
 
 def test_details_precede_the_scorecard_and_have_every_note():

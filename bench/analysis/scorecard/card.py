@@ -12,6 +12,7 @@ from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.scorecard.findings import list_findings
 from bench.analysis.scorecard.motion import compare_motion
 from bench.analysis.sentences.footnotes import LOWER_BOUND
+from bench.analysis.sentences.model_events import name_event
 from bench.analysis.temporal.stability import StabilityStatistics
 from bench.store.records import Record
 from metrics.api import MetricInfo
@@ -32,12 +33,14 @@ class ScorecardRow:
         stability: How long its videos last, or None if that was not scored.
         motion: Its motion as a multiple of the average model's on the same prompts, or None if that is unknown.
         findings: What speaks against it, the most important finding first.
+        brief_finding: The first finding without its size and its time, for a narrow column. Empty if there is none.
     """
 
     model: TableRow
     stability: ModelStability | None
     motion: float | None
     findings: tuple[str, ...]
+    brief_finding: str
 
     @property
     def holds_up(self) -> bool:
@@ -144,5 +147,8 @@ def build_rows(
     for row in table:
         model = stability.get(row.method)
         own_events = [event for event in events if event.method == row.method]
-        rows.append(ScorecardRow(row, model, motion.get(row.method), list_findings(row, model, own_events)))
+        findings = list_findings(row, model, own_events)
+        verbs = {name_event(event): event.fault.verb for event in own_events}
+        brief_finding = verbs.get(findings[0], findings[0]) if findings else ""
+        rows.append(ScorecardRow(row, model, motion.get(row.method), findings, brief_finding))
     return tuple(rows)

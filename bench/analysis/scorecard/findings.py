@@ -19,6 +19,9 @@ from metrics.stability.kinds import KINDS
 REFERENCE_TITLES = {"floors": "trivial baseline", "ceiling": "upper bound"}
 """The labels of the rows that are only shown for reference, by block."""
 
+RECURRING_FAULTS = {"jump": "cuts", "flash": "flashes"}
+"""The kind of failure that a model's fault causes if it recurs. Resets, loops and freezes have one name for both."""
+
 HARDLY_CHANGES = "hardly changes"
 NOT_RANKED = "not ranked"
 
@@ -54,7 +57,9 @@ def name_main_cause(model: StabilityStatistics) -> str:
 
 def _is_main_cause(event: ModelEvent | None, model: ModelStability) -> bool:
     """Return whether videos fail at an event. The event then names the cause more precisely, with its time."""
-    if event is None or not event.fps or model.main_cause == DEGRADATION:
+    if event is None or not event.fps:
+        return False
+    if RECURRING_FAULTS.get(event.fault.name, event.fault.name) != model.main_cause:
         return False
     onsets = [video.stable_seconds for video in model.failed if video.cause == model.main_cause]
     return any(abs(frame / event.fps - onset) < SAME_EVENT_SECONDS for frame in event.frames for onset in onsets)
@@ -77,7 +82,7 @@ def _name_exclusions(row: TableRow, model: ModelStability | None) -> Iterator[st
 
 
 def _name_other_faults(model: ModelStability) -> Iterator[str]:
-    """Yield the faults that do not count as failures."""
+    """Yield the faults that do not count as failures, or that may have been missed."""
     for kind, count in model.uncounted.items():
         yield f"{FAILURE_KINDS[kind].noun} in {count} (not counted)"
     if model.mostly_stagnates:
@@ -87,6 +92,8 @@ def _name_other_faults(model: ModelStability) -> Iterator[str]:
         yield f"brief degradation in {count}"
     if count := sum(video.subject_onset is not None for video in lasting):
         yield f"subject changes in {count}"
+    if not model.onsets and not all(video.has_degradation_score for video in lasting):
+        yield "degradation unchecked"
 
 
 def _name_missing_videos(row: TableRow, model: ModelStability | None) -> Iterator[str]:

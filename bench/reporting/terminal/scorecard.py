@@ -7,12 +7,15 @@ from collections.abc import Sequence
 from rich.cells import cell_len
 
 from bench._system.console import count_noun
-from bench.analysis.scorecard.card import MAX_SHOWN_FINDINGS, Scorecard
+from bench.analysis.scorecard.card import Scorecard, ScorecardRow
 from bench.reporting.tables.scorecard import FINDING_HEADER, tabulate_scorecard
-from bench.reporting.terminal.screen import Screen, Table
+from bench.reporting.terminal.screen import Screen, Table, shorten
 
 MAX_SPACED_ROWS = 9
 """A longer table has no blank lines around it, so that the verdict stays on a screen of 24 lines."""
+
+MIN_FINDING_WIDTH = 16
+"""With less room than this, the findings continue in a second table instead of being shortened."""
 
 RESERVED_LINES = 4
 """The lines below a scorecard, for the next step and the shell's prompt."""
@@ -26,7 +29,7 @@ def format_scorecard(scorecard: Scorecard, screen: Screen) -> str:
     table = align_right(tabulate_scorecard(scorecard))
     if any(row.findings for row in scorecard.rows):
         room = screen.count_spare_columns(table)
-        findings = [FINDING_HEADER, *(_fit_findings(row.findings, room) for row in scorecard.rows)]
+        findings = [FINDING_HEADER, *(_fit_findings(row, room) for row in scorecard.rows)]
         table = [(*cells, finding) for cells, finding in zip(table, findings, strict=True)]
     if screen.details:
         card = format_card(scorecard.verdict, table, scorecard.notes, screen, scorecard.legend)
@@ -66,7 +69,11 @@ def _point_to_details(num_hidden_notes: int) -> str:
     return f"More scores{notes}: --details"
 
 
-def _fit_findings(findings: Sequence[str], width: int | None) -> str:
-    """Return the main findings or, if they are too wide, only the first."""
-    text = ", ".join(findings[:MAX_SHOWN_FINDINGS])
-    return findings[0] if findings and width is not None and cell_len(text) > width else text
+def _fit_findings(row: ScorecardRow, width: int | None) -> str:
+    """Return the fullest form of the main findings that fits into a column."""
+    if width is None or width < MIN_FINDING_WIDTH:
+        return row.finding_text
+    for text in (row.finding_text, *row.findings[:1]):
+        if cell_len(text) <= width:
+            return text
+    return shorten(row.brief_finding, width)
