@@ -99,7 +99,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
     if bundle and not run_options.prompts and Path(bundle).is_file():
         log_message(f"For precomputed results on all prompts: python -m bench report {shlex.quote(bundle)} --out page")
     if not quiet and (table := format_table()):
-        print_output(table)
+        print_output(table if screen.details else f"\n{table}")
     print_output(format_last_line(work.store, summary, screen))
     sys.exit(summary.exit_code)
 

@@ -53,8 +53,10 @@ def print_score_summary(
         remarks.append(f"Scores of each video: {store.upload(VIDEO_TABLE)}")
     remarks.append(advise_on_formats(store.records_without_series(), str(store)))
     remarks.append(scores_table.describe_earliest_failure(records))
-    if any(remarks):
-        print_output(screen.wrap("\n".join(filter(None, remarks))) + "\n")
+    for remark in filter(None, remarks):
+        print_output(screen.wrap(remark))
+    if any(remarks) or not screen.details:
+        print_output("")  # This sets the verdict apart from the progress and the remarks.
     if has_scores:
         print_output(format_scorecard(report.scorecard, screen))
 

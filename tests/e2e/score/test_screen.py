@@ -68,7 +68,7 @@ def test_a_pipe_gets_every_video_and_then_the_scorecard(capsys):
 def test_a_terminal_lists_videos_only_with_details(monkeypatch, capsys):
     use_terminal(monkeypatch)
     score("clips/model0")
-    assert capsys.readouterr().out.startswith("Scores of model0 (2 prompts, 0.5 s).")
+    assert capsys.readouterr().out.startswith("\nScores of model0 (2 prompts, 0.5 s).")
     score("clips/model0", "--details")
     assert capsys.readouterr().out.count(".mkv") == 2
 
@@ -78,7 +78,12 @@ def test_the_scorecard_shows_only_the_videos_of_the_command(monkeypatch, capsys)
     score("clips/model0")
     capsys.readouterr()
     score("clips/model1/clip0.mkv")
-    assert capsys.readouterr().out.splitlines()[2:4] == ["model   Brightness ↑", "model1          2.00"]
+    assert capsys.readouterr().out.splitlines()[3:5] == ["model   Brightness ↑", "model1          2.00"]
+
+
+def test_an_empty_shard_succeeds(capsys):
+    score("clips/model0", "--shard", "3/4")
+    assert capsys.readouterr().out.endswith("0 videos ok.\n")
 
 
 def test_paths_next_to_the_working_directory_are_relative(tmp_path, monkeypatch):
