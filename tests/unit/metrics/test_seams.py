@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+from scipy.stats import theilslopes
 
 from metrics._compat.exact_loops import detect_loop
 from metrics.aggregation.drift import bind_window, first_and_last_5s, theil_sen
@@ -136,6 +137,18 @@ def test_theil_sen_ignores_an_outlier_and_undefined_points():
     assert theil_sen(x, y) == pytest.approx(0.5)
     assert theil_sen([1, 1], [0, 5]) is None
     assert theil_sen([], []) is None
+
+
+@pytest.mark.parametrize("points", [2, 3, 4, 5, 236])
+def test_theil_sen_equals_scipy(points):
+    rng = np.random.default_rng(points)
+    x = rng.permutation(points).tolist()
+    y = rng.random(points).tolist()
+    assert theil_sen(x, y) == pytest.approx(theilslopes(y, x).slope, rel=1e-12)
+
+
+def test_theil_sen_of_a_constant_is_not_negative_zero():
+    assert str(theil_sen([3, 2, 1, 0], [5, 5, 5, 5])) == "0.0"
 
 
 def test_theil_sen_subsamples_long_inputs():
