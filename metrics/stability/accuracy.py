@@ -1,28 +1,28 @@
 """The measured accuracy of each variant of `degradation`, on videos that played no part in its design.
 
 Example:
-    >>> accuracy = detector_accuracy("pixels", "1")
+    >>> accuracy = accuracy_at_length("pixels", "4", seconds=60)
     >>> accuracy.missed, accuracy.failures, round(accuracy.miss_rate, 2)
-    (21, 50, 0.42)
+    (3, 21, 0.14)
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from types import MappingProxyType
 
-from metrics.stability.variants import DINOV2, PIXELS, SIGLIP, TEXTURE
+from metrics.stability.variants import DINOV2, PIXELS, TEXTURE
 
 
 @dataclass(frozen=True)
 class DetectorAccuracy:
-    """Counts of model-labelled videos. The card of `degradation` describes them.
+    """Counts of model-labelled videos. The card of the metric describes them.
 
     Attributes:
-        missed: Clearly degraded videos (severity 2 or more) without an onset.
+        missed: Clearly degraded videos (severity 2 or more) that are not flagged.
         failures: All clearly degraded videos.
-        false_alarms: Clean videos (severity 0) with an onset.
+        false_alarms: Clean videos (severity 0) that are flagged.
         clean: All clean videos.
     """
 
@@ -92,33 +92,6 @@ ACCURACY_BY_LENGTH: Mapping[tuple[str, str], Mapping[LengthBand, DetectorAccurac
     }
 )
 """By variant and metric version, from `python -m bench.studies.stability evaluate`."""
-
-
-def _sum_counts(bands: Collection[DetectorAccuracy]) -> DetectorAccuracy:
-    return DetectorAccuracy(
-        missed=sum(band.missed for band in bands),
-        failures=sum(band.failures for band in bands),
-        false_alarms=sum(band.false_alarms for band in bands),
-        clean=sum(band.clean for band in bands),
-    )
-
-
-ACCURACY = MappingProxyType(
-    {
-        (PIXELS, "1"): DetectorAccuracy(21, 50, 9, 118),
-        (SIGLIP, "1"): DetectorAccuracy(7, 50, 7, 118),
-        (PIXELS, "2"): DetectorAccuracy(13, 46, 12, 236),
-        (TEXTURE, "2"): DetectorAccuracy(15, 46, 11, 236),
-        (DINOV2, "2"): DetectorAccuracy(8, 46, 8, 236),
-        **{detector: _sum_counts(bands.values()) for detector, bands in ACCURACY_BY_LENGTH.items()},
-    }
-)
-"""Over all lengths. Versions 1 and 2 were not measured by length."""
-
-
-def detector_accuracy(variant: str, version: str) -> DetectorAccuracy | None:
-    """Return the accuracy for a score's `parts["variant"]` and metric version, or None if it was not measured."""
-    return ACCURACY.get((variant, version))
 
 
 def find_length_band(seconds: float) -> LengthBand | None:

@@ -15,6 +15,7 @@ from bench.store.bundles import open_records
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo
+from metrics.failures import accuracy as failure_accuracy
 from metrics.failures.rules import ScoredVideo, find_failures
 from metrics.failures.switches import Switches
 from metrics.stability import accuracy
@@ -138,18 +139,13 @@ def test_only_a_model_that_holds_up_is_green_and_a_bundle_derives_the_column_aga
     assert not any("time_to_failure" in record.scores for record in gather([open_records(str(bundle))]).records)
 
 
-@pytest.fixture
-def _known_accuracy(monkeypatch):
-    bands = dict.fromkeys(accuracy.LENGTH_BANDS, accuracy.DetectorAccuracy(1, 10, 20, 100))
-    bands[accuracy.SHORT] = accuracy.DetectorAccuracy(2, 10, 4, 100)
-    monkeypatch.setattr(accuracy, "ACCURACY_BY_LENGTH", {("pixels", Degradation.info.version): bands})
-
-
-@pytest.mark.usefixtures("_known_accuracy")
 @pytest.mark.parametrize(
-    ("seconds", "expected"), [(12, "flagged 4 of 100"), (60, "flagged 20 of 100"), (600, "untested at 600 s")]
+    ("seconds", "expected"), [(12, "flagged 6 of 100"), (60, "flagged 30 of 100"), (600, "untested at 600 s")]
 )
-def test_the_accuracy_is_quoted_for_the_length_of_the_videos(seconds, expected):
+def test_the_accuracy_of_all_checks_is_quoted_for_the_length_of_the_videos(seconds, expected, monkeypatch):
+    short, long = failure_accuracy.LENGTH_BANDS
+    bands = {short: accuracy.DetectorAccuracy(2, 10, 6, 100), long: accuracy.DetectorAccuracy(1, 10, 30, 100)}
+    monkeypatch.setattr(failure_accuracy, "ACCURACY_BY_LENGTH", {("pixels", Degradation.info.version): bands})
     frames = round(seconds * FPS)
     info, (record,) = stability_run({"a": [stability_scores(num_frames=frames)]})
     assert expected in make_report(info, [replace(record, num_frames=frames)]).detector

@@ -190,7 +190,7 @@ class Report:
 
     @property
     def accuracies(self) -> dict[str, DetectorAccuracy | None]:
-        """The measured accuracy of each detector behind `stability`, by name. None if it was not measured."""
+        """The accuracy of the time to failure with each detector of degradation, by name. None if not measured."""
         return find_detector_accuracies(self.results.records) if self.stability else {}
 
     @property

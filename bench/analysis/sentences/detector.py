@@ -11,15 +11,10 @@ from bench.analysis.sentences.outcomes import format_length
 from bench.planning.scoring_settings import DEFAULT_PROFILE
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
+from metrics.failures.accuracy import find_accuracy, sum_accuracy
 from metrics.failures.rules import find_degradation_metric
 from metrics.stability import DEGRADATION, ONSET_METRICS
-from metrics.stability.accuracy import (
-    ACCURACY,
-    DetectorAccuracy,
-    accuracy_at_length,
-    detector_accuracy,
-    find_length_band,
-)
+from metrics.stability.accuracy import DetectorAccuracy
 from metrics.stability.degradation import Degradation
 from metrics.stability.notes import describe_notes
 from metrics.stability.variants import DINOV2, LABELS, TEXTURE
@@ -40,7 +35,7 @@ def describe_detector(records: Sequence[Record]) -> str:
 
 
 def describe_accuracy_by_length(records: Sequence[Record]) -> list[str]:
-    """Return how often the detectors erred on test videos that are as long as these, or that this was not tested."""
+    """Return how often the time to failure erred on test videos as long as these, or that this was not tested."""
     has_several_detectors = len(_list_detectors(records)) > 1
     sentences = []
     untested_lengths = []
@@ -51,28 +46,28 @@ def describe_accuracy_by_length(records: Sequence[Record]) -> list[str]:
         score = record.scores[metric]
         variant = str(score.parts.get("variant"))
         seconds = record.num_frames / stated_rate(record)
-        band = find_length_band(seconds)
-        accuracy = accuracy_at_length(variant, score.version, seconds)
-        if band is None or accuracy is None:
+        measured = find_accuracy(variant, score.version, seconds)
+        if measured is None:
             untested_lengths.append(seconds)
             continue
-        detector = f"{LABELS[variant]} (version {score.version})" if has_several_detectors else "the detector"
+        band, accuracy = measured
+        checks = f"the checks with {LABELS[variant]}" if has_several_detectors else "the checks"
         sentences.append(
-            f"On test videos of {band.label}, {detector} missed {accuracy.missed} of {accuracy.failures} clear "
+            f"On test videos of {band.label}, {checks} missed {accuracy.missed} of {accuracy.failures} clear "
             f"failures, and flagged {accuracy.false_alarms} of {accuracy.clean} clean videos."
         )
     if untested_lengths:
         lengths = [*dict.fromkeys(format_length([seconds]) for seconds in sorted(untested_lengths))]
-        sentences.append(f"The detector's accuracy is untested at {join_words(lengths, most=MAX_NAMED_LENGTHS)}.")
+        sentences.append(f"The accuracy of the checks is untested at {join_words(lengths, most=MAX_NAMED_LENGTHS)}.")
     return list(dict.fromkeys(sentences))
 
 
 def advise_on_detector(records: Sequence[Record]) -> str:
     """Say what downloading DINOv2 gains if videos were scored with the fallback. "" if they were not."""
-    if not any(map(_uses_fallback, records)):
+    fallback = sum_accuracy(TEXTURE, Degradation.info.version)
+    dinov2 = sum_accuracy(DINOV2, Degradation.info.version)
+    if fallback is None or dinov2 is None or not any(map(_uses_fallback, records)):
         return ""
-    fallback = ACCURACY[TEXTURE, Degradation.info.version]
-    dinov2 = ACCURACY[DINOV2, Degradation.info.version]
     return (
         f"DINOv2 finds {1 - dinov2.miss_rate:.0%} of clear failures instead of {1 - fallback.miss_rate:.0%}, and adds "
         "Subject drift: run `python -m bench fetch degradation` (90 MB), and score into a new folder."
@@ -88,11 +83,11 @@ def _uses_fallback(record: Record) -> bool:
 
 
 def find_detector_accuracies(records: Sequence[Record]) -> dict[str, DetectorAccuracy | None]:
-    """Return the measured accuracy of each detector that scored the videos, by its name. None if it is unknown."""
+    """Return the accuracy of the time to failure with each detector that scored the videos. None if it is unknown."""
     accuracies = {}
     for variant, version in sorted(_list_detectors(records)):
         label = LABELS.get(variant, variant)
-        accuracies[f"{label}, version {version}"] = detector_accuracy(variant, version)
+        accuracies[f"{label}, version {version}"] = sum_accuracy(variant, version)
     return accuracies
 
 

@@ -7,6 +7,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import Path
 
+from bench.studies.repeats.videos import FOOTAGE_VIDEOS
 from bench.studies.stability.labels import SHIPPED_LABELS
 
 UNLABELLED_VIDEOS = Path(__file__).with_name("unlabelled.csv")
@@ -41,8 +42,11 @@ class RemoteVideo:
 
 
 def list_videos_of_splits(splits: Collection[str]) -> list[RemoteVideo]:
-    """Return the labelled videos in these splits."""
-    return [_parse_row(row, "real/") for row in _read_rows(SHIPPED_LABELS) if row["split"] in splits]
+    """Return the labelled videos in these splits. The test split includes the camera and game footage."""
+    rows = [row for row in _read_rows(SHIPPED_LABELS) if row["split"] in splits]
+    if "test" in splits:
+        rows += _read_rows(FOOTAGE_VIDEOS)
+    return [_parse_row(row, "real/") for row in rows]
 
 
 def list_videos_for_tests() -> list[RemoteVideo]:

@@ -9,7 +9,7 @@ import pytest
 
 from bench.analysis.temporal.breaks import checkable_kinds, drop_newer_series, find_breaks
 from bench.store.store import Store
-from bench.studies.repeats import KINDS, ONSET_SECONDS, edit_video, find_alarms, move, score_chunks
+from bench.studies.repeats.edits import KINDS, ONSET_SECONDS, edit_video, find_alarms, move, score_chunks
 from bench.validation.invariances import write_h264
 from generators.api import TextChange
 from generators.mini.grammar import parse

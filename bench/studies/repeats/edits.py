@@ -1,15 +1,7 @@
-"""Test the rules for resets, loops, reversals and moving stills on real videos.
-
-The study lists every alarm in the test split of `stability/labels.csv`. Those labels never asked about these failures,
-so each alarm must be inspected. It also edits videos without an alarm, and counts the edits that are found in time.
-
-Example:
-    $ python -m bench.studies.repeats VIDEOS
-"""
+"""Edit resets, loops, reversals and moving stills into real videos, and count the edits that are found in time."""
 
 from __future__ import annotations
 
-import argparse
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
@@ -19,23 +11,18 @@ import numpy as np
 import pandas as pd
 
 from bench.analysis.temporal.breaks import Break, Kind, find_breaks
-from bench.studies.stability.labels import SHIPPED_LABELS, Label, read_labels
+from bench.studies.stability.labels import Label
 from bench.validation.invariances import reencode
 from metrics.api import Frames, Score
 from metrics.continuity.repetition import SinkCollapse
 from metrics.decoding.reader import VideoReader
-from metrics.failures.rules import ScoredVideo, find_failures
 from metrics.motion.stillness import Stillness
 from metrics.scoring import VideoScorer
 
 KINDS = ("loop", "repeat", "reversal", "moving_still")
 
-DESIGN_SOURCES = ("reward-forcing", "riflex")
-"""The test sources whose videos guided the rules."""
-
-MAX_SECONDS = 65
 LONGEST_SIDE = 320
-"""Videos are shortened and downscaled to these limits."""
+"""Videos are downscaled to this limit."""
 
 ONSET_SECONDS = 6
 EDITED_SECONDS = 14
@@ -111,14 +98,6 @@ def find_alarms(chunks: Iterable[Frames], fps: float) -> list[Break]:
     return [event for event in find_breaks(score_chunks(chunks, fps), fps, legacy=False) if event.kind in KINDS]
 
 
-def time_failures(path: Path) -> dict[str, float]:
-    """Return the first time of each kind of failure in a video, including lasting freezes and recurring cuts."""
-    chunks, fps = read_video(path, MAX_SECONDS)
-    scores = score_chunks(chunks, fps)
-    video = ScoredVideo(scores, len(scores["collapse"].series["distance"]), fps)
-    return {cause: frame / fps for cause, frame in find_failures(video).first_frames.items()}
-
-
 def measure_edits(labels: Sequence[Label], folder: Path) -> pd.DataFrame:
     """Return whether each edit is found in time after compression, for one moving video per source."""
     found_by_source: dict[str, dict[str, bool]] = {}
@@ -136,34 +115,3 @@ def measure_edits(labels: Sequence[Label], folder: Path) -> pd.DataFrame:
             delays = [event.frame / fps - ONSET_SECONDS for event in alarms if event.kind == edit.kind]
             found[edit.name] = any(abs(delay) <= TOLERANCE_SECONDS for delay in delays)
     return pd.DataFrame(found_by_source).T
-
-
-def select_labels(folder: Path) -> list[Label]:
-    """Return the test videos that are in the folder, without those of `DESIGN_SOURCES`."""
-    labels = [label for label in read_labels(SHIPPED_LABELS) if label.is_test and label.source not in DESIGN_SOURCES]
-    return [label for label in labels if (folder / label.path).is_file()]
-
-
-def main() -> None:
-    """Print the alarms and the detection rates."""
-    parser = argparse.ArgumentParser(prog="python -m bench.studies.repeats", description=__doc__)
-    parser.add_argument("videos", type=Path, help="folder with the videos of bench/studies/stability/labels.csv")
-    folder = parser.parse_args().videos
-    labels = select_labels(folder)
-    if not labels:
-        parser.error(f"{folder} has no test video of {SHIPPED_LABELS}. Download them to the paths that it lists.")
-    quiet = []
-    for label in labels:
-        failures = time_failures(folder / label.path)
-        if failures:
-            print(f"{label.path}:", ", ".join(f"{cause} at {seconds:.1f} s" for cause, seconds in failures.items()))
-        else:
-            quiet.append(label)
-    sources = {label.source for label in labels}
-    print(f"{len(labels) - len(quiet)} of {len(labels)} videos from {len(sources)} sources have an alarm.")
-    found = measure_edits(quiet, folder)
-    print(f"Edits found within {TOLERANCE_SECONDS:g} s, of {len(found)}:\n{found.sum().to_string()}")
-
-
-if __name__ == "__main__":
-    main()
