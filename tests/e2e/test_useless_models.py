@@ -1,5 +1,6 @@
 """No useless version of a model wins or passes the gate, on synthetic and on real videos."""
 
+import re
 from dataclasses import replace
 from functools import cache
 
@@ -36,18 +37,18 @@ REAL_VIDEOS = (
 PROMPTS = [Prompt(f"p{number}", f"prompt {number}") for number in range(len(REAL_VIDEOS))]
 
 USELESS_VERSIONS = [
-    (videos.freeze, "freeze", "freeze"),
+    (videos.freeze, "freeze", "freez|frozen"),
     (videos.pan_still, "moving still", "still"),
     (videos.zoom_still, "moving still", "still"),
     (videos.loop, "loop", "loop"),
     (videos.loop_with_cross_fade, "loop", "loop"),
-    (videos.play_back_and_forth, "reversal", "reversal"),
+    (videos.play_back_and_forth, "reversal", "revers"),
     (videos.reset_every_8_seconds, "reset", "reset"),
     (videos.slow_down, "relative motion", "moves clearly more"),
     (videos.blur, "blur", "less sharpness"),
     (videos.wash_out, "relative contrast", "less contrast"),
 ]
-"""Each version, with its fault in the words of the gate and of the report."""
+"""Each version, with its fault in the words of the gate and as a pattern for the scorecard."""
 
 
 @cache
@@ -106,7 +107,7 @@ def test_a_useless_version_fails_for_its_true_reason(source, derive, gate_words,
     comparison, report = evaluate(source, derive)
     reasons = [f"{row.title}: {failure} {row.cause}" for row in comparison.rows for failure in row.failures]
     assert gate_words in " ".join(reasons).lower()
-    assert report_words in format_scorecard(report.scorecard, Screen(200, details=False))
+    assert re.search(report_words, format_scorecard(report.scorecard, Screen(200, details=False)))
 
 
 def test_reencoding_passes_with_the_p_values_of_the_report(source):

@@ -90,9 +90,9 @@ def _describe_without_ranking(models: Sequence[ScorecardRow]) -> str:
         return f"{_describe_failed(models)}; the models cannot be ranked"
     (row,) = usable
     title = row.model.title
-    if row.holds_up:
-        return f"{title} holds up in every video"
-    claim = _describe_failed(usable, f" of {title}")
+    claim = f"{title} holds up in every video" if row.holds_up else _describe_failed(usable, f" of {title}")
+    if unranked := [other.model.title for other in models if other is not row]:
+        return f"{claim}; {format_model_list(unranked)} {pluralize(len(unranked), 'is', 'are')} not ranked"
     return f"{claim}; main finding: {row.findings[0]}" if row.findings else claim
 
 
