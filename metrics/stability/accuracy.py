@@ -36,11 +36,6 @@ class DetectorAccuracy:
         """The fraction of clearly degraded videos that are reported to hold up."""
         return self.missed / self.failures
 
-    @property
-    def false_alarm_rate(self) -> float:
-        """The fraction of clean videos that are reported to degrade."""
-        return self.false_alarms / self.clean
-
 
 @dataclass(frozen=True)
 class LengthBand:

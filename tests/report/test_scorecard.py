@@ -11,9 +11,9 @@ from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.summary import format_summary
 from bench.store.records import StoredScore
-from tests.report.sample import NUM_FRAMES
+from tests.report.sample import FPS, NUM_FRAMES
 from tests.report.stable_runs import stability_report, stability_run, stability_scores
-from tests.support.reports import make_sources
+from tests.support.reports import make_report, make_sources
 
 pytestmark = pytest.mark.slow
 
@@ -72,10 +72,17 @@ def test_rows_are_ordered_by_the_mean_and_count_every_failure():
     assert [row.holds_up for row in scorecard.rows] == [True, False, False]
 
 
-def test_a_few_mild_failures_are_counted_and_not_excused():
-    mild = LATE | {"degradation": replace(LATE["degradation"], value=1.9)}
-    (row,) = stability_report({"a": [mild] + [HOLDS] * 49}).scorecard.rows
-    assert (row.failed_text, row.holds_up) == ("1/50", False)
+@pytest.mark.parametrize("seconds", [12, 180, 240])
+def test_a_few_mild_failures_are_counted_and_not_excused(seconds):
+    """The detector's false alarms were measured on videos of up to 180 s, which must not affect the count."""
+    num_frames = round(seconds * FPS)
+    mild = stability_scores(6.0, "noise", num_frames=num_frames)
+    mild["degradation"] = replace(mild["degradation"], value=1.9)
+    info, records = stability_run({"a": [mild] + [stability_scores(num_frames=num_frames)] * 127})
+    scorecard = make_report(info, [replace(record, num_frames=num_frames) for record in records]).scorecard
+    (row,) = scorecard.rows
+    assert (row.failed_text, row.holds_up) == ("1/128", False)
+    assert f"{seconds} s" in scorecard.verdict
 
 
 def test_a_model_does_not_share_the_lead_by_having_too_few_videos():
