@@ -22,7 +22,7 @@ from bench.store.ffv1 import pick_frames
 from bench.store.store import Store
 from bench.studies.publish import publish
 from metrics.stability.severity import CLEAR
-from tests.report.sample import NUM_FRAMES, PROMPTS, record, write_video
+from tests.report.sample import FPS, NUM_FRAMES, PROMPTS, record, write_video
 from tests.report.stable_runs import stability_report, stability_run, stability_scores
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
@@ -80,6 +80,17 @@ def test_every_model_gets_evidence_and_then_borderline_failures_come_first(monke
     report = stability_report({"a": [*clear, borderline_scores(5.0), borderline_scores(7.0)], "b": clear})
     monkeypatch.setattr(failed_videos, "EVIDENCE_PIXELS", num_frames * 16 * 16)
     assert [video.record.key for video in limit_evidence(list_failed_videos(report))] == keys
+
+
+def test_a_brief_degradation_follows_the_failures_and_is_not_counted():
+    brief = borderline_scores(2.0)
+    series = brief["degradation"].series
+    severity = [CLEAR if 4 <= frame < 8 else 0.0 for frame in series["frame"]]
+    series = series | {"severity": severity, "degraded": severity, "fps": [FPS]}
+    brief["degradation"] = replace(brief["degradation"], series=series)
+    report = stability_report({"a": [brief, stability_scores(8.0)]})
+    assert report.scorecard.rows[0].failed_text == "1/2"
+    assert [(video.frame, video.is_counted) for video in list_failed_videos(report)] == [(16, True), (4, False)]
 
 
 def test_previews_go_to_borderline_failures_and_then_to_other_failures(tmp_path, monkeypatch):

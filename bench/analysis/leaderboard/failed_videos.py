@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.temporal.stability import VideoStability, read_record_stability
 from bench.store.records import Record
+from metrics.stability import DEGRADATION
 
 CONTEXT_SECONDS = 3.0
 """The evidence for a failure covers this time before it, and this time after it."""
@@ -27,10 +28,12 @@ class FailedVideo:
     Attributes:
         record: The record of the whole video, even if the table compares only its beginning.
         stability: The cause and the time of the failure.
+        is_counted: False for a brief degradation, which the scorecard names although the video does not fail.
     """
 
     record: Record
     stability: VideoStability
+    is_counted: bool = True
 
     @property
     def frame(self) -> int:
@@ -50,23 +53,29 @@ class FailedVideo:
 
 
 def list_failed_videos(report: Report) -> list[FailedVideo]:
-    """Return the failed videos. Borderline verdicts most need a look and come first, then the earliest failures."""
+    """Return the borderline failures, which most need a look, the others by time, and then the brief degradations."""
     whole_records = {record.key: record for record in report.with_whole_videos.results.records}
     failed = []
     for record in report.results.records:
         stability = read_record_stability(record) if record.status == "ok" else None
-        if stability is not None and stability.onset is not None:
+        if stability is None:
+            continue
+        if stability.onset is not None:
             failed.append(FailedVideo(whole_records[record.key], stability))
-    return sorted(failed, key=lambda video: (not video.stability.is_borderline, video.stability.stable_seconds))
+        elif stability.degradation_onset is not None:
+            brief = replace(stability, onset=stability.degradation_onset, cause=DEGRADATION)
+            failed.append(FailedVideo(whole_records[record.key], brief, is_counted=False))
+    failed.sort(key=lambda video: (not video.stability.is_borderline, video.stability.stable_seconds))
+    return sorted(failed, key=lambda video: not video.is_counted)
 
 
 def limit_evidence(videos: Sequence[FailedVideo]) -> list[FailedVideo]:
     """Return those of `list_failed_videos` that fit into the limits. Whatever the limits, every model keeps one."""
     ranks = _rank_within_models(videos)
 
-    def priority(video: FailedVideo) -> tuple[bool, bool, int]:
+    def priority(video: FailedVideo) -> tuple[bool, bool, bool, int]:
         rank = ranks[video.record.key]
-        return rank > 0, not video.stability.is_borderline, rank  # The models take turns.
+        return rank > 0, not video.is_counted, not video.stability.is_borderline, rank  # The models take turns.
 
     kept = []
     pixels = 0

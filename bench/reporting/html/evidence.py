@@ -44,7 +44,7 @@ def plan_evidence(video: FailedVideo) -> Evidence:
     """Return the files and frames for a failure. A frame that has two roles, as in a broken video, is shown once."""
     labels = {video.clip[0]: "before", video.clip[-1]: "after"}
     labels[0] = "opening"
-    labels[video.frame] = "failure"
+    labels[video.frame] = "failure" if video.is_counted else "onset"
     stem = preview_file(video.record).removesuffix(".mp4")
     name = f"{stem}-failure-{video.clip[0]}-{video.frame}-{video.clip[-1]}"
     return Evidence(f"{name}.mp4", f"{name}.jpg", dict(sorted(labels.items())))
