@@ -9,6 +9,8 @@ from bench import load
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
 from bench.analysis.records.sources import gather
 from bench.analysis.records.time_to_failure import add_time_to_failure
+from bench.analysis.sentences.outcomes import describe_video
+from bench.analysis.temporal.stability import VideoStability
 from bench.reporting import write_report
 from bench.reporting.tables.display import arrange_for_display
 from bench.store.bundles import open_records
@@ -160,3 +162,8 @@ def test_a_degradation_that_does_not_last_is_qualified(start, stop, expected):
     scores = stability_scores(start / FPS)
     scores["degradation"] = replace(scores["degradation"], series=build_series([*range(NUM_FRAMES)], severity, FPS))
     assert expected in stability_report({"a": [scores]}).scorecard.verdict
+
+
+def test_a_video_that_holds_up_names_the_degradation_from_which_it_recovers():
+    video = VideoStability(60.0, None, ("blur",), 1.9, None, degradation_onset=21.0)
+    assert describe_video(video).endswith("recovers from a mild degradation at 21.0 s).")

@@ -31,6 +31,8 @@ def describe_video(video: VideoStability, subject: str = "The video") -> str:
         details.append(COURSES[video.persistence])
     length = format_length([video.length])
     if video.onset is None:
+        if video.degradation_onset is not None:
+            details.append(f"recovers from a mild degradation at {video.degradation_onset:.1f} s")
         finding = f"{subject} holds up for all {length}{_parenthesize(details)}"
         conjunction = "though it"
     else:
