@@ -12,9 +12,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from bench.analysis.metric_names import EXPOSURE, STILLNESS
+from metrics.api import Series
 from metrics.failures.encoding import mark_possible_keyframes, mark_repeated_frames
 from metrics.failures.findings import Array, SeriesByMetric
-from metrics.packed_series import to_array
+from metrics.packed_series import has_values, to_array
 
 Matrix = NDArray[np.float32]
 """A row per video and a column per frame. NaN marks the frames that a video lacks."""
@@ -76,11 +77,13 @@ def stack_signals(videos: Sequence[Mapping[str, Array]], num_frames: int) -> dic
     return matrices
 
 
-def _read_arrays(series: Mapping[str, Sequence[float | None]], names: Sequence[str], length: int) -> dict[str, Array]:
+def _read_arrays(series: Series, names: Sequence[str], length: int) -> dict[str, Array]:
     """Return the series that have this length, with their undefined values interpolated."""
     arrays = {}
     for name in names:
-        values = to_array(series, name) if name in series else np.zeros(0)
+        if not has_values(series, name):
+            continue
+        values = to_array(series, name)
         is_undefined = ~np.isfinite(values)
         if len(values) == length and not is_undefined.all():
             arrays[name] = _interpolate(values, is_undefined)

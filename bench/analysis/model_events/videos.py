@@ -14,7 +14,7 @@ import numpy as np
 
 from bench.analysis.metric_names import EXPOSURE
 from bench.analysis.model_events.coincidence import NO_FRAME, Positions
-from bench.analysis.model_events.faults import BREAKS, FAULTS, FLANK_SECONDS, PAUSE_SECONDS, Fault
+from bench.analysis.model_events.faults import BREAKS, FAULTS, PAUSE_SECONDS, Fault
 from bench.analysis.model_events.signals import Matrix, read_signals, stack_signals
 from bench.analysis.results import Results
 from bench.store.external_videos import stated_rate
@@ -22,6 +22,9 @@ from bench.store.records import Record
 from metrics.failures.findings import ASSUMED_FPS, Array, SeriesByMetric
 from metrics.failures.switches import CUT_TOLERANCE_SECONDS, TRANSITION_FRAMES, Switches
 from metrics.packed_series import has_values, to_array
+
+OPENING_SECONDS = 0.75
+"""The first block of frames does not count, because models settle during it."""
 
 APPEARANCE_SERIES = ("luma", "contrast", "saturation")
 SAME_APPEARANCE = 0.005
@@ -83,7 +86,7 @@ class VideoStack:
         kinds = {kind for video in videos for kind in video.breaks}
         signals = stack_signals([_read_all_signals(video, kinds, fps) for video in videos], num_frames)
         _, prompts = np.unique([video.prompt for video in videos], return_inverse=True)
-        own_seams = [[seam for seam in video.seams if seam > video.first_chunk] for video in videos]
+        own_seams = [[seam for seam in video.seams if video.first_chunk < seam < num_frames] for video in videos]
         seams = np.full((len(videos), max(map(len, own_seams))), NO_FRAME)
         for row, frames in zip(seams, own_seams, strict=True):
             row[: len(frames)] = frames
@@ -97,7 +100,7 @@ class VideoStack:
     def measure(self, fault: Fault, width: int) -> Matrix:
         """Return the size of a fault in the window that starts at each frame, or NaN where it does not count."""
         sizes = fault.measure(self.signals, width, self.fps).copy()
-        sizes[:, : round(FLANK_SECONDS * self.fps)] = np.nan
+        sizes[:, : round(OPENING_SECONDS * self.fps)] = np.nan
         radius = round(CUT_TOLERANCE_SECONDS * self.fps)
         for row, video in zip(sizes, self.videos, strict=True):
             row[: video.first_chunk + TRANSITION_FRAMES] = np.nan
@@ -172,7 +175,7 @@ def _find_shared_openings(records: Sequence[Record]) -> dict[str, int]:
     for record in records:
         series = record.scores[EXPOSURE].series if EXPOSURE in record.scores else {}
         if record.source and all(has_values(series, name) for name in APPEARANCE_SERIES):
-            appearances[record.key] = np.array([to_array(series, name) for name in APPEARANCE_SERIES])
+            appearances[record.key] = np.array([to_array(series, name) for name in APPEARANCE_SERIES], np.float32)
             by_prompt[record.prompt_key, record.seed].append(record)
             by_model[record.method].append(record)
 
