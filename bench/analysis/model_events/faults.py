@@ -197,7 +197,7 @@ FAULTS = (
     PAUSE,
     Fault("flash", "flashes", ("contrast", "luma"), _measure_flash, FLASH_SECONDS, 0.04, "fraction", False, 4),
     _define_dip("contrast_dip", "dips in contrast", "contrast", 0.015),
-    _define_dip("sharpness_dip", "dips in sharpness", "sharpness", 0.035),
+    _define_dip("sharpness_dip", "dips in sharpness", "edge_steepness", 0.05),
     _define_dip("brightness_dip", "dips in brightness", "luma", 0.015),
     _define_step("contrast_step", "jumps in contrast", ("contrast",), 0.035),
     _define_step("brightness_step", "jumps in brightness", ("luma",), 0.015),

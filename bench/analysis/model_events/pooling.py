@@ -169,9 +169,8 @@ class _Search:
         strengths = np.zeros(len(counts))
         sizes = np.fmax(0, self.sizes[:, frames])
         strengths[frames] = (sizes / (sizes + self.fault.min_size)).sum(axis=0)
-        if self.fault.is_sudden:
-            # Every window that contains a sudden event has its size. Prefer the window that is centered on it.
-            strengths += np.convolve(strengths, np.hanning(2 * self.width + 1))[self.width : -self.width] / self.width
+        # Adjacent windows can have nearly the same size. Prefer the one that is centered on the fault.
+        strengths += np.convolve(strengths, np.hanning(2 * self.width + 1))[self.width : -self.width] / self.width
         is_free = np.ones(len(counts), bool)
         peaks = []
         for frame in frames[np.argsort(-strengths[frames], kind="stable")]:

@@ -56,6 +56,9 @@ def read_signals(series: SeriesByMetric, num_frames: int, fps: float) -> dict[st
     if "edge_width" in exposure:
         signals["sharpness"] = -np.log(signals.pop("edge_width") + LOG_FLOOR)
     sharpness = signals.get("sharpness")
+    if sharpness is not None and "contrast" in signals:
+        # A double image lowers the contrast and widens the edges. Their steepness shows both effects.
+        signals["edge_steepness"] = signals["contrast"] + sharpness
     if "correlation" in stillness:
         correlation = stillness["correlation"]
         is_cut = -np.diff(correlation, prepend=correlation[0]) >= CUT_CORRELATION_DROP
