@@ -40,12 +40,14 @@ def mark_possible_keyframes(stillness: SeriesLike) -> NDArray[np.bool_]:
     return to_array(stillness, "correlation") >= SAME_LAYOUT_CORRELATION
 
 
-def mark_repeated_frames(stillness: SeriesLike, fps: float) -> NDArray[np.bool_]:
+def mark_repeated_frames(
+    stillness: SeriesLike, fps: float, hold_seconds: float = MAX_HOLD_SECONDS
+) -> NDArray[np.bool_]:
     """Mark the frame pairs that show one picture twice, because the file has a higher frame rate than its content."""
     if not has_values(stillness, "difference"):
         return np.zeros(0, bool)
     difference = to_array(stillness, "difference")
-    hold = max(1, round(MAX_HOLD_SECONDS * fps))
+    hold = max(1, round(hold_seconds * fps))
     padded = np.pad(difference, hold, mode="reflect")
     largest = sliding_window_view(padded, len(padded) - hold + 1).max(axis=0)  # the maximum of `hold` adjacent pairs
     step = np.minimum(largest[: len(difference)], largest[hold + 1 :])  # the largest before, and the largest after

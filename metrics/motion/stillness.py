@@ -20,6 +20,7 @@ from numpy.typing import NDArray
 
 from metrics.api import Part, Prefix, Score, Series, metric
 from metrics.continuity.replays import find_replays, has_replay_series, match_earlier_frames
+from metrics.failures.encoding import mark_repeated_frames
 from metrics.features.base import SERIES_REVISION, Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.flow_statistics import FlowSettings
 from metrics.features.frame_statistics import THUMBNAIL_SIDE, FrameStatistics, frame_columns
@@ -44,7 +45,10 @@ MIN_LOOP_FRACTION = 0.5
 """Fraction of the frames after the first period that must be replayed for a video to count as a loop."""
 
 MIN_FROZEN_PERCENT = 50
-"""The score from which a video counts as frozen."""
+"""The percentage of frozen frame pairs from which a video counts as frozen."""
+
+FLUID_HOLD_SECONDS = 1 / 8
+"""Repeating each picture for this long converts the frame rate, and does not make a video count as frozen."""
 
 FLOOR_PERCENTILE = 10
 """The percentile of per-pair motion that is reported as the motion floor."""
@@ -65,8 +69,8 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
     """The percentage of frame pairs whose mean absolute difference is at most `FROZEN_DIFFERENCE`.
 
     `parts` contains the longest frozen span, the fractions of repeated frames and of moving stills, the loop period and
-    the motion floor. `parts["flag"]` is "frozen" if at least half of the pairs are frozen, "loop" if the video mostly
-    replays itself, or "".
+    the motion floor. `parts["flag"]` is "frozen" if at least half of the pairs are frozen, not counting a conversion of
+    the frame rate. It is "loop" if the video mostly replays itself, and otherwise "".
 
     Series, where index i is the pair of frames i and i + 1: `frozen` (0 or 1), `difference` and `thumbnail_difference`
     (gray levels), and `correlation` (between the thumbnails, -1 to 1), which distinguishes a flash from a cut. The
@@ -120,7 +124,7 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
             **_summarize_spans(series, video.fps, video.num_frames),
             SERIES_REVISION: self.series_revision,
         }
-        if score.value is not None and score.value >= MIN_FROZEN_PERCENT:
+        if _is_mostly_frozen(score.value, series, video.fps):
             parts["flag"] = "frozen"
         if self.omits_optional_part():
             parts[OMITTED] = self.optional_part.name
@@ -138,7 +142,7 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
             parts = _summarize_spans(prefix.series, prefix.fps, prefix.num_frames)
         elif 0 < 2 * int(stored.get("period") or 0) <= prefix.num_frames:
             parts = {"repeated_share": stored.get("repeated_share"), "period": stored["period"], "flag": "loop"}
-        if prefix.value >= MIN_FROZEN_PERCENT:
+        if _is_mostly_frozen(prefix.value, prefix.series, prefix.fps):
             parts["flag"] = "frozen"
         return Score(prefix.value, parts, prefix.series)
 
@@ -157,6 +161,17 @@ def consecutive_correlations(thumbnails: NDArray[np.uint8]) -> NDArray[np.float6
     covariances = np.einsum("tyx,tyx->t", gray[1:], gray[:-1])
     correlations: NDArray[np.float64] = covariances / np.maximum(norms[1:] * norms[:-1], 1e-9)
     return correlations
+
+
+def _is_mostly_frozen(frozen_percent: float | None, series: Series, fps: float) -> bool:
+    """Return whether most frame pairs are frozen, apart from the repeated frames of a converted frame rate."""
+    if frozen_percent is None or frozen_percent < MIN_FROZEN_PERCENT:
+        return False
+    is_repeated = mark_repeated_frames(series, fps, FLUID_HOLD_SECONDS)
+    if not is_repeated.any():
+        return True
+    differences = np.array(series["difference"], np.float64)[~is_repeated]
+    return bool(100 * np.mean(differences <= FROZEN_DIFFERENCE) >= MIN_FROZEN_PERCENT)
 
 
 def _summarize_spans(series: Series, fps: float, num_frames: int) -> dict[str, Part]:

@@ -116,6 +116,15 @@ def test_a_small_moving_object_is_no_freeze_unless_the_series_is_missing():
     assert time_failures(series, 8.0) == {"freeze": 0}
 
 
+@pytest.mark.parametrize(("repeats", "flag"), [(3, ""), (12, "frozen")])
+def test_a_converted_frame_rate_is_not_flagged_as_frozen_but_a_slide_show_is(repeats, flag):
+    frames = np.random.default_rng(0).integers(0, 256, (96 // repeats, 32, 32, 3), np.uint8).repeat(repeats, axis=0)
+    scorer = VideoScorer({"stillness": Stillness(flow="")}, "", 24.0)
+    scorer.update(frames)
+    score = scorer.compute()["stillness"]
+    assert (score.value > 60, score.parts["flag"]) == (True, flag)
+
+
 def make_jumps(frames, correlation, size=60.0):
     """Return the series of 20 s of steady motion at 10 fps, with jumps at some frames."""
     is_jump = np.isin(np.arange(1, 200), frames)
