@@ -43,9 +43,14 @@ SINCE_JOIN = np.where(JOINS_PASSED > 0, (TIMES - FIRST_JOIN) % PERIOD, PERIOD)
 Clip = NDArray[np.float32]
 
 
+def _blend(first: Clip, second: Clip, weights: NDArray[np.float64]) -> Clip:
+    blended: Clip = first + (second - first) * weights.astype(np.float32)[:, None, None, None]
+    return blended
+
+
 def _resample(clip: Clip, times: NDArray[np.float64]) -> Clip:
-    weights = (times % 1).astype(np.float32)[:, None, None, None]
-    return clip[times.astype(int)] * (1 - weights) + clip[times.astype(int) + 1] * weights
+    weights = times % 1
+    return _blend(clip[times.astype(int)], clip[times.astype(int) + 1], weights)
 
 
 def _pause(clip: Clip, num_frames: float) -> Clip:
@@ -61,9 +66,9 @@ def _skip(clip: Clip, num_frames: float) -> Clip:
 
 
 def _cross_fade(clip: Clip, num_frames: float) -> Clip:
-    weights = np.minimum(1, (SINCE_JOIN + 1) / (num_frames + 1)).astype(np.float32)[:, None, None, None]
+    weights = np.minimum(1, (SINCE_JOIN + 1) / (num_frames + 1))
     previous = clip[TIMES + int(num_frames) * np.maximum(0, JOINS_PASSED - 1)]
-    return _skip(clip, num_frames) * weights + previous * (1 - weights)
+    return _blend(previous, _skip(clip, num_frames), weights)
 
 
 def _raise_contrast(clip: Clip, percent: float) -> Clip:

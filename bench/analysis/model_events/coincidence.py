@@ -36,7 +36,8 @@ class Coincidence(NamedTuple):
         log_p: An upper bound for the log probability of so many visible faults by chance.
         size: The median size of the visible faults.
         prompts: The number of prompts with a visible fault.
-        videos: The number of videos that show the fault at half of their observed positions.
+        videos: The number of videos that show the fault at half of their observed positions, and at two if they
+            have several.
         total: The number of videos with an observed position.
     """
 
@@ -76,11 +77,13 @@ def measure_coincidence(
     chances = is_observed * _count_nearby(is_as_large, frames, radius) / num_nearby
     weights = 1 / np.bincount(prompts)[prompts, None]
     trials, hits, expected = (float((weights * values).sum()) for values in (chances > 0, is_visible, chances))
+    num_observed = is_observed.sum(axis=1)
+    min_visible = np.maximum(num_observed / 2, np.clip(num_observed, 1, 2))
     return Coincidence(
         log_p=_bound_log_probability(trials, hits, expected) if hits >= MIN_EXCESS * expected else 0.0,
         size=float(np.median(found[is_visible])),
         prompts=len(np.unique(prompts[is_visible.any(axis=1)])),
-        videos=int((2 * is_visible.sum(axis=1) >= np.maximum(1, is_observed.sum(axis=1))).sum()),
+        videos=int((is_visible.sum(axis=1) >= min_visible).sum()),
         total=int(is_observed.any(axis=1).sum()),
     )
 
@@ -92,7 +95,8 @@ def _count_nearby(is_marked: NDArray[np.bool_], frames: Positions, radius: int) 
     np.cumsum(is_marked, axis=1, out=counts[:, 1:])
     starts = np.clip(frames - radius, 0, max(0, length - 2 * radius - 1))
     stops = np.minimum(starts + 2 * radius + 1, length)
-    return np.take_along_axis(counts, stops, axis=1) - np.take_along_axis(counts, starts, axis=1)
+    nearby: NDArray[np.int32] = np.take_along_axis(counts, stops, axis=1) - np.take_along_axis(counts, starts, axis=1)
+    return nearby
 
 
 def _bound_log_probability(trials: float, hits: float, expected: float) -> float:

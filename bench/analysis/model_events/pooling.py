@@ -125,7 +125,7 @@ class _Search:
     def test_seams(self) -> Iterator[ModelEvent]:
         """Yield the fault if it begins, is centered or ends at the declared seams."""
         seams = self.stack.seams
-        if not seams.size:
+        if not seams.size or self.fault in BREAKS:
             return
         sizes = self.stack.hide_shared_openings(self.sizes)
         offsets = {self.width // 2} if self.fault.is_sudden else {-1, 0, self.width // 2, self.width}

@@ -128,6 +128,11 @@ def test_repeated_frames_are_no_finding(hold):
     assert name_events(make_videos(*at_joins("motion", 0.01, hold - 1, range(0, LENGTH, hold)))) == []
 
 
+def test_a_fault_at_one_declared_seam_has_no_period():
+    assert name_events(make_videos(*JUMPS[:1], seams=JOINS[:2])) == ["jumps by 3.5× its motion at 4.4 s"]
+    assert name_events(make_videos(breaks={"freeze": [40]}, seams=(32, 40, 48))) == ["freezes at 2.5 s"]
+
+
 def test_irregular_seams_are_pooled_where_they_are_declared():
     seams = [(40 + 9 * prompt, 130 + 5 * prompt, 290 - 7 * prompt) for prompt in range(6)]
     videos = [make_video(index, *at_joins("contrast", 1.12, joins=own), seams=own) for index, own in enumerate(seams)]
