@@ -154,12 +154,13 @@ def main() -> None:
 @click.argument("folders", nargs=-1, required=True)
 @click.option("--trials", default=100, type=click.IntRange(min=1), help="The number of reports per figure.")
 def false_findings(folders: Sequence[str], trials: int) -> None:
-    """Print the findings on real videos, and how many reports still have one after the videos are misaligned."""
+    """Print the findings on real videos, and how many reports on the other models' misaligned videos have one."""
     videos = []
     for folder in folders:
         own_videos = _read_videos(folder)
-        videos += own_videos
-        for event in pool_events(own_videos):
+        events = pool_events(own_videos)
+        videos += [video for video in own_videos if all(event.method != video.method for event in events)]
+        for event in events:
             print_output(f"{event.method} {name_event(event)} in {event.videos} of {event.total} videos")
     for prompts in PROMPT_COUNTS:
         count = sum(bool(pool_events(report)) for report in draw_clean_reports(videos, prompts, trials))

@@ -35,7 +35,7 @@ def list_findings(row: TableRow, model: ModelStability | None, events: Sequence[
         events: Its events that recur under different prompts.
     """
     findings = [*_name_exclusions(row, model)]
-    event = max(events, key=lambda event: event.videos / event.total, default=None)
+    event = max(events, key=lambda event: len(event.frames) * event.videos / event.total, default=None)
     if model is not None and not model.is_static and not _is_main_cause(event, model):
         findings.append(name_main_cause(model))
     if event is not None:
