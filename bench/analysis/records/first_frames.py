@@ -6,6 +6,7 @@ A metric's `window` gives the value. The series are cut too, so that curves and 
 
 from __future__ import annotations
 
+import inspect
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -219,7 +220,7 @@ def _shorten_score(score: StoredScore, cls: type[Any] | None, record: Record, fr
 
 def _score_first_frames(metric: Metric, series: Series, frames: int) -> float | None:
     """Return a metric's score on the first frames. Only our own `window` receives packed series."""
-    accepts_packed = isinstance(metric, WindowedMetric) and type(metric).window is WindowedMetric.window
+    accepts_packed = inspect.getattr_static(metric, "window") is WindowedMetric.window
     return window_value(metric, series if accepts_packed else dict(series), 0, frames)
 
 
