@@ -180,7 +180,7 @@ def periods(folder: str) -> None:
 @main.command()
 @click.argument("paths", nargs=-1, required=True, type=click.Path(exists=True, path_type=Path))
 def smallest(paths: Sequence[Path]) -> None:
-    """Edit three joins into videos of at least 321 frames, and print the weakest edit whose period is found."""
+    """Edit three joins into videos of at least 321 frames, and strengthen each fault until its period is exact."""
     clips = {str(path): _read_clip(path) for path in paths}
     for unit, (edit, strengths) in EDITS.items():
         for strength in strengths:

@@ -37,7 +37,10 @@ def qualify_failures(rows: Sequence[ScorecardRow], comparisons: pd.DataFrame, re
             rivals = [other for other in top[:MAX_CHECKED_TIES] if other is not row]
             yield _describe_loss(row, rivals, results, with_motion=False)
     if len(flawless) > 1:
-        yield f"{format_model_list(flawless)} never fail. Use longer videos to tell them apart."
+        # A finding, such as a pause at each join, already tells a model from the others.
+        alike = [row.model.title for row in top if row.model.title in flawless and not row.findings]
+        if len(alike) > 1:
+            yield f"{format_model_list(alike)} never fail. Use longer videos to tell them apart."
     elif len(top) > 1:
         yield _advise_on_prompts(top[0], top[1], tests)
     if 0 < len(ranking.untested) < len(ranking.order):
