@@ -39,6 +39,7 @@ from bench.inputs.method_names import make_method_name
 from bench.planning.grid import content_key
 from bench.store.bundles import open_records
 from bench.store.records import Record, StoredScore, read_record
+from metrics.failures.time_to_failure import read_checks
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -50,7 +51,7 @@ NOT_SCORED, IS_REFERENCE = "not scored yet", "others are compared with it"
 
 COLUMNS = (
     *("method", "title", "prompt_id", "prompt", "seed", "metric", "value", "status", "reason", "frames", "fps", *COSTS),
-    *("settings_hash", "video", "record", "score_prompt", "hardware", "broken"),
+    *("settings_hash", "video", "record", "score_prompt", "hardware", "broken", "cause"),
 )
 """The columns of `Scores`, in order. Any `extra.NAME` columns follow."""
 
@@ -78,6 +79,8 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         hardware: The hardware on which the costs were measured.
         broken: "blank", "noise", "unrelated" or "nonfinite" if the video is broken, otherwise "". Such a video has
             the worst `degradation` and `stable_time`. Its other values are as measured, so they may look good.
+        cause: In a row of `time_to_failure`, the kind of the first failure, such as "loop". It is "" in other rows,
+            and if the video never fails, in which case the value is its duration.
         extra.NAME: Additional columns of a manifest.
         step: The training step. Present only if the models are checkpoints of a training run.
     """
@@ -225,7 +228,7 @@ def build_tidy_scores(sources: Sources) -> Scores:
     for index, record in enumerate(sources.records):
         is_reference = record.method == sources.info.reference
         rows += [(index, *score) for score in _score_rows(fail_if_broken(record), reads, is_reference)]
-    parts = ["metric", "value", "status", "reason", "settings_hash"]
+    parts = ["metric", "value", "status", "reason", "settings_hash", "cause"]
     scores = pd.DataFrame(rows, columns=["at", *parts]).astype({**dict.fromkeys(parts, "str"), "value": "float64"})
     videos = build_videos_table(sources)
     video_columns = videos.drop(columns=["key", "status", "reason"]).iloc[scores["at"]].reset_index(drop=True)
@@ -241,8 +244,8 @@ def build_tidy_scores(sources: Sources) -> Scores:
 
 def _score_rows(
     record: Record, reads: Mapping[str, frozenset[str]], is_reference: bool
-) -> Iterator[tuple[str, float | None, str, str, str]]:
-    """Yield (metric, value, status, reason, settings hash) for each metric of a video, including missing scores.
+) -> Iterator[tuple[str, float | None, str, str, str, str]]:
+    """Yield (metric, value, status, reason, settings hash, cause) for each metric of a video, even without a score.
 
     `reads` gives each metric's inputs besides the frames. The reference model has no scores on reference metrics.
     """
@@ -251,9 +254,10 @@ def _score_rows(
         if score is None:
             status = record.status if record.status != "ok" else "skipped"
             reason = IS_REFERENCE if is_reference and "reference" in reads[metric] else NOT_SCORED
-            yield metric, None, status, record.reason or reason, ""
+            yield metric, None, status, record.reason or reason, "", ""
         else:
-            yield metric, score.value, score.status, score.reason, settings_hash(score)
+            cause = str(score.parts["cause"]) if read_checks(score) else ""
+            yield metric, score.value, score.status, score.reason, settings_hash(score), cause
 
 
 def settings_hash(score: StoredScore) -> str:

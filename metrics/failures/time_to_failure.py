@@ -21,7 +21,7 @@ TIME_TO_FAILURE = MetricInfo(
     "Time to failure",
     "s",
     "higher",
-    "1",
+    "2",
     "Seconds until a video first fails in any way, such as degradation, a reset or a loop, or its duration.",
     position=50,
     resolution=0.5,

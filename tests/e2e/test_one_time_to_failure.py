@@ -103,9 +103,7 @@ def test_every_interface_gives_a_video_the_same_time_and_cause(folder, in_memory
     assert {name: (score["value"], score["parts"]["cause"]) for name, score in by_name.items()} == expected
 
     loaded = bench.load(folder / "out").query("method == 'failing' and metric == @NAME")
-    assert dict(zip(loaded["prompt_id"], loaded["value"], strict=True)) == {
-        name: seconds for name, (seconds, _) in expected.items()
-    }
+    assert {row.prompt_id: (row.value, row.cause) for row in loaded.itertuples()} == expected
     from_file = metrics.score(folder / "failing" / "reset.mkv", profile="gate")[NAME]
     assert (from_file.value, from_file.parts["cause"]) == expected["reset"]
 

@@ -88,7 +88,7 @@ def test_a_few_mild_failures_are_counted_and_not_excused(seconds):
 def test_a_model_does_not_share_the_lead_by_having_too_few_videos():
     scorecard = stability_report({"good": [HOLDS] * 12, "bad": [LATE] * 12, "few": [EARLY] * 3}).scorecard
     assert [row.leads for row in scorecard.rows] == [True, False, False]
-    assert "Few has too few prompts for a test, which takes 7." in scorecard.notes
+    assert "Few has too few prompts for a test: this table needs 7." in scorecard.notes
 
 
 def test_a_model_with_too_few_videos_is_not_beaten_without_a_test():
@@ -118,7 +118,7 @@ def test_a_note_says_what_a_leader_lacks():
 def test_a_changing_subject_is_a_finding():
     changes = {"subject_drift": StoredScore(0.9, {"onset_frame": 40, "onset_seconds": 5.0})}
     (row,) = stability_report({"a": [HOLDS | changes, HOLDS]}).scorecard.rows
-    assert (row.finding_text, row.holds_up) == ("subject changes in 1", False)
+    assert (row.finding_text, row.holds_up) == ("subject changes in 1 video", False)
 
 
 def make_models(count, prefix="model"):

@@ -58,7 +58,7 @@ class TableRow:
         leads: Columns in which it has or shares a significant lead. Tables print these in bold.
         marks: "best" or "second" by column, whether or not the difference is significant. Only data files have these.
         tied: Columns in which it does not have the best mean, but is not significantly worse.
-        lower_bounds: Columns whose mean is only a lower bound, because some videos end before they degrade.
+        lower_bounds: Columns whose mean is only a lower bound, because some videos end before they fail.
         has_other_duration: True if its videos last longer or shorter than most models' videos of the same prompt.
     """
 

@@ -316,4 +316,4 @@ def _explain_no_gain(results: Results) -> str:
     flag = find_static_flag(videos)
     if flag is None or not flag.unranked:
         return ""
-    return f"{new}: {flag.unranked}. No improvement counts, because static videos score well on most metrics."
+    return f"{new}: {flag.unranked}. No improvement counts, because such videos score well on most metrics."

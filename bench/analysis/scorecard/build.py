@@ -82,7 +82,7 @@ def _write_notes(source: ScorecardInput, rows: Sequence[ScorecardRow]) -> Iterat
     yield advise_on_detector(records)
 
     # Findings for which the rows have no room, and warnings on the other columns.
-    yield from describe_model_events(other_events, titles)
+    yield from describe_model_events(other_events, titles, also=True)
     yield notes.describe_borderline(rows)
     yield describe_detector(records)
     yield from describe_model_events([event for event in source.events if event not in other_events], titles)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
+from bench._system.console import count_noun
 from bench.analysis.model_events.pooling import ModelEvent
 from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import TableRow
@@ -89,9 +90,9 @@ def _name_other_faults(model: ModelStability) -> Iterator[str]:
         yield HARDLY_CHANGES
     lasting = [video for video in model.videos.values() if video.onset is None]
     if count := sum(video.degradation_onset is not None for video in lasting):
-        yield f"brief degradation in {count}"
+        yield f"brief degradation in {count_noun(count, 'video')}"
     if count := sum(video.subject_onset is not None for video in lasting):
-        yield f"subject changes in {count}"
+        yield f"subject changes in {count_noun(count, 'video')}"
     if not model.onsets and not all(video.has_degradation_score for video in lasting):
         yield "degradation unchecked"
 

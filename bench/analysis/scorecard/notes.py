@@ -46,7 +46,7 @@ def qualify_failures(rows: Sequence[ScorecardRow], comparisons: pd.DataFrame, re
     if 0 < len(ranking.untested) < len(ranking.order):
         names = format_model_list([by_method[method].model.title for method in ranking.untested])
         verb = pluralize(len(ranking.untested), "has", "have")
-        yield f"{names} {verb} too few prompts for a test, which takes {count_fewest_prompts(tests)}."
+        yield f"{names} {verb} too few prompts for a test: this table needs {count_fewest_prompts(tests)}."
 
 
 def describe_losses_of_winners(

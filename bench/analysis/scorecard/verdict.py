@@ -91,8 +91,11 @@ def _describe_without_ranking(models: Sequence[ScorecardRow]) -> str:
     (row,) = usable
     title = row.model.title
     claim = f"{title} holds up in every video" if row.holds_up else _describe_failed(usable, f" of {title}")
-    if unranked := [other.model.title for other in models if other is not row]:
-        return f"{claim}; {format_model_list(unranked)} {pluralize(len(unranked), 'is', 'are')} not ranked"
+    unranked = [other.model for other in models if other is not row]
+    if len(unranked) == 1:
+        return f"{claim}; {unranked[0].title} is not ranked, because {unranked[0].unranked}"
+    if unranked:
+        return f"{claim}; {format_model_list([other.title for other in unranked])} are not ranked"
     return f"{claim}; main finding: {row.findings[0]}" if row.findings else claim
 
 

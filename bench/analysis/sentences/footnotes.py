@@ -29,7 +29,7 @@ NOT_COMPARED = "≠"
 """Marks a score that cannot be compared with the scores of the other models."""
 
 LOWER_BOUND = "≥"
-"""Marks a mean stable time that includes videos which end before they degrade."""
+"""Marks a mean time that includes videos which end before they fail."""
 
 MEDIAN_NOTE = "the median is shown where a few videos dominate the mean"
 """Explains the median beside some means. See `bench.analysis.stats.intervals.Summary.is_skewed`."""
@@ -120,7 +120,7 @@ def _explain_marks(rows: Sequence[TableRow], records: Sequence[Record]) -> Itera
         yield Note(NoteKind.MEDIAN, f"{MEDIAN_NOTE.capitalize()}.", advice)
 
     if any(row.lower_bounds for row in rows):
-        yield Note(NoteKind.LOWER_BOUND, f"{LOWER_BOUND}: a lower bound, because some videos end before they degrade.")
+        yield Note(NoteKind.LOWER_BOUND, f"{LOWER_BOUND}: a lower bound, because some videos end before they fail.")
 
     excluded = [row.title for row in rows if _has_incomparable_mean(row)]
     if excluded:

@@ -63,7 +63,7 @@ BREAKS = MetricInfo(
     "Breaks",
     "a video",
     "lower",
-    "1",
+    "2",
     "The number of cuts, loops, freezes and drifts in a video.",
 )
 BREAK_METRICS = ("scuts", "stillness", "exposure", "collapse")

@@ -158,7 +158,7 @@ def tabulate_mean_scores(report: Report) -> pd.DataFrame:
 
     `frames` is "all", or "own" for the video without the shared first chunk. `compared` is false if the score is not
     comparable with those of the other models. `settings` are the metric settings that produced the model's scores.
-    `lower_bound` is true for a mean stable time that includes videos which end before they degrade.
+    `lower_bound` is true for a mean time that includes videos which end before they fail.
     """
     info = report.info
     own_summaries = index_summaries(report.summary, ["own"])

@@ -33,6 +33,7 @@ from bench.store.files import write_json
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
 from metrics.content import KINDS
+from metrics.failures.time_to_failure import read_checks
 from metrics.features.hub_models import HUB_PREFIX
 from metrics.registry import metric_entry_points
 from metrics.runtime.availability import is_torch_installed
@@ -181,10 +182,11 @@ def _build_legacy_fields(record: Record) -> dict[str, Any]:
     relative = os.path.relpath(record.source)
     path = record.source if relative.startswith("..") else relative
     job = {"path": path, "prompt": record.prompt.text, "method": record.title, "seed": str(record.seed)}
+    measured = [name for name, score in record.scores.items() if not read_checks(score)]
     return {
         "job": job,
         "values": {name: score.value for name, score in record.scores.items()},
-        "seconds": {name: record.cost.get(f"{name}_seconds") or 0.0 for name in record.scores},
+        "seconds": {name: record.cost.get(f"{name}_seconds") or 0.0 for name in measured},
     }
 
 
