@@ -90,7 +90,7 @@ def _name_other_faults(model: ModelStability) -> Iterator[str]:
         yield HARDLY_CHANGES
     lasting = [video for video in model.videos.values() if video.onset is None]
     if count := sum(video.degradation_onset is not None for video in lasting):
-        yield f"brief degradation in {count_noun(count, 'video')}"
+        yield f"{count_noun(count, 'video degrades', 'videos degrade')} briefly"
     if count := sum(video.subject_onset is not None for video in lasting):
         yield f"subject changes in {count_noun(count, 'video')}"
     if not model.onsets and not all(video.has_degradation_score for video in lasting):
