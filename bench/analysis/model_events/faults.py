@@ -109,7 +109,7 @@ def _find_maximum(values: Matrix, width: int) -> Matrix:
 
 
 def _average_flanks(values: Matrix, width: int, flank: int) -> tuple[Matrix, Matrix]:
-    """Return the means before and after the window that starts at each frame. At the end, the last frame stands in."""
+    """Return the means before and after the window that starts at each frame. The last frame pads the end."""
     means = _average(values, flank)
     after = shift(means, width)
     last = np.take_along_axis(values, np.isfinite(values).sum(axis=1, keepdims=True) - 1, axis=1)

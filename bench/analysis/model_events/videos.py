@@ -33,7 +33,7 @@ SAME_APPEARANCE = 0.005
 
 @dataclass(frozen=True, eq=False)
 class Video:
-    """What the pooling needs to know about one video.
+    """The signals and facts of one video that the pooling reads.
 
     Attributes:
         method: The model.

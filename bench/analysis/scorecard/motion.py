@@ -1,4 +1,4 @@
-"""Compare how much the models move. A calm video is easy to keep stable, so motion stands beside the time to failure.
+"""Compare how much the models move. A calm video is easy to keep stable, so the scorecard also shows motion.
 
 The measure is the regression gate's: see `bench.analysis.temporal.paired_qualities`. It ranks nothing, because flicker
 raises it too.

@@ -70,7 +70,7 @@ class VideoStability:
 
     @cached_property
     def persistence(self) -> Persistence | None:
-        """Whether the degradation lasts, passes again or rests on the last seconds. None if it is unknown."""
+        """The course of the degradation: lasting, passing, or only in the last seconds. None if it is unknown."""
         if self.degradation is None or not self.degradation.series or self.degradation_onset is None:
             return None
         return classify_persistence(self.degradation.series, self.num_frames)

@@ -32,7 +32,7 @@ MIN_WIDTH = 40
 
 @dataclass(frozen=True)
 class Screen:
-    """Where a command prints.
+    """The terminal or pipe that receives a command's output.
 
     Attributes:
         width: The number of columns of the terminal, or None for a pipe or a file.
