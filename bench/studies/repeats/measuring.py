@@ -40,7 +40,7 @@ def read_verdicts(scored: ScoredFile) -> dict[str, float | str]:
     degradation = scored.scores[DEGRADATION]
     for variant in list_variants(degradation):
         scores = {**scored.scores, DEGRADATION: view_variant(degradation, variant)}
-        score = score_video(scores, scored.num_frames, fps, is_broken=scored.broken is not None)
+        score = score_video(scores, scored.num_frames, fps, is_broken=bool(scored.broken))
         if score.value is None:
             raise BenchError(f"A video of the study has no time to failure, because {score.reason}.")
         verdicts[f"{LABELS[variant]}_time"] = round(score.value, 2)

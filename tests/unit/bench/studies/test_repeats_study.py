@@ -6,12 +6,14 @@ import pytest
 
 from bench.studies.repeats.__main__ import main
 from bench.studies.repeats.encodings import ENCODINGS, ORIGINAL, write_encoding
+from bench.studies.repeats.measuring import read_verdicts
 from bench.studies.repeats.summary import label_whole_videos, read_verdict_file, summarize_accuracy, summarize_encodings
 from bench.studies.repeats.videos import list_videos
 from bench.validation.markdown import markdown_table
 from metrics.cards import load_cards
 from metrics.decoding import probe, read_frames
 from metrics.failures.accuracy import LENGTH_BANDS, find_accuracy
+from metrics.files import score_file
 from metrics.stability.accuracy import DetectorAccuracy
 from metrics.stability.degradation import Degradation
 from metrics.stability.variants import DINOV2, PIXELS, TEXTURE
@@ -56,9 +58,21 @@ def test_a_verdict_is_kept_only_with_its_time(original, copy, is_kept):
     assert rates["all"].endswith(f"{5 + is_kept} of 6")
 
 
+@pytest.mark.parametrize(("brightness", "verdict"), [(255, (2.0, "")), (0, (0.0, "broken"))], ids=["intact", "black"])
+def test_a_scored_file_gets_the_verdict_of_each_variant(tmp_path, brightness, verdict):
+    gradient = np.tile(np.linspace(0, brightness, 64).astype(np.uint8)[:, None], (64, 1, 3))
+    frames = np.stack([np.roll(gradient, shift, axis=1) for shift in range(16)])
+    write_encoding(tmp_path / "copy.mp4", frames, 8.0, ENCODINGS_BY_NAME["CRF 18"])
+    verdicts = read_verdicts(score_file(tmp_path / "copy.mp4", {"degradation": Degradation(model=TEXTURE)}))
+    for variant in (TEXTURE, PIXELS):
+        assert (verdicts[f"{variant}_time"], verdicts[f"{variant}_cause"]) == verdict
+
+
 def test_every_listed_video_has_its_verdicts():
     rows_per_video = read_verdict_file()["path"].value_counts().to_dict()
-    assert rows_per_video == {video.label.path: 1 for video in list_videos()}
+    assert rows_per_video == {
+        video.label.path: 2 + len(ENCODINGS) if video.is_reencoded else 1 for video in list_videos()
+    }
 
 
 @pytest.mark.parametrize("band", LENGTH_BANDS)
@@ -74,7 +88,7 @@ def test_the_card_has_the_tables_that_the_command_prints(capsys):
     main([])
     printed = capsys.readouterr().out
     verdicts = read_verdict_file()
-    for table in (summarize_accuracy(verdicts, DINOV2),):
+    for table in (summarize_accuracy(verdicts, DINOV2), summarize_encodings(verdicts)):
         assert markdown_table(table) in printed
         assert markdown_table(table) in load_cards()["time_to_failure"].real
 
