@@ -55,7 +55,7 @@ def test_all_models_are_ranked_and_their_typical_failures_are_named(report):
     summary = format_summary(report)
     assert "reward_forcing lasts significantly longest" in summary
     assert "longlive resets at 50.1 s in 12 of 13 videos" in summary
-    assert "causvid flashes by 12% every 3.75 s (60 frames)" in summary
+    assert "causvid also flashes by 12% every 3.75 s (60 frames)" in summary
 
 
 def test_a_diagnostic_that_cannot_be_shortened_is_named_in_a_footnote_and_not_in_captions(report):
