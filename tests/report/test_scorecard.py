@@ -164,3 +164,12 @@ def test_a_metric_that_the_user_names_is_shown_without_details():
     sources = make_sources(*stability_run({"a": [HOLDS] * 2, "b": [EARLY] * 2}))
     report = build_full_report(sources, ReportOptions(metrics="time_to_failure,stagnation"))
     assert "Stagnation ↓" in format_summary(report, TERMINAL, requested=["time_to_failure", "stagnation"])
+
+
+@pytest.mark.parametrize("options", [{"metrics": "stagnation"}, {"metrics": "stagnation", "drift": "vde"}])
+@pytest.mark.parametrize("models", [["ours"], ["ours", "theirs"]])
+def test_a_table_without_the_time_to_failure_has_a_verdict_that_hides_no_failure(models, options):
+    run = stability_run({model: [stability_scores(4.0)] * 3 for model in models})
+    report = build_full_report(make_sources(*run), ReportOptions(**options))
+    assert "No video" not in report.scorecard.verdict
+    assert not any(row.holds_up for row in report.scorecard.rows)

@@ -85,8 +85,8 @@ class Ranking:
 
 
 def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame) -> Ranking:
-    """Rank the models on one column. The ranking is empty for a diagnostic metric."""
-    if column.better == "neither":
+    """Rank the models on one column. The ranking is empty for a diagnostic metric, or one that the table lacks."""
+    if column.better == "neither" or not all(column.name in row.scores for row in rows):
         return Ranking([], [], {})
     order = []
     for row in rows:

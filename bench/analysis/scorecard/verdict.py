@@ -39,7 +39,8 @@ def write_verdict(
     if only_model is not None and only_model.row.ok == 1 and not only_model.uncounted:
         (video,) = only_model.videos.values()
         return describe_video(video, only_model.row.title)
-    if columns and only_model is None:
+    has_no_failure_scores = all(row.stability is None for row in models)
+    if has_no_failure_scores or (columns and only_model is None):
         claim = _judge_metrics([row.model for row in models], columns, comparisons)
     else:
         claim = _judge_failures(models, comparisons, results)

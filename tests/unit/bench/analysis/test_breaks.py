@@ -217,10 +217,10 @@ def test_the_report_links_breaks_and_summarizes_them(tmp_path: Path) -> None:
         score = StoredScore(0.0, {}, {"difference": difference, "frozen": [0.0] * 59}, "2")
         store.save(replace(record("ours", prompt, 0.0, 60), scores={"stillness": score}))
     page = write_report(store)
-    assert "Ours: all 3 videos have cuts." in page.read_text("utf-8")
+    assert "at 3.8 s in 3 of 3 videos" in " ".join(page.read_text("utf-8").split())
     rows = (page.parent / "breaks.csv").read_text("utf-8").splitlines()
     assert rows[1].startswith("ours,fox,0,30,3.75,cut,")
-    assert rows[1].endswith(f".mkv,{PROMPTS[0].text},cut")  # the user's own file name and prompt
+    assert rows[1].endswith(f".mkv,{PROMPTS[0].text},jump")  # the user's own file name and prompt
     assert len(rows) == 4
 
 
