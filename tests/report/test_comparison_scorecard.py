@@ -84,7 +84,8 @@ def test_a_short_video_and_an_untested_loss_reach_the_screen_beside_many_other_l
         Change(name, "worse", 1, 2, 1, p_adjusted=0.01, title=name * 20, better="lower", lacks=(f"{name} " * 50,))
         for name in "abcdefgh"
     ]
-    table = pd.concat([pd.DataFrame([untested, *others]), comparison.table], ignore_index=True)
+    added = pd.DataFrame([untested, *others]).to_dict("records")
+    table = pd.DataFrame([*added, *comparison.table.to_dict("records")])
     text = " ".join(show(replace(comparison, table=table), gate=True))
     assert "7.mp4 of" in text
     assert "ends after 11 of 12 s" in text

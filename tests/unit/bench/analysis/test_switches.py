@@ -82,7 +82,8 @@ def list_breaks(one):
 )
 def test_only_cuts_that_nobody_requested_count(requested, made, breaks, percent):
     one = video(score_video(made), schedule(cuts=requested))
-    assert list_breaks(one) == [("cut", frame) for frame in breaks]
+    # The scenes are plain pans. Depending on the version of OpenCV, a long one is also found to be a moving still.
+    assert [event for event in list_breaks(one) if event[0] != "moving_still"] == [("cut", frame) for frame in breaks]
     assert one.scores["scuts"].value == len(made)
     assert derive(one, SceneCuts.info) == {"cuts_made": percent, "unrequested_scuts": len(breaks)}
 
