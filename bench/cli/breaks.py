@@ -70,7 +70,7 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     faults = describe_seam_faults(scored, seam_frames)
     if scored.scores["stillness"].value == 100:
         faults.append("The video is frozen from its first frame to its last.")
-    # A failure from the start is no break, but "No break found" would contradict it.
+    # A failure from the start is not listed as a break, but "No break found" would contradict it.
     has_failed = stability is not None and stability.onset is not None
     if events or not (faults or has_failed):
         print_output(format_breaks(events))

@@ -140,7 +140,7 @@ def _describe_jump(frame: int, kind: Kind, ratio: float, label: str = "") -> Fin
 
 @dataclass(frozen=True)
 class _Steps:
-    """The steps from each picture of a video to the next. A repeated frame is no step.
+    """The steps from each picture of a video to the next. Repeated frames are skipped.
 
     Attributes:
         frames: The first frame after each step.

@@ -122,7 +122,7 @@ def _measure_break(width: int, _flank: int, signals: Sequence[Matrix]) -> Matrix
 
 
 def _measure_jump(width: int, flank: int, signals: Sequence[Matrix]) -> Matrix:
-    """Compare a frame with its faster flank, so that the start of fast motion is no jump."""
+    """Compare a frame with its faster flank, so that the start of fast motion does not count as a jump."""
     jumps, motion = signals
     return _find_maximum(jumps - np.maximum(*_average_flanks(motion, 1, flank)), width)
 
