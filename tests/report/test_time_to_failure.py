@@ -86,7 +86,8 @@ def test_requested_cuts_and_the_shared_first_chunk_do_not_count():
 
 
 def test_the_order_and_the_summary_follow_the_first_failure_and_the_stable_time_does_not():
-    report = arrange_for_display(stability_report({"a": [FREEZES] * 8, "b": [BLURS] * 8}))
+    info, records = stability_run({"a": [FREEZES] * 8, "b": [BLURS] * 8})
+    report = arrange_for_display(make_report(info, [replace(record, video_sha256=record.key) for record in records]))
     times = [(row.method, row.scores["time_to_failure"].mean, row.scores["stable_time"].mean) for row in report.rows]
     assert times == [("b", 7.0, 7.0), ("a", 4.0, 12.0)]
     assert report.rows[1].lower_bounds == {"stable_time"}

@@ -99,11 +99,11 @@ def find_seam_faults(video: Video) -> list[ModelEvent]:
 
 
 def group_videos(videos: Sequence[Video]) -> list[list[Video]]:
-    """Group videos by model and frame rate."""
-    groups: dict[tuple[str, int], list[Video]] = defaultdict(list)
-    for video in videos:
-        groups[video.method, round(video.fps)].append(video)
-    return list(groups.values())
+    """Group videos by model and frame rate. Identical files count once, because a copy is no further evidence."""
+    groups: dict[tuple[str, int], dict[str | int, Video]] = defaultdict(dict)
+    for index, video in enumerate(videos):
+        groups[video.method, round(video.fps)].setdefault(video.file_hash or index, video)
+    return [list(group.values()) for group in groups.values()]
 
 
 class _Search:

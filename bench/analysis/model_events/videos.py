@@ -46,6 +46,7 @@ class Video:
         switches: The frames at which the prompt changes.
         first_chunk: The length of a declared first chunk that the model was given.
         shared_opening: The number of first frames that another video also shows.
+        file_hash: The SHA-256 of its file, or "" if that is unknown.
     """
 
     method: str
@@ -58,6 +59,7 @@ class Video:
     switches: Sequence[int] = ()
     first_chunk: int = 0
     shared_opening: int = 0
+    file_hash: str = ""
 
 
 @dataclass(frozen=True)
@@ -136,6 +138,7 @@ def collect_videos(results: Results, methods: Collection[str]) -> list[Video]:
             switches=Switches.of(record).frames,
             first_chunk=results.shared_frames(record),
             shared_opening=shared_openings.get(record.key, 0),
+            file_hash=record.video_sha256,
         )
         for index, record in records.items()
     ]
@@ -167,12 +170,15 @@ def _find_shared_openings(records: Sequence[Record]) -> dict[str, int]:
     """Return how many first frames an external video shares with another one of its prompt or model, by record key.
 
     External videos do not declare a first chunk. Videos that agree for most of their length are two versions of one
-    video instead.
+    video instead. Of a model's identical files, only the first is read, because only that one is pooled.
     """
     by_prompt: dict[tuple[str, int], list[Record]] = defaultdict(list)
     by_model: dict[str, list[Record]] = defaultdict(list)
     appearances = {}
+    originals: dict[tuple[str, str], Record] = {}
     for record in records:
+        originals.setdefault((record.method, record.video_sha256 or record.key), record)
+    for record in originals.values():
         series = record.scores[EXPOSURE].series if EXPOSURE in record.scores else {}
         if record.source and all(has_values(series, name) for name in APPEARANCE_SERIES):
             appearances[record.key] = np.array([to_array(series, name) for name in APPEARANCE_SERIES], np.float32)

@@ -168,7 +168,8 @@ def make_jumping_run(frames):
     difference = np.where(np.isin(np.arange(1, LENGTH), frames), 6.0, 1.0).tolist()
     stillness = StoredScore(0.0, {}, {"difference": difference, "frozen": [0.0] * (LENGTH - 1)}, "2")
     info, records = stability_run({"a": [stability_scores(num_frames=LENGTH, fps=FPS) | {"stillness": stillness}] * 8})
-    return info, [replace(record, num_frames=LENGTH, fps=FPS, seams=(), source="a.mp4") for record in records]
+    facts = {"num_frames": LENGTH, "fps": FPS, "seams": (), "source": "a.mp4"}
+    return info, [replace(record, video_sha256=str(index), **facts) for index, record in enumerate(records)]
 
 
 def find_frames(info, records):
@@ -185,6 +186,22 @@ def test_a_report_names_the_fault_instead_of_holding_up_and_marks_it_in_the_time
     assert panel.collections[-1].get_offsets().tolist() == [[200, 0]]
 
 
+def test_copies_of_a_file_under_several_prompts_count_once():
+    info, records = make_jumping_run([200])
+    assert find_frames(info, [replace(record, video_sha256="same") for record in records]) == []
+    copies = [replace(make_video(0, *JUMPS), prompt=f"copy {index}", file_hash="same") for index in range(9)]
+    assert name_events(copies + make_videos()) == []
+    (event,) = pool_events(copies + make_videos(*JUMPS, count=7)[1:])
+    assert (event.videos, event.total) == (7, 7)
+
+
+def test_the_gate_counts_copies_once_in_either_version():
+    intact, pausing = make_videos(count=8), make_videos(*PAUSES, count=8)
+    assert compare_videos(intact, [replace(pausing[0], prompt=v.prompt, file_hash="same") for v in pausing]) == []
+    (row,) = compare_videos([replace(intact[0], prompt=v.prompt, file_hash="same") for v in intact], pausing)
+    assert (row.old, row.new) == (0, 8)
+
+
 def test_prompt_switches_are_no_finding():
     info, records = make_jumping_run([105, 200])
     records = [replace(r, prompt=replace(r.prompt, changes=(TextChange(100, "rain"),))) for r in records]
@@ -198,10 +215,12 @@ def test_the_end_of_a_declared_first_chunk_is_no_finding():
     assert find_frames(info, records) == [(200,)]
 
 
-def test_an_opening_that_external_videos_share_is_no_finding():
+@pytest.mark.parametrize("copies", [1, 3])
+def test_an_opening_that_external_videos_share_is_no_finding(copies):
     info, records = make_jumping_run([50, 80, 200])
     for index, record in enumerate(records):
         levels = [0.5] * 80 + [index / 10] * (LENGTH - 80)
         exposure = StoredScore(0.0, {}, dict.fromkeys(("luma", "contrast", "saturation"), levels))
         records[index] = replace(record, scores={**record.scores, "exposure": exposure})
+    records = [replace(r, key=f"{r.key}-{copy}", seed=copy) for r in records for copy in range(copies)]
     assert find_frames(info, records) == [(200,)]

@@ -194,8 +194,7 @@ def test_the_gate_passes_requested_cuts_and_fails_other_cuts_and_ignored_request
         return set(compare(f"{run.path}:{old}", f"{run.path}:{new}", **options).failures)
 
     assert failures("ignores", "obeys") == set()
-    # Every prompt has the same pan, whose contrast fades and returns at the same frames unless a cut interrupts it.
-    assert failures("obeys", "ignores") == {"cuts_made", "sharpness_dip_at_joins"}
+    assert failures("obeys", "ignores") == {"cuts_made"}
     assert failures("obeys", "stumbles") == {"unrequested_scuts", "breaks"}
     assert failures("ignores", "obeys", metrics=["scuts"]) == {"scuts"}
 
