@@ -73,6 +73,17 @@ def find_lasting_freeze(series: SeriesByMetric, fps: float, first_pair: int = 0)
     return None
 
 
+def can_rule_out_freeze(series: SeriesByMetric, seconds: float) -> bool:
+    """Return whether a video of this duration is known not to be frozen if it has no lasting freeze.
+
+    A short video can be frozen for half of its duration without a lasting freeze, so something must move in it.
+    """
+    if seconds >= 2 * FREEZE_SECONDS:
+        return True
+    local_change = read_series(series, "stillness", LOCAL_CHANGE)
+    return local_change is not None and bool(np.median(local_change) > ROUNDING_CHANGE)
+
+
 def _nothing_moves(start: int, is_frozen: NDArray[np.bool_], local_change: Array, fps: float, first_pair: int) -> bool:
     """Return whether the frozen pairs from `start` on are a freeze, and not a pause in a quiet scene."""
     lag = count_lag_frames(fps)

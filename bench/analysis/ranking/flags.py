@@ -11,7 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from bench._system.console import join_words, pluralize
-from bench.analysis.metric_names import EXPOSURE, PROMPT_TRUNCATED_KEY, STILLNESS
+from bench.analysis.metric_names import EXPOSURE, PROMPT_TRUNCATED_KEY, STILLNESS, TIME_TO_FAILURE
 from bench.analysis.ranking.mismatches import PairingKey, find_mismatched_models
 from bench.store.external_videos import ASSUMED_RATE_FLAG, stated_rate, truncation_flag
 from bench.store.records import UNNAMED_RELEASES, Record
@@ -19,6 +19,8 @@ from bench.store.run_info import EXTERNAL
 from generators.api import MethodInfo
 from metrics.decoding import END_UNKNOWN, UNEVEN_FPS_PREFIX
 from metrics.decoding.sources import IRREGULAR_STEPS
+from metrics.failures.freezes import can_rule_out_freeze
+from metrics.failures.time_to_failure import read_checks
 from metrics.packed_series import has_values, to_array
 
 APPEARANCE_SERIES = ("luma", "saturation", "contrast")
@@ -264,7 +266,11 @@ def _video_flags(finished: Sequence[Record]) -> FlagFields:
 
 
 def detect_static(record: Record) -> str | None:
-    """Return "frozen", "loop" or "moving still" for a static video, "" for a normal one, and None if no score can tell.
+    """Return how a video is static, "" if it is not, and None if no score can tell.
+
+    A static video is "frozen", "nearly static", a "loop" or a "moving still". A nearly static video, such as a quiet
+    scene, has mostly frozen frame pairs but no freeze. It does not fail, yet it must not win: it scores like a frozen
+    video on most metrics, and no score tells it from a frozen picture with a ticking clock.
 
     Without a `stillness` score, a video counts as frozen if at least half of its adjacent frames have the same
     brightness, saturation and contrast.
@@ -274,7 +280,8 @@ def detect_static(record: Record) -> str | None:
     if score is not None and score.status == "ok":
         if float(score.parts.get("moving_still_share") or 0) >= MIN_STATIC_FRACTION:
             return "moving still"
-        return str(score.parts.get("flag") or "")
+        flag = str(score.parts.get("flag") or "")
+        return "nearly static" if flag == "frozen" and _is_free_of_freezes(record) else flag
     if exposure is None or not all(has_values(exposure.series, name) for name in APPEARANCE_SERIES):
         return None
     appearance = np.array([to_array(exposure.series, name) for name in APPEARANCE_SERIES])
@@ -284,8 +291,16 @@ def detect_static(record: Record) -> str | None:
     return ""
 
 
+def _is_free_of_freezes(record: Record) -> bool:
+    """Return whether the time to failure has checked a video with mostly frozen frame pairs, and found no freeze."""
+    failure = record.scores.get(TIME_TO_FAILURE.name)
+    if failure is None or "freeze" not in read_checks(failure) or "freeze" in failure.parts:
+        return False
+    return can_rule_out_freeze({STILLNESS: record.scores[STILLNESS].series}, record.num_frames / record.fps)
+
+
 def _static_flags(finished: Sequence[Record]) -> FlagFields:
-    """Yield the `STATIC` flag if any video is frozen, loops or is a moving still."""
+    """Yield the `STATIC` flag if any video is static. See `detect_static`."""
     checked = 0
     counts: Counter[str] = Counter()
     for record in finished:
@@ -301,6 +316,7 @@ def _static_flags(finished: Sequence[Record]) -> FlagFields:
     verbs = {
         "loop": pluralize(static, "loops", "loop"),
         "frozen": pluralize(static, "is frozen", "are frozen"),
+        "nearly static": pluralize(static, "is nearly static", "are nearly static"),
         "moving still": pluralize(static, "is a moving still image", "are moving still images"),
     }
     predicate = " or ".join(verbs.get(kind, kind) for kind in sorted(counts, reverse=True))
