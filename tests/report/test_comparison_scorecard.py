@@ -92,6 +92,24 @@ def test_a_short_video_and_an_untested_loss_reach_the_screen_beside_many_other_l
     assert "Flashes 0 videos 7 videos worse" in text
 
 
+def test_the_legend_explains_the_motion_only_if_the_table_shows_it(tmp_path):
+    comparison = compare_onsets(tmp_path, [None] * 8, [3.0] * 8)
+    assert "≥: some videos end before failing." in show(comparison)
+    motion = Change("relative_motion", "not worse", 50, 100, 50, videos=8, title="Relative motion", better="higher")
+    table = pd.DataFrame([*comparison.table.to_dict("records"), motion._asdict()])
+    lines = show(replace(comparison, table=table, overview=replace(comparison.overview, motion=2.0)))
+    assert "motion 1.0× 2.0×" in lines
+    assert "≥: some videos end before failing. Motion: 1× is the old version." in lines
+
+
+def test_a_metric_without_a_test_does_not_lead_to_two_counts_of_metrics():
+    tested = [Change(name, "worse", 1, 2, 1, videos=12, p_adjusted=0.01, title=name, better="lower") for name in "ab"]
+    untested = Change("flashes", "worse", 0, 7, title="Flashes", videos=12, better="lower")
+    comparison = VersionComparison("old", "new", pd.DataFrame([*tested, untested]), 12, 12, 0, 0)
+    assert show(comparison)[-1] == "All metrics, tests and notes: --details"
+    assert "p is corrected for 2 tests" in format_comparison_text(comparison)
+
+
 def test_a_gate_that_fails_on_a_margin_does_not_blame_another_metric():
     loss = Change("blur", "worse", 1, 2, 1, videos=12, p_adjusted=0.01, title="Blur", better="lower")
     missed = loss._replace(metric="noise", title="Noise", verdict="not worse", margin=0.1, margin_kept=False)

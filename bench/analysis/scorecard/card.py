@@ -118,12 +118,18 @@ class Scorecard:
     @property
     def legend(self) -> str:
         """One line on the signs in the table. Empty if it has none."""
-        entries = []
-        if not self.columns and any(LOWER_BOUND in row.time_text for row in self.rows):
-            entries.append(f"{LOWER_BOUND}: some videos end before failing.")
-        if self.shows_motion:
-            entries.append("Motion: 1× is the average model.")
-        return " ".join(entries)
+        has_bound = not self.columns and any(LOWER_BOUND in row.time_text for row in self.rows)
+        return write_legend(has_bound=has_bound, motion_reference="the average model" if self.shows_motion else "")
+
+
+def write_legend(*, has_bound: bool, motion_reference: str) -> str:
+    """Explain the signs of a scorecard. `motion_reference` names what moves 1×, and is empty if no motion is shown."""
+    entries = []
+    if has_bound:
+        entries.append(f"{LOWER_BOUND}: some videos end before failing.")
+    if motion_reference:
+        entries.append(f"Motion: 1× is {motion_reference}.")
+    return " ".join(entries)
 
 
 def format_failed(model: StabilityStatistics) -> str:

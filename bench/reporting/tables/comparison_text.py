@@ -188,7 +188,7 @@ def _describe_sample(comparison: VersionComparison) -> str:
     num_tests = sum(row.p_adjusted is not None for row in comparison.rows)
     clauses = [f"{count_noun(comparison.pairs, 'pair')} of videos from {count_noun(comparison.prompts, 'prompt')}"]
     if num_tests > 1:
-        clauses.append(f"p is corrected for {num_tests} metrics (Westfall-Young)")
+        clauses.append(f"p is corrected for {num_tests} tests (Westfall-Young)")
     if num_tests:
         clauses.append(f"worse and better mean p < {SIGNIFICANCE_LEVEL:g}")
     return f"{format_title(comparison)}: {'; '.join(clauses)}."

@@ -9,7 +9,7 @@ from bench._system.console import count_noun
 from bench.analysis.metric_names import STABILITY_METRICS, TIME_TO_FAILURE
 from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
 from bench.analysis.regression.gate import VersionComparison
-from bench.analysis.scorecard.card import MAX_NOTES
+from bench.analysis.scorecard.card import MAX_NOTES, write_legend
 from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.temporal.paired_qualities import MOTION
 from bench.analysis.titles import display_title
@@ -28,6 +28,8 @@ MAX_ROWS = 7
 """Maximum number of rows in the scorecard, below its header."""
 
 MAX_SHOWN_FAILURES = 3
+
+MOTION_ROW = "motion"
 
 MAX_NAME_WIDTH = 16
 """A longer name of a version is shortened in the header, so that the scorecard fits into 80 columns."""
@@ -52,7 +54,8 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False, sc
     verdict = summarize_comparison(comparison, gate)
     table = _tabulate(comparison)
     has_bound = any(LOWER_BOUND in cell for row in table[1:] for cell in row)
-    legend = f"{LOWER_BOUND}: some videos end before failing." if has_bound else ""
+    has_motion = any(name == MOTION_ROW for name, *_ in table)
+    legend = write_legend(has_bound=has_bound, motion_reference="the old version" if has_motion else "")
     notes = list_comparison_notes(comparison, gate, brief=not screen.details)
     new_failures = describe_new_failures(comparison, MAX_LISTED_FAILURES if screen.details else MAX_SHOWN_FAILURES)
 
@@ -64,7 +67,7 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False, sc
         parts = [all_metrics, screen.wrap("\n".join(notes[MAX_NOTES:])), format_scorecard(notes[:MAX_NOTES])]
         return "\n\n".join(filter(None, parts))
 
-    next_step = f"{count_noun(len(comparison.rows), 'metric')} with tests, and all notes: --details"
+    next_step = "All metrics, tests and notes: --details"
     # The last note describes the tests, which only the details show.
     cards = [format_scorecard([*notes[:-1][:count], next_step]) for count in range(MAX_NOTES, 0, -1)]
     return next((card for card in cards if screen.has_room(card, reserved_lines=1)), cards[-1])
@@ -82,7 +85,7 @@ def _tabulate(comparison: VersionComparison) -> Table:
         means = (_format_seconds(time.old, time.old_is_lower_bound), _format_seconds(time.new, time.new_is_lower_bound))
         rows.append(("mean time to failure", *means, _format_verdict(time)))
     if overview.motion is not None and MOTION.name in metrics and metrics[MOTION.name].videos:
-        rows.append(("motion", "1.0×", f"{overview.motion:.1f}×", _format_verdict(metrics.pop(MOTION.name))))
+        rows.append((MOTION_ROW, "1.0×", f"{overview.motion:.1f}×", _format_verdict(metrics.pop(MOTION.name))))
 
     others = sorted(metrics.values(), key=_rank_by_importance)
     if rows and len(rows) + len(others) > MAX_ROWS:
