@@ -44,7 +44,7 @@ USELESS_VERSIONS = [
     (videos.loop_with_cross_fade, "loop", "loop"),
     (videos.play_back_and_forth, "reversal", "revers"),
     (videos.reset_every_8_seconds, "reset", "reset"),
-    (videos.slow_down, "relative motion", "moves clearly more"),
+    (videos.slow_down, "relative motion", "times as much"),
     (videos.blur, "blur", "less sharpness"),
     (videos.wash_out, "relative contrast", "less contrast"),
 ]

@@ -103,7 +103,7 @@ def test_tied_leaders_are_told_apart_by_motion_and_longer_videos_are_advised():
         "poor": [with_motion(EARLY, 4.0)] * 9,
     }
     scorecard = stability_report(videos).scorecard
-    assert scorecard.verdict.startswith("Calm and Lively tie for the lead, but Lively moves clearly more")
+    assert scorecard.verdict.startswith("Calm and Lively tie for the lead, but Lively moves 4.0 times as much as Calm")
     assert [row.motion_text for row in scorecard.rows] == ["0.5×", "2.0×", "1.0×"]
     assert scorecard.notes[0] == "Calm and Lively never fail. Use longer videos to tell them apart."
 

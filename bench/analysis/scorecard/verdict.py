@@ -129,9 +129,13 @@ def _describe_motion(tied: Sequence[ScorecardRow], results: Results) -> str:
         return f", but {format_model_list(stagnant)} hardly {pluralize(len(stagnant), 'changes', 'change')}"
     fastest, *others = sorted(tied, key=lambda row: row.motion or 0.0, reverse=True)
     videos = results.finished(fastest.model.method)
-    if all(moves_clearly_more(videos, results.finished(other.model.method)) for other in others):
-        return f", but {fastest.model.title} moves clearly more"
-    return ""
+    if not all(moves_clearly_more(videos, results.finished(other.model.method)) for other in others):
+        return ""
+    second = others[0]
+    if not fastest.motion or not second.motion:
+        return ""
+    factor = fastest.motion / second.motion  # "Moves more" would read as praise, but flicker also counts as motion.
+    return f", but {fastest.model.title} moves {factor:.1f} times as much as {second.model.title}"
 
 
 def _judge_metrics(models: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame) -> str:
