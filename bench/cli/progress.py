@@ -143,7 +143,7 @@ def format_last_line(store: Store, summary: RunSummary, screen: Screen) -> str:
     if not summary.ok:
         return counts
     separator = " " if screen.width is None else "\n"  # A command that is wrapped cannot be copied.
-    return f"{counts}{separator}Next: python -m bench report --out {shlex.quote(str(store))}"
+    return f"{counts}{separator}Next: python -m bench report {shlex.quote(str(store))}"
 
 
 def format_duration(seconds: float) -> str:

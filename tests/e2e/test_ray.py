@@ -248,7 +248,7 @@ def test_videos_are_identical_across_executors_and_node_changes(here: Path, clus
             os.kill(int(second.name.removeprefix("at-")), signal.SIGKILL)
         Path("go").touch()
         out, stderr = run.communicate(timeout=240)
-    assert (run.returncode, out) == (0, "two: 6 videos ok. Next: python -m bench report --out two\n")
+    assert (run.returncode, out) == (0, "two: 6 videos ok. Next: python -m bench report two\n")
     assert stderr.count("retrying on another worker") == 1
     assert [line for line in stderr.splitlines() if not line.startswith(("[", "note: walk"))] == [
         "Reused 0 of 6 videos."

@@ -95,9 +95,7 @@ def test_a_run_in_a_bucket_equals_a_run_in_a_folder(
     lay_start("here")
     options = ["--executor", executor, "--workers", "2"]
     assert call("run", *GRID, *options, "--out", remote_url) == 0
-    assert capsys.readouterr().out.endswith(
-        f"{remote_url}: 2 videos ok. Next: python -m bench report --out {remote_url}\n"
-    )
+    assert capsys.readouterr().out.endswith(f"{remote_url}: 2 videos ok. Next: python -m bench report {remote_url}\n")
     assert call("run", *GRID, "--executor", "serial", "--out", "here") == 0
     records, expected = open_store(remote_url).records(), Store("here").records()
     assert [(r.key, r.video_sha256) for r in records] == [(r.key, r.video_sha256) for r in expected]
@@ -135,7 +133,7 @@ def test_external_videos_are_scored_into_a_bucket(bucket: str, capsys: pytest.Ca
     assert "2 videos to score, 0 to score again, by this process" in capsys.readouterr().out
     assert objects(remote_url) == {}
     assert call(*words) == 0
-    assert f"{remote_url}: 2 videos ok. Next: python -m bench report --out {remote_url}" in capsys.readouterr().out
+    assert f"{remote_url}: 2 videos ok. Next: python -m bench report {remote_url}" in capsys.readouterr().out
     records = open_store(remote_url).records()
     assert [record.source for record in records] == [str(Path(name).absolute()) for name in ("a.mkv", "b.mkv")]
     before = objects(remote_url)

@@ -51,7 +51,7 @@ def test_run_writes_videos_scores_and_costs(here: Path, capsys: pytest.CaptureFi
     output = capsys.readouterr()
     header, *_, last = output.out.splitlines(keepends=True)
     assert header.split() == ["model", "Brightness", "↑"]
-    assert last == "out: 4 videos ok. Next: python -m bench report --out out\n"
+    assert last == "out: 4 videos ok. Next: python -m bench report out\n"
     assert "[4/4 videos] walk · p002 · seed 1: ok" in output.err
     records = Store("out").records()
     assert [(r.prompt.id, r.seed) for r in records] == [("p001", 0), ("p001", 1), ("p002", 0), ("p002", 1)]
@@ -157,7 +157,7 @@ def test_the_same_command_again_does_nothing_and_loads_nothing(here: Path) -> No
     result = subprocess.run(
         [sys.executable, "-c", script], env=environment(), capture_output=True, text=True, check=True
     )
-    assert result.stdout.endswith("\nout: 2 videos ok. Next: python -m bench report --out out\nFalse\n")
+    assert result.stdout.endswith("\nout: 2 videos ok. Next: python -m bench report out\nFalse\n")
     assert before == {path: path.stat().st_mtime_ns for path in Path("out").glob("cells/*/*")}
 
 

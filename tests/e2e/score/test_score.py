@@ -82,7 +82,7 @@ def test_files_folders_and_globs_are_scored(here: Path, capsys: pytest.CaptureFi
     assert [video["num_frames"] for video in content["videos"]] == [24, 12, 11]
     assert content["rows"][0]["mean"] == {"brightness": 15}
     output = capsys.readouterr()
-    assert output.out.endswith("3 videos ok. Next: python -m bench report --out results/scores\n")
+    assert output.out.endswith("3 videos ok. Next: python -m bench report results/scores\n")
     assert "[3/3 videos] pictures: ok" in output.err
     assert "frames/s" in output.err
     assert [record["source"] for record in load_records()] == [

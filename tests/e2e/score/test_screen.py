@@ -47,7 +47,7 @@ def test_a_terminal_shows_models_and_failures_and_names_the_file(monkeypatch, ca
     ]
     assert sum(bool(re.match(r"model\d+  ", line)) for line in lines) == 11
     assert max(len(line) for line in lines if not line.startswith("Scores of each video")) <= 80
-    assert lines[-1] == "Next: python -m bench report --out results/scores"
+    assert lines[-1] == "Next: python -m bench report results/scores"
     assert ": ok, " not in messages
     assert "22/22" in messages
     assert "and 5 more models" in messages
