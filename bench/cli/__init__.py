@@ -78,7 +78,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
             cli.main(args=words, prog_name=_get_program_name(), standalone_mode=False)
     except click.exceptions.Abort:
         command = shlex.join([*_get_program_name().split(), *words])
-        print_stderr(f"\ninterrupted. Finished videos are kept. To resume, run: {command}")
+        kept = "Finished videos are kept. " if words[:1] in (["run"], ["score"]) else ""
+        print_stderr(f"\ninterrupted. {kept}To resume, run: {command}")
         sys.exit(130)
     except click.ClickException as error:
         error.show()

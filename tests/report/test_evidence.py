@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import shutil
+import time
 from dataclasses import replace
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -13,7 +15,9 @@ from bench.analysis.leaderboard import failed_videos, preview_selection
 from bench.analysis.leaderboard.failed_videos import FailedVideo, limit_evidence, list_failed_videos
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
 from bench.analysis.records.sources import gather
+from bench.cli import cli, main
 from bench.reporting import write_report
+from bench.reporting.html import previews
 from bench.reporting.html.evidence import STILL_HEIGHT, plan_evidence
 from bench.reporting.html.failures import read_public_url
 from bench.reporting.html.previews import STRIP_GAP
@@ -115,6 +119,29 @@ def test_failures_beyond_the_limit_are_listed_and_all_videos_adds_their_frames(t
     assert "noise at 8.0&nbsp;s" in page
     assert ">a/a-p2.mkv<" in page
     assert write_report(store, options=ReportOptions(all_videos=True)).read_text().count('class="stills"') == 2
+
+
+def test_ctrl_c_drops_the_videos_that_have_not_been_started(monkeypatch):
+    started = []
+
+    def write_slowly():
+        started.append(True)
+        time.sleep(0.1)
+
+    monkeypatch.setattr(previews, "count_usable_cores", lambda: 1)
+    progress = Mock(show_step=Mock(side_effect=KeyboardInterrupt))
+    jobs = {f"{number}.mp4": write_slowly for number in range(300)}
+    with pytest.raises(KeyboardInterrupt):
+        previews.write_in_parallel("clips", jobs, progress)
+    assert len(started) < len(jobs)
+
+
+@pytest.mark.parametrize(("command", "kept"), [("report", ""), ("score", "Finished videos are kept. ")])
+def test_only_a_command_that_stores_videos_says_after_ctrl_c_that_they_are_kept(monkeypatch, capsys, command, kept):
+    monkeypatch.setattr(cli.commands[command], "callback", Mock(side_effect=KeyboardInterrupt))
+    with pytest.raises(SystemExit, match="130"):
+        main([command, "ours"])
+    assert capsys.readouterr().err.endswith(f"interrupted. {kept}To resume, run: python -m bench {command} ours\n")
 
 
 def test_a_corrupt_video_loses_only_its_frames(tmp_path):

@@ -139,8 +139,8 @@ def draw_filmstrip(report: Report, videos: Sequence[Record], previews: Previews,
     indices = []
     for rate, end in zip(rates, ends, strict=True):
         indices.append([round(time * rate) for time in times if time <= end])
-    with ThreadPoolExecutor(count_usable_cores()) as pool:
-        strips = pool.map(partial(_read_frames, report, previews, folder), videos, indices)
+    with ThreadPoolExecutor(count_usable_cores()) as pool:  # Ctrl-C while `list` waits cancels the other videos.
+        strips = list(pool.map(partial(_read_frames, report, previews, folder), videos, indices))
     rows = {video.method: frames for video, frames in zip(videos, strips, strict=True) if frames}
     if not rows:
         return

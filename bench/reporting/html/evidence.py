@@ -7,17 +7,16 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from functools import partial
 from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench._system.resources import count_usable_cores
 from bench.analysis.leaderboard.failed_videos import FailedVideo, limit_evidence
 from bench.analysis.records.preview_files import preview_file
 from bench.analysis.records.sources import Sources
-from bench.errors import BenchError, StoreError
+from bench.errors import StoreError
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import (
     Evidence,
@@ -25,6 +24,7 @@ from bench.reporting.html.previews import (
     compute_preview_size,
     decode_scored_frames,
     draw_strip,
+    write_in_parallel,
 )
 from bench.reporting.html.transcode import decode_plain_video, encode_preview
 from bench.reporting.progress import ReportProgress
@@ -66,22 +66,14 @@ def write_evidence(
     available = [video for video in videos if video.record.key in viewable or _find_stored_report(sources, video)]
     selected = available if every else limit_evidence(available)
     evidence = {video.record.key: plan_evidence(video) for video in selected}
-    missing = {}  # Identical videos share their files, which must have only one writer.
+    jobs = {}  # Identical videos share their files, which must have only one writer.
     for video in selected:
         files = evidence[video.record.key]
         if not (folder.keep_existing(files.clip) and folder.keep_existing(files.image)):
-            missing[files.clip] = video
-    notes = []
-    with ThreadPoolExecutor(max_workers=count_usable_cores()) as pool:
-        jobs = {clip: pool.submit(_write_files, sources, video, folder) for clip, video in missing.items()}
-        for done, (clip, job) in enumerate(jobs.items()):
-            progress.show_step("frames of failures", done, len(jobs))
-            try:
-                job.result()
-            except BenchError as error:
-                notes.append(str(error))
-                evidence = {key: files for key, files in evidence.items() if files.clip != clip}
-    return evidence, notes
+            jobs[files.clip] = partial(_write_files, sources, video, folder)
+    errors = write_in_parallel("frames of failures", jobs, progress)
+    written = {key: files for key, files in evidence.items() if files.clip not in errors}
+    return written, list(errors.values())
 
 
 def _find_stored_report(sources: Sources, video: FailedVideo) -> Path | None:

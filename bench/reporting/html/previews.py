@@ -14,9 +14,10 @@ from __future__ import annotations
 
 import math
 import shutil
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -143,7 +144,7 @@ def write_previews(
     records = [record for record in sources.records if record.status == "ok" and record.key in shown]
     previews = {record.key: _plan_preview(record) for record in records}
     # Identical videos share a preview. It is written once, because two concurrent writers would corrupt it.
-    missing: dict[str, Record] = {}
+    jobs = {}
     reused = []
     viewable = sources.viewable_keys
     for record in records:
@@ -155,21 +156,28 @@ def write_previews(
         elif record.key not in viewable and _is_from_bundle(record):
             del previews[record.key]
         else:
-            missing[preview.file] = record
-    num_unbundled = len(records) - len(previews)
+            jobs[preview.file] = partial(_write_preview, sources, record, preview, folder)
     notes = list(sources.changed(reused))
-    with ThreadPoolExecutor(max_workers=count_usable_cores()) as pool:
-        jobs = {}
-        for file, record in missing.items():
-            jobs[file] = pool.submit(_write_preview, sources, record, previews[record.key], folder)
-        for done, (file, job) in enumerate(jobs.items()):
-            progress.show_step("video previews", done, len(jobs))
+    errors = write_in_parallel("video previews", jobs, progress)
+    written = {key: preview for key, preview in previews.items() if preview.file not in errors}
+    return Previews(written, (*notes, *errors.values()), num_unbundled=len(records) - len(previews))
+
+
+def write_in_parallel(step: str, jobs: Mapping[str, Callable[[], None]], progress: ReportProgress) -> dict[str, str]:
+    """Run the job of each file, and return the error of each file that cannot be written."""
+    errors = {}
+    pool = ThreadPoolExecutor(count_usable_cores())
+    try:
+        futures = {file: pool.submit(job) for file, job in jobs.items()}
+        for done, (file, future) in enumerate(futures.items()):
+            progress.show_step(step, done, len(jobs))
             try:
-                job.result()
+                future.result()
             except BenchError as error:
-                notes.append(str(error))
-                previews = {key: preview for key, preview in previews.items() if preview.file != file}
-    return Previews(previews, tuple(notes), num_unbundled=num_unbundled)
+                errors[file] = str(error)
+    finally:
+        pool.shutdown(cancel_futures=True)  # After Ctrl-C, only the files that are being written are finished.
+    return errors
 
 
 def _is_from_bundle(record: Record) -> bool:
