@@ -8,8 +8,8 @@ import pytest
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
 from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
+from tests.report.failures.test_time_to_failure import stillness
 from tests.report.stable_runs import stability_run, stability_scores
-from tests.report.test_time_to_failure import stillness
 from tests.support.reports import make_sources
 
 FPS = 10.0
