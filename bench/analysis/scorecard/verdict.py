@@ -38,7 +38,8 @@ def write_verdict(
     only_model = models[0].stability if len(models) == 1 else None
     if only_model is not None and only_model.row.ok == 1 and not only_model.uncounted:
         (video,) = only_model.videos.values()
-        return describe_video(video, only_model.row.title)
+        if only_model.onsets or not only_model.is_static:  # A static video does not hold up, even if it never fails.
+            return describe_video(video, only_model.row.title)
     has_no_failure_scores = all(row.stability is None for row in models)
     if has_no_failure_scores or (columns and only_model is None):
         claim = _judge_metrics([row.model for row in models], columns, comparisons)
