@@ -30,7 +30,7 @@ from bench.studies.stability.samples import load_samples
 from bench.studies.stability.trimming import measure_trimming, summarize_trimming
 from bench.validation.markdown import markdown_table
 from metrics.errors import SettingError, VideoError, WeightsError
-from metrics.stability.accuracy import SHORT, find_length_band
+from metrics.stability.accuracy import SHORT
 from metrics.stability.calibration import COEFFICIENTS_FILE, load_calibration
 from metrics.stability.features.texture import NETWORK_FILE
 from metrics.stability.siglip_changes import EMBEDDINGS_FILE
@@ -87,7 +87,7 @@ def run_trimming(options: argparse.Namespace) -> None:
     short = []
     for label in _select_labels(options, "test"):
         facts = load_samples(options.videos / label.path, options.work).facts
-        if find_length_band(facts.num_frames / facts.fps) == SHORT:
+        if SHORT.start <= facts.num_frames / facts.fps < SHORT.stop:
             short.append(label)
     if not short:
         raise ConfigError(f"{options.labels} has no test video of {SHORT.label}. Add such videos.")

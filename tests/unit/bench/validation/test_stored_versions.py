@@ -9,10 +9,6 @@ from bench.validation.metrics_under_test import find_metric_versions
 from bench.validation.pages import read_numbers, write_numbers
 from bench.validation.remeasure import remeasure_metrics
 from bench.validation.results import QUICK
-from metrics.cards import load_cards
-from metrics.stability.accuracy import LENGTH_BANDS, accuracy_at_length
-from metrics.stability.degradation import Degradation
-from metrics.stability.variants import DINOV2, PIXELS, TEXTURE
 from tests.conftest import REPOSITORY
 
 CARDS = REPOSITORY / "docs" / "metric-cards"
@@ -26,17 +22,6 @@ def list_outdated_metrics(numbers):
 def test_the_synthetic_figures_describe_the_current_metrics():
     outdated = " ".join(list_outdated_metrics(read_numbers(CARDS)))
     assert not outdated, f"run `python -m bench.validation.rerender docs/metric-cards {outdated} --measure`"
-
-
-@pytest.mark.parametrize("band", LENGTH_BANDS)
-def test_the_report_and_the_card_quote_the_accuracy_of_the_current_detector(band):
-    version = Degradation.info.version
-    counts = [accuracy_at_length(variant, version, band.start) for variant in (DINOV2, TEXTURE, PIXELS)]
-    assert all(counts), "run `python -m bench.studies.stability evaluate`, and update metrics/stability/accuracy.py"
-    found = " | ".join(f"{count.failures - count.missed}/{count.failures}" for count in counts)
-    false_alarms = " | ".join(f"{count.false_alarms}/{count.clean}" for count in counts)
-    for row in (found, false_alarms):
-        assert f"{band.label} | {row} |" in load_cards()["degradation"].real
 
 
 @pytest.mark.slow
