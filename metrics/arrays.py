@@ -7,7 +7,7 @@ from typing import Any
 
 from metrics.api import Frames
 from metrics.conversion import FRAMES_PER_CHUNK as FRAMES_PER_CHUNK
-from metrics.conversion import FramesError, ValueRange, convert_video
+from metrics.conversion import FramesError, PixelConverter, ValueRange, convert_video
 from metrics.errors import VideoError
 
 
@@ -16,7 +16,7 @@ def frame_chunks(frames: Any, *, layout: str = "", value_range: ValueRange | Non
     size: tuple[int, ...] = ()
     count = 0
     try:
-        for chunk in convert_video(frames, layout, value_range):
+        for chunk in convert_video(frames, PixelConverter(value_range), layout):
             if size and chunk.shape[1:] != size:
                 raise VideoError(
                     "resized",

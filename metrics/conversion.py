@@ -5,7 +5,7 @@ may have its own `metrics` package. It does not import torch either.
 
 Example:
     >>> video = np.linspace(-1, 1, 3 * 20 * 8 * 12, dtype=np.float32).reshape(1, 3, 20, 8, 12)
-    >>> [(chunk.shape, chunk.dtype.name) for chunk in convert_video(video)]
+    >>> [(chunk.shape, chunk.dtype.name) for chunk in convert_video(video, PixelConverter())]
     [((16, 8, 12, 3), 'uint8'), ((4, 8, 12, 3), 'uint8')]
 """
 
@@ -47,13 +47,8 @@ class FramesError(ValueError):
         self.reason = reason
 
 
-def convert_video(video: Any, layout: str = "", value_range: ValueRange | None = None) -> Iterator[NDArray[np.uint8]]:
-    """Yield a video as chunks of uint8 RGB [t, H, W, 3]. See `metrics.score_frames` for the arguments."""
-    yield from convert_with(PixelConverter(value_range), video, layout)
-
-
-def convert_with(pixels: PixelConverter, video: Any, layout: str = "") -> Iterator[NDArray[np.uint8]]:
-    """Yield a video as `convert_video` does, using a converter that the caller can inspect afterwards."""
+def convert_video(video: Any, pixels: PixelConverter, layout: str = "") -> Iterator[NDArray[np.uint8]]:
+    """Yield a video as chunks of uint8 RGB [t, H, W, 3]. See `metrics.score_frames` for `video` and `layout`."""
     if layout and layout not in LAYOUTS:
         raise FramesError("not-frames", f"layout must be one of {', '.join(LAYOUTS)}, not {layout!r}")
     value_range = pixels.value_range

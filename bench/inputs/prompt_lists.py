@@ -397,17 +397,14 @@ def find_caption_file(video: Path) -> Path | None:
     return next(filter(os.path.isfile, map(video.with_name, names)), None)  # Path.is_file raises for long names.
 
 
-def read_caption_schedule(file: Path) -> Schedule:
-    """Return the prompts in the caption file of one video. Settings of no video, or of several, give none.
+def read_caption_files(files: Sequence[Path]) -> list[Schedule]:
+    """Return the prompts in the caption file of each video, and log one warning about the parts that are not used.
+
+    Settings of no video, or of several, give no prompts.
 
     Raises:
         ConfigError: a text file is unreadable or too long for a prompt, or a generator's file is invalid.
     """
-    return read_caption_files([file])[0]
-
-
-def read_caption_files(files: Sequence[Path]) -> list[Schedule]:
-    """Apply `read_caption_schedule` to each file. Log one warning about anything that the files state in vain."""
     schedules = []
     problems_by_file = {}
     for file in files:
@@ -457,5 +454,6 @@ def _read_settings_file(file: Path) -> tuple[Schedule, list[str]]:
 
 
 def read_caption(file: Path) -> str:
-    """Return the first prompt in a caption file, or an empty string. See `read_caption_schedule`."""
-    return next((segment.text for segment in read_caption_schedule(file)), "")
+    """Return the first prompt in a caption file, or an empty string. See `read_caption_files`."""
+    (schedule,) = read_caption_files([file])
+    return schedule[0].text if schedule else ""

@@ -108,7 +108,7 @@ def convert_videos(frames: object, layout: str, value_range: tuple[float, float]
 
     def convert(video: object, pixels: PixelConverter) -> Iterator[Frames]:
         with _raising_video_errors():
-            yield from conversion.convert_with(pixels, video, layout)
+            yield from conversion.convert_video(video, pixels, layout)
 
     with _raising_video_errors():
         videos = conversion.split_batch(frames)

@@ -17,6 +17,7 @@ import io
 from collections.abc import Collection, Iterator
 from contextlib import ExitStack, contextmanager
 from fractions import Fraction
+from itertools import islice
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
@@ -81,14 +82,9 @@ class VideoWriter:
 def read_video(path: Path, chunk: int = 16) -> Iterator[Frames]:
     """Yield the frames of a stored video in order, as arrays [t, H, W, 3] with t <= `chunk`."""
     with _open_decoder(path) as decoded_frames:
-        pending: list[Frames] = []
-        for frame in _convert_to_rgb(decoded_frames):
-            pending.append(frame)
-            if len(pending) == chunk:
-                yield np.stack(pending)
-                pending = []
-        if pending:
-            yield np.stack(pending)
+        frames = _convert_to_rgb(decoded_frames)
+        while batch := list(islice(frames, chunk)):
+            yield np.stack(batch)
 
 
 def _convert_to_rgb(decoded_frames: Iterator[Any]) -> Iterator[Frames]:

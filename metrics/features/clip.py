@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from dataclasses import dataclass, fields
 from pathlib import Path
@@ -10,7 +9,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING
 
 from metrics.errors import SettingError, WeightsError
-from metrics.features.hub_models import HUB_PREFIX, find_model_folder, get_display_name, needs_lowercase
+from metrics.features.hub_models import HUB_PREFIX, find_model_folder, get_display_name, needs_lowercase, read_config
 from metrics.features.openai_clip import OPENAI_CLIP_CHECKPOINTS, ClipCheckpoint
 from metrics.runtime.availability import is_torch_installed
 from metrics.runtime.weights import fingerprint_files
@@ -165,9 +164,6 @@ class ClipFeatures(ClipSettings):
 
 
 def _read_preprocess_config(config: Path) -> Mapping[str, object]:
-    """Read `preprocess_cfg` from an open_clip config file. Empty if unreadable; loading reports that error."""
-    try:
-        settings = json.loads(config.read_text("utf-8"))["preprocess_cfg"]
-    except (OSError, ValueError, KeyError, TypeError):
-        return {}
+    """Return `preprocess_cfg` of an open_clip config file, which is empty if it is unreadable."""
+    settings = read_config(config).get("preprocess_cfg")
     return settings if isinstance(settings, dict) else {}

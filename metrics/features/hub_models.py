@@ -58,16 +58,16 @@ def find_model_folder(model: str) -> Path | None:
 
 def needs_lowercase(folder: Path) -> bool:
     """Return whether a model was trained on lowercase text but its tokenizer may keep capitals, as SigLIP 2's does."""
-    tokenizer = _read_config(folder / "tokenizer_config.json")
+    tokenizer = read_config(folder / "tokenizer_config.json")
     tokenizer_class = str(tokenizer.get("tokenizer_class", ""))
     if tokenizer_class.startswith(LOWERCASING_TOKENIZERS):
         return False
     # Saving a tokenizer again can drop `do_lower_case`. Every SigLIP model was trained on lowercase text.
-    is_siglip = _read_config(folder / "config.json").get("model_type") in ("siglip", "siglip2")
+    is_siglip = read_config(folder / "config.json").get("model_type") in ("siglip", "siglip2")
     return bool(tokenizer.get("do_lower_case", is_siglip))
 
 
-def _read_config(path: Path) -> Mapping[str, object]:
+def read_config(path: Path) -> Mapping[str, object]:
     """Return a JSON configuration, which is empty if it is unreadable. Loading the model reports that error."""
     try:
         config = json.loads(path.read_text("utf-8"))

@@ -30,6 +30,7 @@ from unittest import mock
 
 from bench._system.console import log_message, to_one_line
 from bench._system.resources import count_usable_cores
+from bench.config.environment import temporary_env
 from bench.config.profile import RunSettings
 from bench.config.provenance import installed_version
 from bench.errors import ConfigError, StoreError
@@ -290,27 +291,13 @@ def _without_outside_contact() -> Iterator[None]:
         "ray._private.ray_constants.ENABLE_RAY_CLUSTER": False,
     }
     with ExitStack() as patches:
-        patches.enter_context(_environment_variable(MULTI_NODE_VARIABLE, "0"))  # for Ray's own processes
+        patches.enter_context(temporary_env(**{MULTI_NODE_VARIABLE: "0"}))  # for Ray's own processes
         for target, replacement in replacements.items():
             try:
                 patches.enter_context(mock.patch(target, replacement))
             except (AttributeError, ImportError):
                 log_message(f"warning: this version of Ray has no {target}, so it may contact other hosts at startup")
         yield
-
-
-@contextmanager
-def _environment_variable(name: str, value: str) -> Iterator[None]:
-    """Set an environment variable for the duration of the block."""
-    previous = os.environ.get(name)
-    os.environ[name] = value
-    try:
-        yield
-    finally:
-        if previous is None:
-            del os.environ[name]
-        else:
-            os.environ[name] = previous
 
 
 def _set_ray_defaults(address: str) -> None:

@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 from metrics.api import Frames
 from metrics.decoding import DEFAULT_FPS
 from metrics.errors import WeightsError
-from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader
+from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, Loaded
 from metrics.features.buffers import FrameRows
 from metrics.features.hub_models import find_model_folder
 from metrics.runtime.precision import full_float32
@@ -96,19 +96,9 @@ class Embeddings:
     def identity(self, prompt: str) -> str:
         return f"stability embeddings 2 {CHECKPOINT_SHA256[variant_of(self.model)]} {float(self.fps)!r}"
 
-    def load(self) -> LoadedEncoder:
-        return LoadedEncoder(load_encoder(self.model, self.device), self.fps)
-
-
-@dataclass(frozen=True)
-class LoadedEncoder:
-    """A loaded encoder, and the frame rate of the videos that it samples."""
-
-    encoder: Encoder
-    fps: float
-
-    def begin(self, prompt: str) -> EmbeddingPass:
-        return EmbeddingPass(self.encoder, self.fps)
+    def load(self) -> Loaded:
+        encoder = load_encoder(self.model, self.device)
+        return Loaded(lambda prompt: EmbeddingPass(encoder, self.fps))
 
 
 class EmbeddingReader(FeatureReader):
@@ -120,7 +110,7 @@ class EmbeddingReader(FeatureReader):
         if not isinstance(feature, Embeddings):
             return feature.load().begin(prompt)
         if self._encoder is None:
-            self._encoder = feature.load().encoder
+            self._encoder = load_encoder(feature.model, feature.device)
         return EmbeddingPass(self._encoder, feature.fps)
 
 
