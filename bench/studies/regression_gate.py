@@ -43,9 +43,7 @@ from bench.analysis.regression.runs import SIDES
 from bench.analysis.regression.verdicts import compare_scores, is_collapse
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import Array
-from bench.analysis.temporal.derived_scores import (
-    BREAKS,
-)
+from bench.analysis.temporal.derived_scores import BREAKS
 from bench.analysis.temporal.paired_qualities import QUALITY_METRICS
 from bench.analysis.temporal.windows import VIDEO
 from bench.config.catalog import find_plugins

@@ -83,7 +83,8 @@ def write_pages(tables: Tables, out: Path, *, quick: bool = False) -> None:
     metric_versions = find_metric_versions(set(tables.answers.reading))
     records = {name: to_records(table) for name, table in tables._asdict().items()}
     write_numbers({"versions": versions, "metric_versions": metric_versions, **records}, out)
-    write_markdown(tables, versions, out, quick=quick)
+    for name, text in render_pages(tables, versions, quick=quick).items():
+        (out / name).write_text(text, encoding="utf-8")
 
 
 def read_numbers(folder: Path) -> dict[str, Any]:
@@ -94,12 +95,6 @@ def read_numbers(folder: Path) -> dict[str, Any]:
 def write_numbers(numbers: dict[str, Any], folder: Path) -> None:
     """Write `numbers.json` into an existing folder."""
     (folder / "numbers.json").write_text(json.dumps(numbers, indent=0, ensure_ascii=False) + "\n", encoding="utf-8")
-
-
-def write_markdown(tables: Tables, versions: dict[str, str], out: Path, *, quick: bool) -> None:
-    """Write the pages of `render_pages` into an existing folder."""
-    for name, text in render_pages(tables, versions, quick=quick).items():
-        (out / name).write_text(text, encoding="utf-8")
 
 
 def render_stored_pages(folder: Path) -> dict[str, str]:

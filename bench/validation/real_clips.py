@@ -1,6 +1,6 @@
-"""The model-labelled breaks in the clips that `bench.validation.breaks` uses.
+"""The model-labelled jumps in the clips that `bench.validation.breaks` uses.
 
-Clips are identified by file name. Unlisted clips have no break in their first 240 frames.
+Clips are identified by file name. Unlisted clips have no jump in their first 240 frames.
 
 Example:
     >>> is_labelled_break("bikes_cuts_250f.mp4", "cut", frame=77, tolerance=12)
@@ -27,17 +27,7 @@ JUMPS: Mapping[str, tuple[int, ...]] = MappingProxyType(
 )
 """The first frame after each jump, by clip."""
 
-DRIFTS: Mapping[str, frozenset[Kind]] = MappingProxyType(
-    {
-        "matrixgame_forest_117f.mp4": frozenset({"exposure", "colour"}),
-        "seine_long_beach_58f.mp4": frozenset({"colour"}),
-    }
-)
-"""The kinds of gradual drift in each clip. Their onsets are not labelled."""
-
 
 def is_labelled_break(clip: str, kind: Kind, frame: int, tolerance: int) -> bool:
-    """Return whether a detected break matches a label. Jumps must match within `tolerance` frames."""
-    if kind in DRIFTS.get(clip, ()):
-        return True
+    """Return whether a detected break matches a labelled jump within `tolerance` frames."""
     return kind in ("cut", "seam", "flash") and any(abs(frame - jump) <= tolerance for jump in JUMPS.get(clip, ()))
