@@ -28,8 +28,8 @@ from bench.store.external_videos import HashedFiles
 from bench.store.files import find_file, retry_transient
 from bench.store.run_info import generated_methods
 from bench.store.store import Store
-from metrics.decoding import FrameFormat
-from metrics.decoding.headers import count_frames, read_header
+from metrics.decoding import FrameFormat, read_frames
+from metrics.decoding.headers import read_header
 from metrics.decoding.sources import absolute_path, stored_file
 from metrics.errors import VideoError
 
@@ -168,7 +168,9 @@ def _read_source(video: VideoEntry, options: ScoreOptions) -> SourceVideo | None
         header = read_header(video.path)
         # Without an exact header, only times that are relative to the length justify decoding the video.
         is_relative = any("/" in segment.at or segment.generator is Generator.SVI for segment in video.texts)
-        num_frames = count_frames(video.path) if is_relative and not header.exact else header.num_frames
+        num_frames = header.num_frames
+        if is_relative and not header.exact:
+            num_frames = sum(map(len, read_frames(video.path, chunk=1)))
     except (OSError, VideoError) as error:
         raise_if_transient(error)
         return None

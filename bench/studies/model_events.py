@@ -26,6 +26,7 @@ from bench.analysis.records.sources import gather
 from bench.analysis.results import Results
 from bench.analysis.sentences.model_events import name_event
 from bench.store.bundles import open_records
+from bench.studies.repeats.encodings import ORIGINAL, Encoding, write_encoding
 from metrics.files import score_file
 from metrics.motion.stillness import Stillness
 from metrics.registry import resolve_metrics
@@ -110,12 +111,7 @@ def _read_clip(path: Path) -> NDArray[np.uint8]:
 def _encode_and_score(clip: Clip, prompt: str) -> Video:
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "edited.mp4")
-        with av.open(path, "w") as container:
-            stream = container.add_stream("libx264", FPS, {"crf": "23", "preset": "veryfast", "threads": "1"})
-            stream.height, stream.width = clip.shape[1:3]
-            for frame in np.clip(np.rint(clip), 0, 255).astype(np.uint8):
-                container.mux(stream.encode(av.VideoFrame.from_ndarray(frame, "rgb24")))
-            container.mux(stream.encode())
+        write_encoding(path, np.clip(np.rint(clip), 0, 255).astype(np.uint8), FPS, Encoding(ORIGINAL))
         scores = score_file(path, resolve_metrics([Stillness(flow=""), "exposure"], "")).scores
     return Video("edited", prompt, FPS, NUM_FRAMES, {name: score.series for name, score in scores.items()})
 

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 from metrics.api import AssumedFps
 from metrics.decoding.arrays import find_array
 from metrics.decoding.delays import read_timeline
 from metrics.decoding.images import frame_files
-from metrics.decoding.rates import FrameSelector
-from metrics.decoding.reader import FrameFormat, check_resampling, probe, read_frames
+from metrics.decoding.reader import probe
 from metrics.decoding.sources import DEFAULT_FPS, absolute_path, source_kind
 
 
@@ -70,16 +69,3 @@ def read_frame_times(path: str | Path, stated_fps: float = 0.0) -> tuple[float, 
     has_timestamps = source_kind(path) == "container" and not read_timeline(absolute_path(path)).repeats
     times = packet_times(absolute_path(path)) if has_timestamps and header.fps and not stated_fps else []
     return fps, times or [index / fps for index in range(header.num_frames)]
-
-
-def count_frames(path: str | Path, wanted: FrameFormat | None = None) -> int:
-    """Return the exact number of frames that `read_frames` yields. Decode them only if the header is not enough."""
-    wanted = wanted or FrameFormat()
-    header = read_header(path)
-    if not header.exact:
-        return sum(map(len, read_frames(path, chunk=1, wanted=replace(wanted, width=0, height=0))))
-    if not wanted.rate:
-        return header.num_frames
-    fps, times = read_frame_times(path, wanted.stated_fps)
-    check_resampling(absolute_path(path), fps, wanted.rate)
-    return sum(map(FrameSelector(fps, wanted.rate).keeps, times))

@@ -19,9 +19,9 @@ CLEAR_SEVERITY = 2
 TOLERANCE_SECONDS = 2.0
 
 
-def read_verdict_file(file: Path = SHIPPED_VERDICTS) -> pd.DataFrame:
-    """Return a stored table of `measure_verdicts`."""
-    return pd.read_csv(file, keep_default_na=False)
+def read_verdict_file() -> pd.DataFrame:
+    """Return the stored table of `measure_verdicts`."""
+    return pd.read_csv(SHIPPED_VERDICTS, keep_default_na=False)
 
 
 def label_whole_videos(verdicts: pd.DataFrame, variant: str) -> pd.DataFrame:

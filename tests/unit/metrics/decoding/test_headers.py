@@ -11,7 +11,7 @@ from PIL import Image
 
 from bench.cli import main
 from metrics.decoding import FrameFormat, VideoReader, containers, read_frames
-from metrics.decoding.headers import Header, count_frames, read_header
+from metrics.decoding.headers import Header, read_header
 
 
 def write_video(path, num_frames=30, codec="libx264", fps=10, width=48, options=None):
@@ -60,7 +60,7 @@ def test_header_of_a_container_decodes_one_frame(tmp_path, decoded, name, codec,
     path = write_video(tmp_path / name, codec=codec, options=options)
     assert read_header(path) == Header(48, 32, 10.0, 30, exact)
     assert len(decoded) == 1
-    assert count_frames(path) == decoded_length(path) == 30
+    assert decoded_length(path) == 30
 
 
 @pytest.mark.skipif(which("ffmpeg") is None, reason="needs ffmpeg")
@@ -83,7 +83,7 @@ def test_header_of_images(tmp_path):
 
 def test_frame_count_at_a_lower_rate(tmp_path):
     path, frame_format = write_video(tmp_path / "a.mp4", num_frames=31, fps=24), FrameFormat(16, 16, rate=8)
-    assert count_frames(path, frame_format) == decoded_length(path, frame_format) == 11
+    assert decoded_length(path, frame_format) == 11
 
 
 def test_planning_decodes_a_few_frames_per_video(tmp_path, decoded, capsys):

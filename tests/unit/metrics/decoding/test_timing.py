@@ -10,8 +10,8 @@ from PIL import Image
 from bench.planning.common_format import VideoSpec, suggest_format_options
 from metrics.decoding import FrameFormat, VideoReader, probe, read_frames
 from metrics.decoding.delays import build_timeline
-from metrics.decoding.headers import count_frames, read_header
-from metrics.decoding.rates import GIF_STEP, MILLISECOND_STEP, same_rate, with_rounding
+from metrics.decoding.headers import read_frame_times, read_header
+from metrics.decoding.rates import GIF_STEP, MILLISECOND_STEP, FrameSelector, same_rate, with_rounding
 from metrics.decoding.revisions import change_since_first_revision
 from metrics.errors import VideoError
 
@@ -43,7 +43,8 @@ def write_mp4(path, count, fps, jitter_ms=0, dropped=()):
 def read_levels(path, rate=0):
     frame_format = FrameFormat(rate=rate)
     levels = np.concatenate(list(read_frames(path, wanted=frame_format)))[:, 0, 0, 0].tolist()
-    assert count_frames(path, frame_format) == len(levels)
+    fps, times = read_frame_times(path)
+    assert len(levels) == (sum(map(FrameSelector(fps, rate).keeps, times)) if rate else read_header(path).num_frames)
     return levels
 
 
