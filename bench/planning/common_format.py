@@ -171,7 +171,7 @@ def advise_on_formats(records: Iterable[Record], folder: str) -> str:
     frames = common_spec(external, generated).frames
     return (
         f"The models' videos differ in length. To compare their first {frames} frames without scoring again: "
-        f"python -m bench report --out {shlex.quote(folder)} --frames {frames}"
+        f"python -m bench report {shlex.quote(folder)} --frames {frames}"
     )
 
 

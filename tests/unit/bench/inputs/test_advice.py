@@ -115,7 +115,7 @@ def test_only_lengths_that_differ_between_models_lead_to_report_frames():
         return advise_on_formats(records, "my results")
 
     assert advise((81, 161), (81, 161)) == ""
-    assert advise((81, 161), (161, 161)).endswith("python -m bench report --out 'my results' --frames 81")
+    assert advise((81, 161), (161, 161)).endswith("python -m bench report 'my results' --frames 81")
     assert advise((81, 81), (161, 161), width=72).endswith("score again with --size 64x64 --frames 81")
 
 
