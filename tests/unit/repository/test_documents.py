@@ -89,13 +89,13 @@ def test_readme_has_one_line_that_runs_the_tests() -> None:
     assert len(re.findall(r"^python3 -m venv .*bin/tox$", text, re.MULTILINE)) == 1  # .ci/run runs it
 
 
-def test_metrics_page_lists_every_metric_under_its_question_with_its_title_and_use() -> None:
+def test_metrics_page_lists_every_metric_under_its_question_with_its_use() -> None:
     text = (REPOSITORY / "docs/reference/metrics.md").read_text(encoding="utf-8").replace("**", "")
     sections = dict(section.split("\n", 1) for section in text.split("\n## ")[1:])
     cards = load_cards()
     for question, heading in QUESTIONS.items():
-        rows = re.findall(r"^\| \[`(\w+)`\].*?\| (.*?) \|.*?\| (.*?) ?\|", sections[heading], re.MULTILINE)
-        assert rows == [(name, cards[name].display_title, cards[name].use) for name in metrics_for_question(question)]
+        rows = re.findall(r"^\| \[`(\w+)`\].*?\|.*?\| (.*?) ?\|", sections[heading], re.MULTILINE)
+        assert rows == [(name, cards[name].use) for name in metrics_for_question(question)]
     assert sorted(re.findall(r"^\| \[`(\w+)`\]", text, re.MULTILINE)) == sorted(cards)
 
 

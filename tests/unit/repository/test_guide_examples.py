@@ -111,9 +111,9 @@ def test_readme_quick_start_and_troubleshooting() -> None:
 
 
 def test_score_your_videos() -> None:
-    write_models("videos/ours", "videos/baseline", "videos")
-    follow("docs/guides/score-your-videos.md", skip="bench report|clip,mawe_fast")
-    assert Path("results/mine/report/index.html").is_file()
+    write_models("videos/ours", "videos/baseline")
+    follow("docs/guides/score-your-videos.md", skip="clip,mawe_fast")
+    assert Path("results/scores/report/index.html").is_file()
 
 
 def test_match_prompts() -> None:
