@@ -43,7 +43,7 @@ ABLATIONS = CATALOG.choose_methods("ablations")
 """The ablations exist only as toy networks, which need the toy base model."""
 METHODS = [name for name in WEIGHT_USERS if name in CATALOG.methods and name not in (UNRELEASED, *ABLATIONS)]
 COMMAND = "breaks"
-# These metrics accept only the real checkpoints. tests/e2e/test_degradation_variants.py tests their download.
+# These metrics accept only the real checkpoints. tests/e2e/score/test_degradation_variants.py downloads them.
 FITTED_METRICS = ("degradation", "stable_time", "subject_drift")
 METRICS = [name for name in WEIGHT_USERS if name not in (*CATALOG.methods, COMMAND, *FITTED_METRICS)]
 
