@@ -57,7 +57,7 @@ def list_failed_videos(report: Report) -> list[FailedVideo]:
     whole_records = {record.key: record for record in report.with_whole_videos.results.records}
     failed = []
     for record in report.results.records:
-        stability = read_record_stability(record) if record.status == "ok" else None
+        stability = read_record_stability(record)
         if stability is None:
             continue
         if stability.onset is not None:

@@ -41,8 +41,12 @@ from bench.analysis.results import Results
 from bench.analysis.scorecard.build import ScorecardInput, build_scorecard
 from bench.analysis.scorecard.card import Scorecard
 from bench.analysis.sentences.caveats import write_caveats
-from bench.analysis.sentences.checks import describe_checks
-from bench.analysis.sentences.detector import describe_accuracy_by_length, describe_detector, find_detector_accuracies
+from bench.analysis.sentences.detector import (
+    describe_accuracy_by_length,
+    describe_checks,
+    describe_detector,
+    find_detector_accuracies,
+)
 from bench.analysis.sentences.footnotes import Note, NoteKind, write_footnotes
 from bench.analysis.sentences.model_events import describe_model_events
 from bench.analysis.sentences.names import format_metric_list

@@ -6,7 +6,7 @@ counts only the checks that every video allows. It describes whole videos, until
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from bench.analysis.records.comparison_scores import list_versions, without_scores
@@ -60,6 +60,11 @@ def add_time_to_failure(
         score = _select_template(without_scores(record, ignored_metrics)).with_score(score_failures(found, checks))
         extended[index] = replace(record, scores={**record.scores, name: score})
     return (*metrics, TIME_TO_FAILURE), tuple(extended)
+
+
+def read_shared_checks(records: Iterable[Record]) -> tuple[str, ...]:
+    """Return the kinds of failure that the column counts, which are the same for every video. Empty without it."""
+    return next(filter(None, (read_checks(record.scores.get(TIME_TO_FAILURE.name)) for record in records)), ())
 
 
 def cap_time_to_failure(whole: Record, num_frames: int) -> dict[str, StoredScore]:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from bench.analysis.broken import list_broken_videos
 from bench.analysis.regression import runs
-from bench.analysis.regression.metric_comparison import MetricComparison, Verdict
+from bench.analysis.regression.metric_comparison import MetricComparison, Verdict, compare_counts
 from bench.analysis.results import Results
-from bench.analysis.stats.significance import PairedTest
 from bench.store.records import Record
 from metrics.api import MetricInfo
 
@@ -43,17 +44,8 @@ def compare_broken_videos(results: Results) -> MetricComparison | None:
     else:
         verdict = "equal"
     prompts = len({old_video.prompt_key for old_video, _ in pairs})
-    return MetricComparison(
-        BROKEN_VIDEOS,
-        old=len(old_broken),
-        new=len(new_broken),
-        videos=len(pairs),
-        test=PairedTest(len(new_broken) - len(old_broken), None, None, None, prompts, exact=True),
-        p=None,
-        smallest=None,
-        failures=tuple(failures),
-        verdict=verdict,
-    )
+    row = compare_counts(BROKEN_VIDEOS, len(old_broken), len(new_broken), videos=len(pairs), prompts=prompts)
+    return replace(row, failures=tuple(failures), verdict=verdict)
 
 
 def _is_same_broken_file(old: Record, new: Record | None) -> bool:

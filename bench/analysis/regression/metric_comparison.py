@@ -222,3 +222,9 @@ class MetricComparison:
             cause=self.cause,
             unseen_failure_rate=self.margin.unseen_failure_rate if self.margin else None,
         )
+
+
+def compare_counts(metric: MetricInfo, old: int, new: int, *, videos: int, prompts: int) -> MetricComparison:
+    """Return a row with the numbers of old and new videos that show a fault. It has no test and no verdict yet."""
+    test = PairedTest(new - old, None, None, None, prompts, exact=True)
+    return MetricComparison(metric, old, new, videos, test, p=None, smallest=None)

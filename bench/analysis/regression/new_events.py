@@ -6,6 +6,7 @@ Such a fault is too faint to shorten the time to failure of any single video.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 import numpy as np
 
@@ -13,11 +14,10 @@ from bench.analysis.model_events.coincidence import measure_coincidence
 from bench.analysis.model_events.faults import BREAKS
 from bench.analysis.model_events.pooling import FAINT_FRACTION, ModelEvent, group_videos, pool_events
 from bench.analysis.model_events.videos import Video, VideoStack, collect_videos
-from bench.analysis.regression.metric_comparison import MetricComparison
+from bench.analysis.regression.metric_comparison import MetricComparison, compare_counts
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.results import Results
 from bench.analysis.sentences.model_events import name_event
-from bench.analysis.stats.significance import PairedTest
 from metrics.api import MetricInfo
 
 
@@ -64,17 +64,7 @@ def _count_affected(stack: VideoStack, event: ModelEvent, min_size: float) -> tu
 
 def _describe_event(event: ModelEvent, old_count: int, prompts: int) -> MetricComparison:
     title = event.fault.name.replace("_", " ").capitalize()
-    return MetricComparison(
-        MetricInfo(f"{event.fault.name}_at_joins", title, "videos", "lower", "1"),
-        old=old_count,
-        new=event.videos,
-        videos=event.total,
-        test=PairedTest(event.videos - old_count, None, None, None, prompts, exact=True),
-        p=None,
-        smallest=None,
-        failures=(
-            f"the new version {name_event(event)} in {event.videos} of {event.total} videos, unlike the old one",
-        ),
-        verdict="worse",
-        cause=name_event(event),
-    )
+    metric = MetricInfo(f"{event.fault.name}_at_joins", title, "videos", "lower", "1")
+    row = compare_counts(metric, old_count, event.videos, videos=event.total, prompts=prompts)
+    failure = f"the new version {name_event(event)} in {event.videos} of {event.total} videos, unlike the old one"
+    return replace(row, failures=(failure,), verdict="worse", cause=name_event(event))

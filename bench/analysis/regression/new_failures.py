@@ -7,14 +7,16 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
+from dataclasses import replace
+from itertools import chain
 
 from bench._system.console import join_words
 from bench.analysis.metric_names import TIME_TO_FAILURE
+from bench.analysis.records.time_to_failure import read_shared_checks
 from bench.analysis.regression import runs
-from bench.analysis.regression.metric_comparison import MetricComparison
+from bench.analysis.regression.metric_comparison import MetricComparison, compare_counts
 from bench.analysis.regression.verdicts import is_collapse
 from bench.analysis.results import Results
-from bench.analysis.stats.significance import PairedTest
 from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.failures.rules import BROKEN, FAILURE_KINDS
@@ -31,7 +33,7 @@ def compare_failure_counts(results: Results) -> list[MetricComparison]:
     """Return a row with the numbers of affected videos for each kind of failure that amounts to a collapse."""
     pairs = _list_checked_pairs(results)
     comparisons = []
-    for kind in _list_shared_checks(pairs):
+    for kind in read_shared_checks(chain(*pairs)):
         newly_failed = sum(has_failure(new, kind) and not has_failure(old, kind) for old, new in pairs)
         if kind in COUNTED_KINDS and is_collapse(newly_failed, len(pairs)):
             comparisons.append(_count_failures(pairs, kind, newly_failed))
@@ -56,7 +58,7 @@ def describe_causes(results: Results) -> str:
 
 def describe_omitted_checks(results: Results) -> list[str]:
     """Return a note on the kinds of failure that the stored scores of some videos cannot show."""
-    checks = _list_shared_checks(_list_checked_pairs(results))
+    checks = read_shared_checks(chain(*_list_checked_pairs(results)))
     omitted = [kind.noun for name, kind in FAILURE_KINDS.items() if name not in checks]
     if not checks or not omitted:
         return []
@@ -71,13 +73,6 @@ def _list_checked_pairs(results: Results) -> list[VideoPair]:
     return [pair for pair in pairs if all(read_checks(video.scores.get(TIME_TO_FAILURE.name)) for video in pair)]
 
 
-def _list_shared_checks(pairs: Sequence[VideoPair]) -> tuple[str, ...]:
-    if not pairs:
-        return ()
-    any_video, _ = pairs[0]  # All videos of a table are scored on the same checks.
-    return read_checks(any_video.scores[TIME_TO_FAILURE.name])
-
-
 def has_failure(video: Record, kind: str) -> bool:
     """Return whether a video has this kind of failure at any time, even after another one."""
     score = video.scores.get(TIME_TO_FAILURE.name)
@@ -89,14 +84,7 @@ def _count_failures(pairs: Sequence[VideoPair], kind: str, newly_failed: int) ->
     old_count = sum(has_failure(old, kind) for old, _ in pairs)
     new_count = sum(has_failure(new, kind) for _, new in pairs)
     prompts = len({old.prompt_key for old, _ in pairs})
-    return MetricComparison(
-        MetricInfo(f"{kind}_videos", failure.noun.capitalize(), "videos", "lower", "1"),
-        old=old_count,
-        new=new_count,
-        videos=len(pairs),
-        test=PairedTest(new_count - old_count, None, None, None, prompts, exact=True),
-        p=None,
-        smallest=None,
-        failures=(f"in {newly_failed} of {len(pairs)} pairs, the new video {failure.verb}, unlike the old one",),
-        verdict="worse",
-    )
+    metric = MetricInfo(f"{kind}_videos", failure.noun.capitalize(), "videos", "lower", "1")
+    row = compare_counts(metric, old_count, new_count, videos=len(pairs), prompts=prompts)
+    reason = f"in {newly_failed} of {len(pairs)} pairs, the new video {failure.verb}, unlike the old one"
+    return replace(row, failures=(reason,), verdict="worse")

@@ -51,14 +51,14 @@ def build_overview(results: Results) -> Overview:
     """Return the overview of two versions."""
     pairs = runs.pair_videos(results)
     names = _name_videos([new for _, new in pairs])
-    old_videos = {}
+    old_failed = 0
     new_videos = {}
     new_failures = []
     for old, new in pairs:
-        before, after = (read_record_stability(video) if video.status == "ok" else None for video in (old, new))
+        before, after = read_record_stability(old), read_record_stability(new)
         if before is None or after is None:
             continue
-        old_videos[old.key] = before
+        old_failed += before.onset is not None
         new_videos[new.key] = after
         if before.onset is None and after.onset is not None:
             new_failures.append(NewFailure(names[new.key], name_cause(after), after.onset))
@@ -66,7 +66,7 @@ def build_overview(results: Results) -> Overview:
     motion = compare_motion([video for pair in pairs for video in pair], reference={runs.OLD})
     return Overview(
         checked=len(new_videos),
-        old_failed=len(StabilityStatistics(old_videos).onsets),
+        old_failed=old_failed,
         new_failed=len(new_version.onsets),
         main_cause=name_main_cause(new_version),
         new_failures=tuple(sorted(new_failures, key=lambda failure: failure.seconds)),

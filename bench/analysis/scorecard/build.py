@@ -16,8 +16,12 @@ from bench.analysis.scorecard import notes
 from bench.analysis.scorecard.card import Scorecard, ScorecardRow, build_rows
 from bench.analysis.scorecard.verdict import write_verdict
 from bench.analysis.sentences.caveats import warn_about_scores
-from bench.analysis.sentences.checks import describe_checks
-from bench.analysis.sentences.detector import advise_on_detector, describe_accuracy_by_length, describe_detector
+from bench.analysis.sentences.detector import (
+    advise_on_detector,
+    describe_accuracy_by_length,
+    describe_checks,
+    describe_detector,
+)
 from bench.analysis.sentences.model_events import describe_model_events, name_event
 from bench.analysis.sentences.scope import describe_toys
 from metrics.api import MetricInfo

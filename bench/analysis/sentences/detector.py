@@ -1,4 +1,4 @@
-"""Describe the detector of degradation: its variant, its accuracy, and what it left out of which videos."""
+"""Describe the checks for failures: which of them count, how accurate they are, and what they left out."""
 
 from __future__ import annotations
 
@@ -7,22 +7,36 @@ from collections.abc import Iterator, Sequence
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.metric_names import STABILITY_METRICS
+from bench.analysis.records.time_to_failure import read_shared_checks
 from bench.analysis.sentences.outcomes import format_length
+from bench.analysis.temporal.onset_breaks import describe_detector_notes
 from bench.planning.scoring_settings import DEFAULT_PROFILE
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.failures.accuracy import find_accuracy, sum_accuracy
-from metrics.failures.rules import find_degradation_metric
+from metrics.failures.rules import FAILURE_KINDS, find_degradation_metric
 from metrics.stability import DEGRADATION, ONSET_METRICS
 from metrics.stability.accuracy import DetectorAccuracy
 from metrics.stability.degradation import Degradation
-from metrics.stability.notes import describe_notes
 from metrics.stability.variants import DINOV2, LABELS, TEXTURE
 
 MAX_NAMED_LENGTHS = 3
 
 MAX_NOTED_MODELS = 3
 """A remark of the detector names this many models. With more, it counts them."""
+
+
+def describe_checks(records: Sequence[Record]) -> str:
+    """Name the checks that count and those that do not. "" if all count, or if there is no time to failure."""
+    checks = read_shared_checks(records)
+    counted = [FAILURE_KINDS[name].noun for name in checks]
+    missing = [kind.noun for name, kind in FAILURE_KINDS.items() if name not in checks]
+    if not counted or not missing:
+        return ""
+    return (
+        f"Time to failure counts only {join_words(counted)}. "
+        f"To check every video for {join_words(missing)}, score the videos again with the default metrics."
+    )
 
 
 def describe_detector(records: Sequence[Record]) -> str:
@@ -106,7 +120,9 @@ def _describe_detector_notes(records: Sequence[Record]) -> Iterator[str]:
     """Yield a sentence for each remark of the detectors, with the number of videos of each model that it applies to."""
     counts_by_note: dict[str, Counter[str]] = {}
     for record in records:
-        for note in _list_notes(record):
+        if record.broken:
+            continue
+        for note in describe_detector_notes(record.scores, STABILITY_METRICS):
             counts_by_note.setdefault(note, Counter())[record.title] += 1
     for note, counts in counts_by_note.items():
         if len(counts) > MAX_NOTED_MODELS:
@@ -114,14 +130,3 @@ def _describe_detector_notes(records: Sequence[Record]) -> Iterator[str]:
         else:
             videos = join_words([f"{count_noun(count, 'video')} of {title}" for title, count in counts.items()])
         yield f"In {videos}, {note}."
-
-
-def _list_notes(record: Record) -> list[str]:
-    """Return the distinct remarks of the stability metrics on one video. A broken video has none."""
-    if record.broken:
-        return []
-    notes: list[str] = []
-    for name in STABILITY_METRICS:
-        if name in record.scores:
-            notes += describe_notes(record.scores[name].parts.get("notes"))
-    return list(dict.fromkeys(notes))

@@ -88,10 +88,12 @@ def find_degradation(score: ScoreLike) -> Iterator[Finding]:
         yield Finding(int(onset), kind, score.value / CLEAR, DEGRADATION, score.value, "on a scale of 0 to 3", label)
 
 
-def describe_detector_notes(scores: Mapping[str, ScoreLike]) -> tuple[str, ...]:
-    """Return the remarks of `degradation` and `stagnation` on a video, such as that black bars were left out."""
+def describe_detector_notes(
+    scores: Mapping[str, ScoreLike], metrics: Sequence[str] = (DEGRADATION, STAGNATION)
+) -> tuple[str, ...]:
+    """Return the distinct remarks of some metrics on a video, such as that black bars were left out."""
     notes: list[str] = []
-    for name in (DEGRADATION, STAGNATION):
+    for name in metrics:
         if name in scores:
             notes += describe_notes(scores[name].parts.get("notes"))
     return tuple(dict.fromkeys(notes))

@@ -139,6 +139,8 @@ def read_record_stability(record: Record, *, degradation_only: bool = False) -> 
 
     With `degradation_only`, the onset is the stable time instead of the time to failure.
     """
+    if record.status != "ok":
+        return None
     scores = dict(record.scores)
     if degradation_only:
         scores.pop(TIME_TO_FAILURE.name, None)
@@ -273,7 +275,7 @@ def read_model_stability(records: Iterable[Record], *, degradation_only: bool = 
     """Return the stability of one model's finished videos, or None if none of them has such a score."""
     videos = {}
     for record in records:
-        video = read_record_stability(record, degradation_only=degradation_only) if record.status == "ok" else None
+        video = read_record_stability(record, degradation_only=degradation_only)
         if video is not None:
             videos[record.key] = video
     return StabilityStatistics(videos) if videos else None
