@@ -76,13 +76,18 @@ def read_differences(series: SeriesByMetric) -> Array | None:
     return read_series(series, "flickering", "difference") if difference is None else difference
 
 
+def read_cuts(detector: Series) -> list[int]:
+    """Return the first frame after each cut, from the series of a cut detector."""
+    return [int(cut) for cut in detector.get("cuts", ()) if cut is not None]
+
+
 def find_jumps(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> Iterator[Finding]:
     """Yield every jump between adjacent pictures, classified as a seam, flash or cut.
 
     A cut is labelled "jump" unless the scene changes. Without a series of frame differences, the cuts of the detectors
     are used unfiltered.
     """
-    cuts = _read_detected_cuts(series)
+    cuts = {cut: detector for detector in CUT_DETECTORS for cut in read_cuts(series.get(detector, {}))}
     difference = read_differences(series)
     if difference is None:
         for frame, detector in cuts.items():
@@ -117,7 +122,7 @@ def find_jumps(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> Iter
 
 def count_encoding_cuts(series: SeriesByMetric, fps: float) -> int:
     """Return how many of the cuts of SCuts are no jumps, but look like a keyframe or follow a repeated frame."""
-    cuts = [int(cut) for cut in series.get("scuts", {}).get("cuts", ()) if cut is not None]
+    cuts = read_cuts(series.get("scuts", {}))
     difference = read_series(series, "stillness", "difference") if cuts else None
     if difference is None:
         return 0
@@ -189,16 +194,6 @@ def _measure_steps(series: SeriesByMetric, pair_differences: Array, fps: float, 
         changes_scene=changes_scene,
         may_be_keyframe=mark_possible_keyframes(stillness)[pairs],
     )
-
-
-def _read_detected_cuts(series: SeriesByMetric) -> dict[int, str]:
-    """Return the first frame after each cut that a detector reports, with the name of that detector."""
-    cuts = {}
-    for detector in CUT_DETECTORS:
-        for frame in series.get(detector, {}).get("cuts", ()):
-            if frame is not None:
-                cuts[int(frame)] = detector
-    return cuts
 
 
 def _read_seam_contrasts(seams: Series) -> dict[float | None, float | None]:

@@ -65,20 +65,16 @@ class Switches:
     returns: tuple[int, ...] = ()
 
     @classmethod
-    def within(cls, schedule: Schedule, num_frames: int) -> Switches:
+    def of(cls, video: PromptedVideo) -> Switches:
         """Return the switches within the frames of a video that were scored."""
-        frames = tuple(frame for frame in schedule.switch_frames if 0 < frame < num_frames)
+        schedule = video.prompt
+        frames = tuple(frame for frame in schedule.switch_frames if 0 < frame < video.num_frames)
         texts = [text.casefold().split() for text in schedule.texts]
         returns = []
         for frame, (previous, text) in zip(schedule.switch_frames, pairwise(texts), strict=False):
             if frame in frames and text == texts[0] and text != previous:
                 returns.append(frame)
         return cls(frames, tuple(frame for frame in frames if frame in schedule.cuts), tuple(returns))
-
-    @classmethod
-    def of(cls, video: PromptedVideo) -> Switches:
-        """Return the switches of a stored video."""
-        return cls.within(video.prompt, video.num_frames)
 
     def match_cuts(self, jumps: Collection[int], fps: float) -> dict[int, int]:
         """Return the nearest jump for each requested cut that has one. A jump answers at most one request."""

@@ -21,7 +21,7 @@ from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.content import KINDS as BROKEN_KINDS
 from metrics.failures.findings import ASSUMED_FPS
-from metrics.failures.jumps import count_encoding_cuts
+from metrics.failures.jumps import count_encoding_cuts, read_cuts
 from metrics.failures.switches import Switches
 from metrics.stability import STAGNATION
 
@@ -69,11 +69,6 @@ def _breaks_after_first_chunk(record: Record, shared: int, metrics: Sequence[Met
     return breaks
 
 
-def first_breaks(breaks: pd.DataFrame, by: str = "kind") -> pd.DataFrame:
-    """Return the first break of each kind, or of each value of the column `by`, in every video."""
-    return breaks.sort_values(["video", "frame"], kind="stable").drop_duplicates(["video", by])
-
-
 def summarize_break_kinds(breaks: pd.DataFrame) -> pd.DataFrame:
     """Return the most certain break of each method and label, with the most frequent labels first.
 
@@ -81,7 +76,8 @@ def summarize_break_kinds(breaks: pd.DataFrame) -> pd.DataFrame:
     """
     names = ["method", "label"]
     most_certain = breaks.loc[breaks.groupby(names, sort=False)["certainty"].idxmax()] if len(breaks) else breaks
-    counts = first_breaks(breaks, "label").groupby(names)["seconds"].agg(videos="size", first="median")
+    earliest = breaks.sort_values(["video", "frame"], kind="stable").drop_duplicates(["video", "label"])
+    counts = earliest.groupby(names)["seconds"].agg(videos="size", first="median")
     return most_certain.join(counts, on=names).sort_values("videos", ascending=False, kind="stable")
 
 
@@ -102,9 +98,7 @@ def merge_cuts(record: Record) -> list[tuple[int, str]]:
 
 
 def _read_cuts(record: Record, detector: str) -> list[int]:
-    if not _has_value(record, detector):
-        return []
-    return [int(cut) for cut in record.scores[detector].series["cuts"] if cut is not None]
+    return read_cuts(record.scores[detector].series) if _has_value(record, detector) else []
 
 
 def _has_value(record: Record, metric: str) -> bool:

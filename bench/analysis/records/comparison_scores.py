@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
 from bench.analysis.metric_names import EXPOSURE
 from bench.analysis.records.sources import Sources
-from bench.analysis.temporal.derived_scores import BLUR, BREAKS, NOISE, create_break_counter, with_noise_and_blur
+from bench.analysis.temporal.derived_scores import BLUR, BREAKS, NOISE, with_breaks, with_noise_and_blur
 from bench.analysis.temporal.paired_qualities import RELATIVE_METRICS, with_motion_and_contrast
 from bench.store.records import Record
 from metrics.cards import metrics_with_trait
@@ -59,11 +59,6 @@ def list_versions(records: Sequence[Record], metric: str) -> list[str]:
     return sorted({score.version for score in scores if score is not None and score.status == "ok"})
 
 
-def without_scores(record: Record, metrics: Collection[str]) -> Record:
-    """Return a record without the scores of these metrics."""
-    return replace(record, scores={name: score for name, score in record.scores.items() if name not in metrics})
-
-
 def _add_noise_and_blur(records: Sequence[Record]) -> list[Record]:
     return [with_noise_and_blur(record) for record in records]
 
@@ -71,5 +66,4 @@ def _add_noise_and_blur(records: Sequence[Record]) -> list[Record]:
 def _add_breaks(records: Sequence[Record]) -> list[Record]:
     """Count the breaks without the metrics whose versions differ, so that all videos follow the same rules."""
     mixed = {name for name in metrics_with_trait("added_default") if len(list_versions(records, name)) > 1}
-    count_breaks = create_break_counter([without_scores(record, mixed) for record in records])
-    return [count_breaks(record) for record in records]
+    return with_breaks(records, mixed)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from bench.analysis.records.comparison_scores import list_versions, without_scores
+from bench.analysis.records.comparison_scores import list_versions
 from bench.analysis.records.sources import Sources
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
@@ -48,7 +48,7 @@ def add_time_to_failure(
     if any(metric.name == name for metric in metrics) or any(name in record.scores for record in records):
         return tuple(metrics), tuple(records)
     ignored_metrics = ONSET_METRICS if paired and not _share_one_detector(records) else ()
-    failures = _find_by_shared_rules(records, lambda record: without_scores(load_series(record), ignored_metrics))
+    failures = _find_by_shared_rules(records, lambda record: _without_scores(load_series(record), ignored_metrics))
     if not failures:
         return tuple(metrics), tuple(records)
 
@@ -57,7 +57,7 @@ def add_time_to_failure(
     extended = list(records)
     for index, found in failures.items():
         record = records[index]
-        score = _select_template(without_scores(record, ignored_metrics)).with_score(score_failures(found, checks))
+        score = _select_template(_without_scores(record, ignored_metrics)).with_score(score_failures(found, checks))
         extended[index] = replace(record, scores={**record.scores, name: score})
     return (*metrics, TIME_TO_FAILURE), tuple(extended)
 
@@ -83,6 +83,11 @@ def cap_time_to_failure(whole: Record, num_frames: int) -> dict[str, StoredScore
         parts["severity"] = whole.scores[detector].value if detector == DEGRADATION else None
     seconds = min(score.value, num_frames / stated_rate(whole))
     return {TIME_TO_FAILURE.name: replace(score, value=seconds, parts=parts)}
+
+
+def _without_scores(record: Record, metrics: Collection[str]) -> Record:
+    """Return a record without the scores of these metrics."""
+    return replace(record, scores={name: score for name, score in record.scores.items() if name not in metrics})
 
 
 def _share_one_detector(records: Sequence[Record]) -> bool:

@@ -13,7 +13,7 @@ Example: a video that freezes after its twentieth frame.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from types import MappingProxyType
 from typing import get_args
@@ -31,15 +31,8 @@ from metrics.api import MetricInfo, OnsetKind
 from metrics.continuity.opening import OPENING_SERIES
 from metrics.continuity.replays import REPLAY_SERIES
 from metrics.failures.events import find_events, find_jumps_and_resets, list_checkable_events
-from metrics.failures.findings import (
-    ASSUMED_FPS,
-    LOOP,
-    RESET,
-    Finding,
-    Kind,
-    SeriesByMetric,
-)
-from metrics.failures.jumps import CUT_DETECTORS, JUMP_UNIT, find_jumps
+from metrics.failures.findings import ASSUMED_FPS, LOOP, RESET, Finding, Kind, SeriesByMetric
+from metrics.failures.jumps import CUT_DETECTORS, JUMP_UNIT
 from metrics.failures.motion import find_flagged_loop
 from metrics.failures.switches import NO_SWITCHES, Switches
 from metrics.features.rigid_motion import RIGID_SERIES
@@ -167,12 +160,6 @@ def breaks_of(
     return to_breaks([*find_events(series, fps, seams, switches), *drifts], fps)
 
 
-def find_jump_frames(scores: Mapping[str, ScoreLike], fps: float, seams: Sequence[int] = ()) -> list[int]:
-    """Return the first frame after every cut, visible seam and flash, whether or not a prompt requests it."""
-    series = {name: score.series for name, score in scores.items()}
-    return [jump.frame for jump in find_jumps(series, fps or ASSUMED_FPS, seams)]
-
-
 def checkable_kinds(scores: Mapping[str, ScoreLike]) -> frozenset[Kind]:
     """Return which of resets, loops, reversals and moving stills the scores of a video can show."""
     return list_checkable_events({name: score.series for name, score in scores.items()})
@@ -183,9 +170,13 @@ def drop_newer_series(scores: Mapping[str, StoredScore]) -> dict[str, StoredScor
     reduced = dict(scores)
     for metric, newer in (("collapse", OPENING_SERIES), ("stillness", (*REPLAY_SERIES, *RIGID_SERIES, LOCAL_CHANGE))):
         if metric in scores:
-            series = {name: values for name, values in scores[metric].series.items() if name not in newer}
-            reduced[metric] = replace(scores[metric], series=series)
+            reduced[metric] = drop_series(scores[metric], newer)
     return reduced
+
+
+def drop_series(score: StoredScore, names: Collection[str]) -> StoredScore:
+    """Return a score without some of its series."""
+    return replace(score, series={name: values for name, values in score.series.items() if name not in names})
 
 
 def to_breaks(findings: Sequence[Finding], fps: float) -> list[Break]:

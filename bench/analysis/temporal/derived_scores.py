@@ -8,16 +8,15 @@ Example:
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import partial
 from statistics import fmean
 
 import numpy as np
 
 from bench._compat.drift_rules import is_legacy_record
-from bench.analysis.metric_names import EXPOSURE
-from bench.analysis.temporal.breaks import checkable_kinds, drop_newer_series, find_breaks
+from bench.analysis.metric_names import EXPOSURE, STILLNESS
+from bench.analysis.temporal.breaks import checkable_kinds, drop_newer_series, drop_series, find_breaks
 from bench.analysis.temporal.onset_breaks import has_degradation
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
@@ -122,64 +121,45 @@ def _add_moving_fraction(record: Record) -> Record:
     return replace(record, scores={**record.scores, DYNAMIC_DEGREE_LONG.name: fraction})
 
 
-def _list_unshared_series(records: Sequence[Record]) -> list[str]:
-    """Return the series of `stillness` that refine the breaks, but that some of the records lack."""
-    scores = [record.scores["stillness"] for record in records if "stillness" in record.scores]
-    return [name for name in ("correlation", LOCAL_CHANGE) if any(name not in score.series for score in scores)]
+def with_breaks(records: Sequence[Record], mixed_metrics: Collection[str]) -> list[Record]:
+    """Add the number of breaks as a score, counted by the rules that the scores of all finished videos allow.
+
+    The scores of `mixed_metrics` have different versions, and decide on no rule. A video gets no score if one of the
+    metrics has no series.
+    """
+    finished = []
+    for record in records:
+        if record.status == "ok":
+            finished.append({name: score for name, score in record.scores.items() if name not in mixed_metrics})
+    metrics = _list_shared_break_metrics(finished)
+    has_same_checks = len(set(map(checkable_kinds, finished))) == 1
+    stillness = [scores[STILLNESS].series for scores in finished if STILLNESS in scores]
+    unshared_series = [name for name in ("correlation", LOCAL_CHANGE) if any(name not in own for own in stillness)]
+    legacy = any(map(is_legacy_record, records))
+
+    def add_count(record: Record) -> Record:
+        scores = {name: record.scores[name] for name in metrics if name in record.scores}
+        if record.status != "ok" or len(scores) < len(metrics) or not all(score.series for score in scores.values()):
+            return record
+        if not has_same_checks:
+            scores = drop_newer_series(scores)
+        if unshared_series:
+            scores[STILLNESS] = drop_series(scores[STILLNESS], unshared_series)
+        breaks = find_breaks(scores, stated_rate(record), record.seams, Switches.of(record), legacy=legacy)
+        kinds = dict(Counter[str](event.kind for event in breaks))
+        count = StoredScore(float(len(breaks)), kinds, version=BREAKS.version, profile=scores[EXPOSURE].profile)
+        return replace(record, scores={**record.scores, BREAKS.name: count})
+
+    return [add_count(record) for record in records]
 
 
-def shared_break_metrics(records: Sequence[Record]) -> tuple[str, ...]:
-    """Return the metrics from which the breaks of all finished videos can be counted by the same rules."""
-    finished = [record.scores for record in records if record.status == "ok"]
-    if not all(map(has_degradation, finished)):
+def _list_shared_break_metrics(videos: Sequence[Mapping[str, StoredScore]]) -> tuple[str, ...]:
+    """Return the metrics from which the breaks of all these videos can be counted by the same rules."""
+    if not all(map(has_degradation, videos)):
         return BREAK_METRICS
-    if not all(STAGNATION in scores and scores[STAGNATION].value is not None for scores in finished):
+    if not all(STAGNATION in scores and scores[STAGNATION].value is not None for scores in videos):
         return (*BREAK_METRICS, DEGRADATION)
     return (*BREAK_METRICS, DEGRADATION, STAGNATION)
-
-
-def create_break_counter(records: Sequence[Record]) -> Callable[[Record], Record]:
-    """Return `with_breaks` with the arguments that count the breaks of all these records by the same rules."""
-    checks = {checkable_kinds(record.scores) for record in records if record.status == "ok"}
-    return partial(
-        with_breaks,
-        metrics=shared_break_metrics(records),
-        ignored_series=_list_unshared_series(records),
-        legacy=any(map(is_legacy_record, records)),
-        newer_series=len(checks) == 1,
-    )
-
-
-def with_breaks(
-    record: Record,
-    metrics: Sequence[str] = BREAK_METRICS,
-    *,
-    ignored_series: Collection[str] = (),
-    legacy: bool = True,
-    newer_series: bool = True,
-) -> Record:
-    """Add the number of breaks that `metrics` show as a score. Return the record unchanged if one has no series.
-
-    The breaks are found as if `stillness` lacked the `ignored_series`. For `legacy`, see `find_breaks`. With
-    `newer_series=False`, see `drop_newer_series`.
-    """
-    scores = {name: record.scores[name] for name in metrics if name in record.scores}
-    if record.status != "ok" or len(scores) < len(metrics) or not all(score.series for score in scores.values()):
-        return record
-    if not newer_series:
-        scores = drop_newer_series(scores)
-    if ignored_series:
-        series = {name: values for name, values in scores["stillness"].series.items() if name not in ignored_series}
-        scores["stillness"] = replace(scores["stillness"], series=series)
-    breaks = find_breaks(scores, stated_rate(record), record.seams, Switches.of(record), legacy=legacy)
-    count = StoredScore(
-        float(len(breaks)),
-        dict(Counter[str](event.kind for event in breaks)),
-        {},
-        BREAKS.version,
-        profile=record.scores[EXPOSURE].profile,
-    )
-    return replace(record, scores={**record.scores, BREAKS.name: count})
 
 
 def with_noise_and_blur(record: Record) -> Record:

@@ -14,7 +14,6 @@ from statistics import fmean
 import numpy as np
 
 from bench._system.console import join_words, pluralize
-from bench.analysis.temporal.breaks import find_jump_frames
 from bench.analysis.temporal.windows import restore_metric
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
@@ -25,7 +24,8 @@ from metrics.appearance.exposure import restore_mean_rgb
 from metrics.cards import metrics_with_trait
 from metrics.continuity.seams import LUMA_WEIGHTS as BT601_WEIGHTS
 from metrics.continuity.seams import Seams, seam_contrasts
-from metrics.failures.findings import read_series
+from metrics.failures.findings import ASSUMED_FPS, read_series
+from metrics.failures.jumps import find_jumps, read_cuts
 from metrics.failures.switches import TRANSITION_FRAMES, Switches
 from metrics.motion.mawe import Mawe
 
@@ -49,20 +49,17 @@ class SwitchColumn:
     needs_cuts: bool = True
 
 
-def _read_cuts(score: StoredScore) -> list[int]:
-    return [int(cut) for cut in score.series.get("cuts", ()) if cut is not None]
-
-
 def _count_unrequested_cuts(record: Record, score: StoredScore, switches: Switches) -> float | None:
     if score.value is None:
         return None
-    return score.value - len(switches.select_requested(_read_cuts(score), stated_rate(record)))
+    return score.value - len(switches.select_requested(read_cuts(score.series), stated_rate(record)))
 
 
 def _find_made_cuts(record: Record, switches: Switches) -> dict[int, int]:
     """Return the frame of the cut in the video, for each requested cut that the model made."""
-    fps = stated_rate(record)
-    return switches.match_cuts(find_jump_frames(record.scores, fps, record.seams), fps)
+    fps = stated_rate(record) or ASSUMED_FPS
+    series = {name: score.series for name, score in record.scores.items()}
+    return switches.match_cuts([jump.frame for jump in find_jumps(series, fps, record.seams)], fps)
 
 
 def _percent_cuts_made(record: Record, score: StoredScore, switches: Switches) -> float | None:
@@ -170,7 +167,7 @@ def with_switch_scores(info: RunInfo, records: Sequence[Record]) -> tuple[RunInf
     if not any(video.frames for video in switches):
         return info, tuple(records)
     has_cuts = any(video.cuts for video in switches)
-    built_in = _select_built_in(info.metrics)
+    built_in = {metric.name for metric in info.metrics if metric.is_built_in}
     for column in COLUMNS:
         is_taken = any(metric.name == column.info.name for metric in info.metrics)  # by a plugin
         if is_taken or column.source not in built_in or (column.needs_cuts and not has_cuts):
@@ -195,11 +192,6 @@ def _add_score(column: SwitchColumn, record: Record, switches: Switches) -> Reco
     return replace(record, scores={**record.scores, column.info.name: score})
 
 
-def _select_built_in(metrics: Sequence[MetricInfo]) -> set[str]:
-    """Return the names of the metrics that are not plugins."""
-    return {metric.name for metric in metrics if metric.is_built_in}
-
-
 def find_excused_metrics(metrics: Sequence[MetricInfo], records: Sequence[Record]) -> frozenset[str]:
     """Return the names of the metrics that must not rank these videos, because the prompts request what they punish."""
     switches = [Switches.of(record) for record in records]
@@ -208,7 +200,7 @@ def find_excused_metrics(metrics: Sequence[MetricInfo], records: Sequence[Record
         excused += metrics_with_trait("compares_with_start")
     if any(video.cuts for video in switches):
         excused += metrics_with_trait("counts_cuts")
-    return frozenset(_select_built_in(metrics).intersection(excused))
+    return frozenset(metric.name for metric in metrics if metric.is_built_in and metric.name in excused)
 
 
 def describe_excused_metrics(metrics: Sequence[MetricInfo], records: Sequence[Record]) -> tuple[str, ...]:
