@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import NamedTuple
 
 import numpy as np
 
 from bench._system.console import join_words, pluralize
 from bench.analysis.metric_names import EXPOSURE, PROMPT_TRUNCATED_KEY, STILLNESS, TIME_TO_FAILURE
 from bench.analysis.ranking.mismatches import PairingKey, find_mismatched_models
-from bench.store.external_videos import ASSUMED_RATE_FLAG, stated_rate, truncation_flag
+from bench.analysis.records.first_frames import list_rates
+from bench.store.external_videos import ASSUMED_RATE_FLAG, truncation_flag
 from bench.store.records import UNNAMED_RELEASES, Record
 from bench.store.run_info import EXTERNAL
 from generators.api import MethodInfo
@@ -83,7 +83,7 @@ class Flag:
 OTHER_VIDEOS = "so its means cover different videos. Tests use only the videos that two models share."
 
 FLAGS: Mapping[FlagKind, Flag] = {
-    FlagKind.BROKEN: Flag("broken {count}", "{clause} from the start.", "{why}"),
+    FlagKind.BROKEN: Flag("{what} {count}", "{clause} from the start.", "{why}"),
     FlagKind.STATIC: Flag("{what} {count}", "{clause}.", "{why}"),
     FlagKind.NO_SHARED_PROMPTS: Flag(
         "other prompts", "shares no prompt and seed with another model.", "no shared prompts", compared=False
@@ -197,30 +197,23 @@ def collect_flags(
     records_by_method: dict[str, list[Record]] = {method: [] for method in methods}
     for record in records:
         records_by_method.setdefault(record.method, []).append(record)
-    coverage = _measure_coverage(records)
+    coverage_flags = _collect_coverage_flags(records)
 
     flags = {}
     for method, model_records in records_by_method.items():
         finished = [record for record in model_records if record.status == "ok"]
         has_prompt_changes = any(record.prompt.changes for record in model_records)
-        fields_by_kind = dict(_video_flags(finished))
-        fields_by_kind.update(_coverage_flags(finished, coverage))
-        fields_by_kind.update(_method_flags(infos.get(method), has_prompt_changes))
-        for kind, mismatched_methods in mismatched.items():
-            if method in mismatched_methods:
-                fields_by_kind[kind] = _describe_formats(finished)
-        flags[method] = tuple(_fill_flag(kind, fields_by_kind[kind]) for kind in FLAGS if kind in fields_by_kind)
+        found = [
+            *_video_flags(finished),
+            *coverage_flags[method],
+            *_method_flags(infos.get(method), has_prompt_changes),
+        ]
+        found += [_fill_format_flag(kind, finished) for kind, others in mismatched.items() if method in others]
+        flags[method] = tuple(sorted(found, key=lambda flag: list(FLAGS).index(flag.kind)))
     return flags
 
 
-def find_static_flag(finished: Sequence[Record]) -> Flag | None:
-    """Return the flag for a model's finished videos if some of them are frozen or loop."""
-    for kind, fields in _static_flags(finished):
-        return _fill_flag(kind, fields)
-    return None
-
-
-def _fill_flag(kind: FlagKind, fields: Mapping[str, object]) -> Flag:
+def _fill_flag(kind: FlagKind, **fields: object) -> Flag:
     template = FLAGS[kind]
     return Flag(
         word=template.word.format(**fields),
@@ -231,38 +224,35 @@ def _fill_flag(kind: FlagKind, fields: Mapping[str, object]) -> Flag:
     )
 
 
-FlagFields = Iterator[tuple[FlagKind, Mapping[str, object]]]
-"""The kinds of a model's flags, each with the fields of its text templates."""
+def _fill_format_flag(kind: FlagKind, finished: Sequence[Record]) -> Flag:
+    """Return one of `MISMATCH_FLAGS`, with the resolutions and frame rates of a model's videos."""
+    shapes = sorted({(record.height, record.width) for record in finished})
+    sizes = " and ".join(f"{height} x {width}" for height, width in shapes)
+    rates = " and ".join(f"{rate:g}" for rate in list_rates(finished))
+    return _fill_flag(kind, sizes=sizes, rates=rates)
 
 
-def _describe_formats(finished: Sequence[Record]) -> Mapping[str, object]:
-    """Return the resolutions and frame rates of a model's videos as template fields."""
-    sizes = sorted({(record.height, record.width) for record in finished})
-    rates = sorted({stated_rate(record) for record in finished} - {0.0})
-    return {
-        "sizes": " and ".join(f"{height} x {width}" for height, width in sizes),
-        "rates": " and ".join(f"{rate:g}" for rate in rates),
-    }
-
-
-def _video_flags(finished: Sequence[Record]) -> FlagFields:
+def _video_flags(finished: Sequence[Record]) -> Iterator[Flag]:
     """Yield the flags that follow from a model's finished videos alone."""
     total = len(finished)
     broken = sum(bool(record.broken) for record in finished)
     if broken:
-        yield FlagKind.BROKEN, _count_failed_videos(broken, total, pluralize(broken, "is broken", "are broken"))
-    yield from _static_flags(finished)
+        yield _flag_failed_videos(
+            FlagKind.BROKEN, "broken", broken, total, pluralize(broken, "is broken", "are broken")
+        )
+    if static_flag := find_static_flag(finished):
+        yield static_flag
 
     lengths = sorted({record.num_frames for record in finished})
     if len(lengths) > 1:
-        yield FlagKind.MIXED_LENGTHS, {"lengths": ", ".join(map(str, lengths))}
+        yield _fill_flag(FlagKind.MIXED_LENGTHS, lengths=", ".join(map(str, lengths)))
 
     for kind, get_detail in DETAILS.items():
         details = [detail for detail in map(get_detail, finished) if detail]
         if not details:
             continue
         videos = "its videos" if len(details) == total else f"{len(details)} of its {total} videos"
-        yield kind, {"count": f"{len(details)}/{total}", "detail": str(details[-1]), "videos": videos}
+        yield _fill_flag(kind, count=f"{len(details)}/{total}", detail=str(details[-1]), videos=videos)
 
 
 def detect_static(record: Record) -> str | None:
@@ -299,8 +289,8 @@ def _is_free_of_freezes(record: Record) -> bool:
     return can_rule_out_freeze({STILLNESS: record.scores[STILLNESS].series}, record.num_frames / record.fps)
 
 
-def _static_flags(finished: Sequence[Record]) -> FlagFields:
-    """Yield the `STATIC` flag if any video is static. See `detect_static`."""
+def find_static_flag(finished: Sequence[Record]) -> Flag | None:
+    """Return the flag for a model's finished videos if any of them is static. See `detect_static`."""
     checked = 0
     counts: Counter[str] = Counter()
     for record in finished:
@@ -311,7 +301,7 @@ def _static_flags(finished: Sequence[Record]) -> FlagFields:
         if kind and not record.broken:  # A blank video is also frozen, but it is reported as broken.
             counts[kind] += 1
     if not counts:
-        return
+        return None
     static = counts.total()
     verbs = {
         "loop": pluralize(static, "loops", "loop"),
@@ -321,11 +311,11 @@ def _static_flags(finished: Sequence[Record]) -> FlagFields:
     }
     predicate = " or ".join(verbs.get(kind, kind) for kind in sorted(counts, reverse=True))
     most_common_kind, _ = counts.most_common(1)[0]
-    yield FlagKind.STATIC, {"what": most_common_kind, **_count_failed_videos(static, checked, predicate)}
+    return _flag_failed_videos(FlagKind.STATIC, most_common_kind, static, checked, predicate)
 
 
-def _count_failed_videos(number: int, videos: int, predicate: str) -> dict[str, object]:
-    """Return the template fields of a flag that excludes a model from the ranking if it applies to many videos."""
+def _flag_failed_videos(kind: FlagKind, what: str, number: int, videos: int, predicate: str) -> Flag:
+    """Return a flag that excludes a model from the ranking if it applies to many videos."""
     if number < videos:
         clause = f"{number} of {videos} videos {predicate}"
     elif videos == 1:
@@ -333,46 +323,30 @@ def _count_failed_videos(number: int, videos: int, predicate: str) -> dict[str, 
     else:
         clause = f"all {videos} videos {predicate}"
     is_unranked = number >= MIN_STATIC_FRACTION * videos
-    return {"count": f"{number}/{videos}", "clause": clause, "why": clause if is_unranked else ""}
+    return _fill_flag(kind, what=what, count=f"{number}/{videos}", clause=clause, why=clause if is_unranked else "")
 
 
-class _Coverage(NamedTuple):
-    """The prompts and seeds that more than half of the models have, and those that at least two models have."""
-
-    majority: set[PairingKey]
-    shared: set[PairingKey]
-
-
-def _measure_coverage(records: Sequence[Record]) -> _Coverage:
-    finished = [record for record in records if record.status == "ok"]
-    num_models = len({record.method for record in finished})
-    methods_by_key: dict[PairingKey, set[str]] = {}
-    for record in finished:
-        methods_by_key.setdefault((record.prompt_key, record.seed), set()).add(record.method)
-    coverage = _Coverage(majority=set(), shared=set())
-    for key, methods in methods_by_key.items():
-        if 2 * len(methods) > num_models:
-            coverage.majority.add(key)
-        if len(methods) > 1 or num_models == 1:
-            coverage.shared.add(key)
-    return coverage
+def _collect_coverage_flags(records: Sequence[Record]) -> defaultdict[str, list[Flag]]:
+    """Return flags for the models whose prompts and seeds differ from those of the other models, by method."""
+    keys_by_method: dict[str, set[PairingKey]] = {}
+    for record in records:
+        if record.status == "ok":
+            keys_by_method.setdefault(record.method, set()).add((record.prompt_key, record.seed))
+    num_models = Counter(key for keys in keys_by_method.values() for key in keys)
+    majority = {key for key, count in num_models.items() if 2 * count > len(keys_by_method)}
+    flags = defaultdict(list)
+    for method, keys in keys_by_method.items():
+        if len(keys_by_method) > 1 and all(num_models[key] == 1 for key in keys):
+            flags[method].append(_fill_flag(FlagKind.NO_SHARED_PROMPTS))
+        if majority - keys:
+            flags[method].append(_fill_flag(FlagKind.FEWER_VIDEOS, made=len(keys & majority), usual=len(majority)))
+        extra = len(keys - majority)
+        if majority and extra:
+            flags[method].append(_fill_flag(FlagKind.MORE_VIDEOS, more=extra, videos=pluralize(extra, "video")))
+    return flags
 
 
-def _coverage_flags(finished: Sequence[Record], coverage: _Coverage) -> FlagFields:
-    """Yield flags for a model whose prompts and seeds differ from those of the other models."""
-    keys = {(record.prompt_key, record.seed) for record in finished}
-    if not keys:
-        return
-    if keys.isdisjoint(coverage.shared):
-        yield FlagKind.NO_SHARED_PROMPTS, {}
-    if coverage.majority - keys:
-        yield FlagKind.FEWER_VIDEOS, {"made": len(keys & coverage.majority), "usual": len(coverage.majority)}
-    extra = len(keys - coverage.majority)
-    if coverage.majority and extra:
-        yield FlagKind.MORE_VIDEOS, {"more": extra, "videos": pluralize(extra, "video")}
-
-
-def _method_flags(info: MethodInfo | None, has_prompt_changes: bool) -> FlagFields:
+def _method_flags(info: MethodInfo | None, has_prompt_changes: bool) -> Iterator[Flag]:
     """Yield flags for a model that ignores prompt changes, or that has a remark in the profile.
 
     Trivial baselines use no prompt, and it is unknown how external videos were generated. Neither is flagged for
@@ -381,6 +355,6 @@ def _method_flags(info: MethodInfo | None, has_prompt_changes: bool) -> FlagFiel
     if info is None:
         return
     if has_prompt_changes and not info.follows_prompts and info.group not in ("floor", EXTERNAL):
-        yield FlagKind.FIRST_PROMPT_ONLY, {}
+        yield _fill_flag(FlagKind.FIRST_PROMPT_ONLY)
     if info.note:
-        yield FlagKind.REMARK, {"note": info.note}
+        yield _fill_flag(FlagKind.REMARK, note=info.note)

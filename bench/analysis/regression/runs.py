@@ -15,6 +15,7 @@ from bench._system.console import count_noun, join_words
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.ranking import mismatches
 from bench.analysis.records.common_duration import keep_pair_durations
+from bench.analysis.records.first_frames import list_rates
 from bench.analysis.records.seeds import use_name_as_prompt
 from bench.analysis.records.sources import Sources, gather
 from bench.analysis.regression.added_metrics import is_added
@@ -25,7 +26,6 @@ from bench.config.catalog import find_plugins
 from bench.config.settings import COLOR_CONVERSION, get_color_conversion
 from bench.errors import ConfigError, StoreError
 from bench.store.bundles import open_records
-from bench.store.external_videos import stated_rate
 from bench.store.files import CREATE_RUN_HINT
 from bench.store.records import Record
 from bench.store.run_info import external_method_info, list_aliases
@@ -287,7 +287,7 @@ def why_incomparable(records: Sequence[Record], metric: str) -> str:
         )
     uses_flow = mismatches.uses_optical_flow(records, metric)
     if "rate" in differences and mismatches.depends_on_rate(records, metric):
-        rates = join_words([f"{rate:.4g}" for rate in sorted({stated_rate(record) for record in records} - {0.0})])
+        rates = join_words([f"{rate:.4g}" for rate in list_rates(records)])
         # Their lengths agree, so the videos have either the same number of frames or the same duration.
         frame_counts = {(record.prompt_key, record.seed, record.num_frames) for record in records}
         advice = "score both versions with the same --rate"

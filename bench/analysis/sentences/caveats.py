@@ -299,7 +299,7 @@ def _describe_format_differences(models: Sequence[TableRow], finished: Sequence[
     sizes = {(record.width, record.height) for record in finished}
     if len(sizes) > 1:
         differences.append(f"{len(sizes)} resolutions")
-    rates = {stated_rate(record) for record in finished} - {0.0}
+    rates = list_rates(finished)
     if rates and not nearly_equal(min(rates), max(rates)):
         differences.append(f"{min(rates):.3g} to {max(rates):.3g} fps")
     return join_words(differences)
