@@ -132,9 +132,9 @@ def _test_column(
 def _test_jointly(family: Sequence[PairedScores], first: str, second: str, prompts: Sequence[int]) -> dict[str, _Row]:
     """Test two models on all metrics at once, and return the rows by metric."""
     joint = run_joint_test(family, prompts)
-    family_size = sum(test.n > 0 for test in joint.tests)
+    family_size = sum(test.n > 0 for test, _ in joint)
     rows = {}
-    for paired, test, equivalent_tests in zip(family, joint.tests, joint.equivalent_tests, strict=True):
+    for paired, (test, equivalent_tests) in zip(family, joint, strict=True):
         name = paired.metric.name
         rows[name] = _Row(name, first, second, test, WESTFALL_YOUNG, family_size, equivalent_tests)
     return rows

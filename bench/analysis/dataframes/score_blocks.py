@@ -10,10 +10,7 @@ import pandas as pd
 from numpy.typing import NDArray
 
 from bench.analysis.stats.intervals import Array
-from bench.analysis.temporal.windows import (
-    READINGS,
-    Window,
-)
+from bench.analysis.temporal.windows import READINGS, Window
 from bench.store.records import Record
 
 

@@ -30,12 +30,7 @@ from bench.analysis.broken import fail_if_broken, penalize_broken
 from bench.analysis.dataframes.score_blocks import ScoreBlock, join_blocks
 from bench.analysis.dataframes.window_scores import describe_unreadable_series, score_windows
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.temporal.windows import (
-    VBENCH,
-    VIDEO,
-    WINDOW_READINGS,
-    Window,
-)
+from bench.analysis.temporal.windows import VBENCH, VIDEO, WINDOW_READINGS, Window
 from bench.analysis.titles import display_title
 from bench.errors import PluginError, wrap_errors
 from bench.store.records import Record, StoredScore

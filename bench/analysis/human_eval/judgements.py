@@ -12,9 +12,9 @@ import hashlib
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any
 
-from bench.analysis.human_eval.bradley_terry import Strength, Wins, estimate_strengths
+from bench.analysis.human_eval.bradley_terry import Strength, estimate_strengths
 from bench.errors import ConfigError, StoreError
 from bench.inputs.tables.columns import TableSchema
 from bench.inputs.tables.reader import read_table
@@ -32,11 +32,9 @@ TAKEN_BACK = "taken_back"
 FOLDER = "judgements"
 """The subfolder of a run in which imported judgements are saved."""
 
-Preference = Literal["a", "b", "tie"]
 
-_ANSWERS: Mapping[str, Preference] = {"a": "a", "b": "b", "tie": "tie"}
-
-_WINS: Mapping[Preference, tuple[float, float]] = {"a": (1.0, 0.0), "b": (0.0, 1.0), "tie": (0.5, 0.5)}
+_WINS = {"a": (1.0, 0.0), "b": (0.0, 1.0), "tie": (0.5, 0.5)}
+"""The wins of video A and of video B, by answer."""
 
 
 @dataclass(frozen=True)
@@ -51,7 +49,7 @@ class Judgement:
 
     first: Record
     second: Record
-    answer: Preference
+    answer: str
 
 
 def read_judgements(path: Path, records: Sequence[Record]) -> list[Judgement]:
@@ -169,8 +167,7 @@ def fit_judgements(judgements: Sequence[Judgement]) -> dict[str, Strength]:
         wins_of_a, wins_of_b = _WINS[judgement.answer]
         wins[a, b] = wins.get((a, b), 0.0) + wins_of_a
         wins[b, a] = wins.get((b, a), 0.0) + wins_of_b
-    all_wins: Mapping[str, Wins] = by_prompt
-    return estimate_strengths(all_wins) if all_wins else {}
+    return estimate_strengths(by_prompt) if by_prompt else {}
 
 
 def _parse_answers(answers: Iterable[tuple[Path, int, Any]], records: Sequence[Record]) -> tuple[list[Judgement], int]:
@@ -180,12 +177,10 @@ def _parse_answers(answers: Iterable[tuple[Path, int, Any]], records: Sequence[R
     return [judgement for judgement in parsed if judgement is not None], parsed.count(None)
 
 
-def _parse_answer(path: Path, number: int, answer: Any, known: Mapping[str, Record]) -> Judgement | None:
+def _parse_answer(path: Path, number: int, answer: Mapping[str, Any], known: Mapping[str, Record]) -> Judgement | None:
     """Convert an answer to a judgement, or return None if one of its videos is not in `known`."""
-    preference = None
-    if isinstance(answer, dict):
-        preference = _ANSWERS.get(str(answer.get("answer")).lower())
-    if preference is None:
+    preference = str(answer.get("answer")).lower()
+    if preference not in _WINS:
         raise ConfigError(f"{path}: answer {number} is invalid: the field 'answer' must be a, b or tie")
     first = known.get(str(answer.get("a")))
     second = known.get(str(answer.get("b")))

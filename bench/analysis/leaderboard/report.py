@@ -47,10 +47,9 @@ from bench.analysis.sentences.detector import (
     describe_detector,
     find_detector_accuracies,
 )
-from bench.analysis.sentences.footnotes import Note, NoteKind, write_footnotes
+from bench.analysis.sentences.footnotes import Note, NoteKind, describe_outdated_scores, write_footnotes
 from bench.analysis.sentences.model_events import describe_model_events
 from bench.analysis.sentences.names import format_metric_list
-from bench.analysis.sentences.outdated_scores import describe_outdated_scores
 from bench.analysis.temporal.derived_scores import describe_context
 from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
 from bench.config.catalog import Catalog
@@ -441,10 +440,6 @@ def build_full_report(sources: Sources, options: ReportOptions) -> Report:
     return _assemble_report(sources, options, catalog, missing)
 
 
-def _with_duration_note(report: Report, note: str) -> Report:
-    return replace(report, duration_note=note, caveats=(*report.caveats, note)) if note else report
-
-
 def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog, missing: Sequence[str]) -> Report:
     """Build a report on the common duration of the videos. `missing` has the notes on plugins that were not loaded."""
     classes = {name: plugin.cls for name, plugin in catalog.metrics.items()}
@@ -463,7 +458,8 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
     report = _apply_user_order(build_short_report(results, reading, options.sort, all_results=all_results), options)
     if common.note:
         uncut_results = Results(replace(whole_results.sources, info=results.info), classes, method_infos)
-        report = replace(_with_duration_note(report, common.note), uncut_results=uncut_results)
+        caveats = (*report.caveats, common.note)
+        report = replace(report, caveats=caveats, duration_note=common.note, uncut_results=uncut_results)
 
     outdated = tuple(describe_outdated_scores(results.records))
     warnings = tuple(note.full_text for note in outdated)

@@ -61,9 +61,9 @@ def keep_first_frames(sources: Sources, frames: int, classes: Mapping[str, type[
     """
     if frames < MIN_FRAMES:
         raise ConfigError(f"--frames {frames}: a score needs {MIN_FRAMES} frames or more")
+    limits = {record.key: frames for record in sources.records}
     rates = list_rates(sources.records)
     if not rates or nearly_equal(rates[0], rates[-1]):
-        limits = {record.key: frames for record in sources.records}
         return _shorten_with_notes(sources, limits, classes, extent=f"{frames} frames")
 
     seconds = frames / rates[-1]
@@ -72,8 +72,7 @@ def keep_first_frames(sources: Sources, frames: int, classes: Mapping[str, type[
         f"{frames} frames at {rates[-1]:.4g} fps. `--seconds` sets the duration directly."
     )
     log_message(f"note: {note}")
-    limits = {record.key: frames for record in sources.records}  # for the videos without a frame rate
-    limits |= count_frames(sources.records, seconds, f"--frames {frames}")
+    limits |= count_frames(sources.records, seconds, f"--frames {frames}")  # Videos without a rate keep `frames`.
     sources = replace(sources, notes=(*sources.notes, note))
     return _shorten_with_notes(sources, limits, classes, extent=f"{seconds:.4g} s")
 

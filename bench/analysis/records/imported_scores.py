@@ -18,10 +18,7 @@ from bench.analysis.records.results_folder import RunRecords, read_results_folde
 from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
-from bench.store.run_info import (
-    RunInfo,
-    list_aliases,
-)
+from bench.store.run_info import RunInfo, list_aliases
 from bench.store.store import Store
 
 

@@ -10,11 +10,7 @@ from typing import Any
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.results_folder import RunRecords
 from bench.config.prompt import Prompt
-from bench.store.run_info import (
-    RunInfo,
-    column_order,
-    settings_of_runs,
-)
+from bench.store.run_info import RunInfo, column_order, settings_of_runs
 
 
 def merge_runs(runs: Sequence[RunRecords]) -> RunRecords:

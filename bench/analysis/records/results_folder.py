@@ -16,11 +16,7 @@ from bench.execution.reference_scoring import drop_outdated_scores
 from bench.inputs.known_lists import identify_known_list
 from bench.store.records import Record
 from bench.store.renaming import restore_former_models
-from bench.store.run_info import (
-    RunInfo,
-    external_method_info,
-    generated_methods,
-)
+from bench.store.run_info import RunInfo, external_method_info, generated_methods
 from bench.store.store import Store
 
 STORED_LABELS = {"of the videos": "the videos' own prompts"}

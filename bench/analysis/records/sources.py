@@ -18,12 +18,10 @@ from pathlib import Path
 
 from bench._system.console import abbreviate, count_noun, escape_text, log_message
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.protocols.imports import (
-    ImportedResults,
-)
+from bench.analysis.protocols.imports import ImportedResults
 from bench.analysis.records.imported_scores import merge_imports
 from bench.analysis.records.merging import merge_runs
-from bench.analysis.records.preview_files import find_preview
+from bench.analysis.records.preview_files import preview_file
 from bench.analysis.records.results_folder import RunRecords, read_results_folder
 from bench.analysis.records.selection import select_models
 from bench.analysis.records.variants import with_common_variant
@@ -105,7 +103,12 @@ class Sources(RunRecords):
 
     def preview(self, record: Record) -> Path | None:
         """Return the preview that an earlier report created in the record's folder, or None."""
-        return find_preview(record, *self.places[record.key])
+        store, stored = self.places[record.key]
+        candidates = [record]
+        if not path_exists(stored_file(store.video_path(stored))):
+            candidates.append(stored)  # A bundle may have only the preview of the whole video.
+        paths = (store.path / "report" / preview_file(candidate) for candidate in candidates)
+        return next((path for path in paths if path.is_file() and not path.is_symlink()), None)
 
     def frames(self, record: Record) -> Generator[Frames, None, None]:
         """Verify a video's hash and yield the frames that were scored, in batches of shape [T, H, W, 3].

@@ -17,11 +17,7 @@ import pandas as pd
 
 from bench._system.console import split_commas
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos
-from bench.analysis.dataframes.comparisons import (
-    pair_scores,
-    paired_durations,
-    prompt_codes,
-)
+from bench.analysis.dataframes.comparisons import pair_scores, paired_durations, prompt_codes
 from bench.analysis.metric_names import TIME_TO_FAILURE, is_survival_time, is_time_to_failure
 from bench.analysis.ranking.flags import find_static_flag
 from bench.analysis.records.comparison_scores import add_derived_metrics

@@ -87,7 +87,6 @@ class Measurement:
 
 def measure_differences(scores: Sequence[PairedScores], prompts: Sequence[int]) -> list[Measurement]:
     """Test all metrics as one family, and add their means. `prompts` gives the prompt of each pair of videos."""
-    joint = run_joint_test(scores, prompts)
     return [
         Measurement(
             metric=_with_current_limits(paired.metric),
@@ -98,7 +97,7 @@ def measure_differences(scores: Sequence[PairedScores], prompts: Sequence[int]) 
             test=_with_fallback_interval(test, paired, prompts),
             equivalent_tests=equivalent_tests,
         )
-        for paired, test, equivalent_tests in zip(scores, joint.tests, joint.equivalent_tests, strict=True)
+        for paired, (test, equivalent_tests) in zip(scores, run_joint_test(scores, prompts), strict=True)
     ]
 
 

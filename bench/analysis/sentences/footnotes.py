@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
+from pathlib import Path
 
 import pandas as pd
 
@@ -18,6 +19,7 @@ from bench.analysis.sentences.caveats import MOTION_METRICS, WON_BY_FROZEN_VIDEO
 from bench.analysis.stats.intervals import ENOUGH_CLUSTERS, MIN_CLUSTERS
 from bench.analysis.temporal.windows import column_metric, column_reading
 from bench.analysis.titles import display_title
+from bench.store.external_videos import may_be_outdated, outdated_reason
 from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
@@ -34,6 +36,11 @@ LOWER_BOUND = "≥"
 MEDIAN_NOTE = "the median is shown where a few videos dominate the mean"
 """Explains the median beside some means. See `bench.analysis.stats.intervals.Summary.is_skewed`."""
 
+UNVERIFIED_CAUSE = (
+    "an earlier release decoded held frames of animations and some uses of --rate differently, and the video files are "
+    "not available to check"
+)
+
 
 class NoteKind(Enum):
     """The subject of a note. Code tests the kind of a note, never its wording."""
@@ -45,9 +52,6 @@ class NoteKind(Enum):
     LOWER_BOUND = auto()
     NOT_COMPARED = auto()
     TESTS = auto()
-    STATIC_VIDEOS = auto()
-    SETTINGS = auto()
-    FLAG = auto()
     OUTDATED_FRAMES = auto()
     OTHER = auto()
 
@@ -146,7 +150,7 @@ def _explain_settings(
         excluded = [row.title for row in rows if metric in row.incomparable]
         if excluded:
             text += f"; on it, {join_words(excluded)} {pluralize(len(excluded), 'is', 'are')} not compared"
-        yield Note(NoteKind.SETTINGS, f"{text}.")
+        yield Note(NoteKind.OTHER, f"{text}.")
 
 
 def _explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
@@ -162,7 +166,7 @@ def _explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
             subject = "Every model"
         else:
             subject = f"{join_words(titles)}, each"
-        yield Note(NoteKind.FLAG, f"{subject}: {sentence}")
+        yield Note(NoteKind.OTHER, f"{subject}: {sentence}")
 
 
 def describe_tests(comparisons: pd.DataFrame) -> Note:
@@ -199,4 +203,26 @@ def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[Note]:
     pronoun = pluralize(len(affected), "it", "them")
     motion = join_words(showing_motion) or f"`{STILLNESS}`, which this table does not show"
     text = f"A frozen video scores best on {join_words(affected)}: read {pronoun} beside {motion}."
-    yield Note(NoteKind.STATIC_VIDEOS, text)
+    yield Note(NoteKind.OTHER, text)
+
+
+def describe_outdated_scores(records: Sequence[Record]) -> Iterator[Note]:
+    """Yield a note for each reason why this release would decode external videos to other frames than were scored.
+
+    Only the video file shows whether it is affected. If the file is unavailable, the scores "may be" outdated.
+    """
+    titles_by_finding: dict[tuple[str, str], list[str]] = {}
+    for record in filter(may_be_outdated, records):
+        path = Path(record.source)
+        reason = outdated_reason(record, path) if path.is_absolute() else None  # A bundle stores only file names.
+        if reason is None:
+            finding = ("may be", UNVERIFIED_CAUSE)
+        elif reason:
+            finding = ("are", reason)
+        else:
+            continue
+        titles_by_finding.setdefault(finding, []).append(without_backticks(record.title))
+    for (verb, cause), titles in titles_by_finding.items():
+        models = join_words(list(dict.fromkeys(titles)))
+        text = f"The scores of {count_noun(len(titles), 'video')} of {models} {verb} outdated: {cause}."
+        yield Note(NoteKind.OUTDATED_FRAMES, text, "Run the same `score` command again to update them.")

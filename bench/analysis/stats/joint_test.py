@@ -2,7 +2,7 @@
 
 Example:
     >>> cuts = MetricInfo("scuts", "SCuts", "cuts", "lower", "1")
-    >>> (test,) = run_joint_test([PairedScores(cuts, old=np.zeros(6), new=np.arange(1.0, 7.0))], prompts=range(6)).tests
+    >>> ((test, _),) = run_joint_test([PairedScores(cuts, old=np.zeros(6), new=np.arange(1.0, 7.0))], prompts=range(6))
     >>> test.difference, test.p_adjusted
     (3.5, 0.03125)
 """
@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import NamedTuple
 
 import numpy as np
 
@@ -47,15 +46,12 @@ class PairedScores:
         return int(np.isfinite(self.old).sum())
 
 
-class JointTest(NamedTuple):
-    """For each metric, the test of new minus old, and its `count_equivalent_tests`."""
+def run_joint_test(scores: Sequence[PairedScores], prompts: Sequence[int]) -> list[tuple[PairedTest, int]]:
+    """Test all metrics as one family. `prompts` gives the prompt of each pair of videos.
 
-    tests: list[PairedTest]
-    equivalent_tests: list[int]
-
-
-def run_joint_test(scores: Sequence[PairedScores], prompts: Sequence[int]) -> JointTest:
-    """Test all metrics as one family. `prompts` gives the prompt of each pair of videos."""
+    Returns:
+        For each metric, the test of new minus old, and its `count_equivalent_tests`.
+    """
     metrics = [paired.metric for paired in scores]
     num_tested = sum(paired.num_pairs > 0 for paired in scores)
     primary = _find_primary(scores) if num_tested > 1 else None
@@ -66,11 +62,10 @@ def run_joint_test(scores: Sequence[PairedScores], prompts: Sequence[int]) -> Jo
         [metric.unit == DECIBELS for metric in metrics],
         correct=partial(_correct_differences, metrics=metrics, primary=primary),
     )
-    equivalent_tests = [
-        count_equivalent_tests(num_tested, is_primary=index == primary, has_primary=primary is not None)
-        for index in range(len(scores))
+    return [
+        (test, count_equivalent_tests(num_tested, is_primary=index == primary, has_primary=primary is not None))
+        for index, test in enumerate(tests)
     ]
-    return JointTest(tests, equivalent_tests)
 
 
 def is_degradation(metric: MetricInfo) -> bool:
