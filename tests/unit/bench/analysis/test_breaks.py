@@ -215,7 +215,7 @@ def test_the_report_links_breaks_and_summarizes_them(tmp_path: Path) -> None:
         difference = [5.0] * 59
         difference[29] = 60.0
         score = StoredScore(0.0, {}, {"difference": difference, "frozen": [0.0] * 59}, "2")
-        store.save(replace(record("ours", prompt, 0.0, 60), scores={"stillness": score}))
+        store.save(replace(record("ours", prompt, 0.0, 60), scores={"stillness": score}, video_sha256=prompt.id))
     page = write_report(store)
     assert "at 3.8 s in 3 of 3 videos" in " ".join(page.read_text("utf-8").split())
     rows = (page.parent / "breaks.csv").read_text("utf-8").splitlines()
