@@ -7,20 +7,20 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+from rich.console import Console
+from rich.progress import BarColumn, MofNCompleteColumn, TextColumn, TimeElapsedColumn
+from rich.progress import Progress as Bar
 
 from bench._system.console import escape_lines, escape_text, log_message, stderr_is_terminal
 from bench.errors import BenchError
 from bench.execution.run import Progress
+from bench.execution.summary import RunSummary
 from bench.planning.task import Outcome, Task
 from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_path
-
-if TYPE_CHECKING:
-    from rich.progress import Progress as Bar
-
-    from bench.execution.summary import RunSummary
-    from bench.reporting.terminal.screen import Screen
-    from bench.store.store import Store
+from bench.reporting.terminal.screen import Screen
+from bench.store.store import Store
 
 TABLE_TIME_FRACTION = 0.05
 """The largest fraction of the run time to spend on interim tables. Reading a large run takes seconds."""
@@ -113,10 +113,6 @@ class ProgressDisplay(Progress):
 
 
 def _create_bar() -> Bar:
-    from rich.console import Console
-    from rich.progress import BarColumn, MofNCompleteColumn, TextColumn, TimeElapsedColumn
-    from rich.progress import Progress as Bar
-
     texts = [TextColumn(f"{{task.{field}}}") for field in ("description", "fields[speed]", "fields[left]")]
     columns = (texts[0], BarColumn(), MofNCompleteColumn(), texts[1], TimeElapsedColumn(), texts[2])
     return Bar(*columns, console=Console(stderr=True))
@@ -124,8 +120,6 @@ def _create_bar() -> Bar:
 
 def show_spinner(description: str) -> AbstractContextManager[Any]:
     """Show a spinner on a terminal inside the block, for a step of unknown length."""
-    from rich.console import Console
-
     return Console(stderr=True).status(description)
 
 

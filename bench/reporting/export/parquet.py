@@ -10,6 +10,9 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
+import pyarrow as pa
+import pyarrow.parquet as pq
+
 from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.costs import video_costs
 from bench.analysis.leaderboard.report import Report
@@ -27,9 +30,6 @@ PARQUET_BATCH_VIDEOS = 1000
 @gc_disabled()
 def write_parquet(report: Report, path: Path) -> None:
     """Write the scores and costs of every video."""
-    import pyarrow as pa
-    import pyarrow.parquet as pq
-
     seed_type = pa.type_for_alias(str(report.results.videos["seed"].dtype))
     schema = pa.schema(
         {

@@ -18,6 +18,9 @@ from dataclasses import replace
 from pathlib import Path, PurePath
 from typing import Any
 
+import pyarrow as pa
+import pyarrow.parquet as pq
+
 from bench._system.console import escape_text
 from bench.analysis.records.sources import Sources
 from bench.reporting.tables.tex_source import escape_latex
@@ -93,9 +96,6 @@ class PathRedactor:
 
     def _redact_parquet(self, content: bytes) -> bytes:
         """Redact all string columns of a Parquet file."""
-        import pyarrow as pa
-        import pyarrow.parquet as pq
-
         table = pq.read_table(pa.BufferReader(content))
         for number, field in enumerate(table.schema):
             if field.type == pa.string():

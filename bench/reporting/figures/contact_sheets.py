@@ -6,19 +6,16 @@ import textwrap
 import zlib
 from collections import Counter
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 import numpy as np
+from PIL import Image
 
 from bench.analysis.leaderboard.report import Report
 from bench.reporting.figures.style import can_draw, create_figure, escape_label, report_style
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import STRIP_HEIGHT, Preview, Previews
 from bench.store.records import Record
-
-if TYPE_CHECKING:
-    from PIL.Image import Image
 
 SHEET_VIDEOS = 5
 """Number of videos on a model's contact sheet."""
@@ -70,8 +67,6 @@ def _wrap(caption: str) -> list[str]:
 
 def _draw_sheet(rows: Sequence[tuple[str, Preview]], name: str, folder: ReportFolder) -> None:
     """Write filmstrips below each other, each beside its caption."""
-    from PIL import Image
-
     strips = [Image.open(folder.path / preview.strip).convert("RGB") for _, preview in rows]
     height = 2 * MARGIN + ROW_PITCH * len(rows)
     width = 2 * MARGIN + TEXT_WIDTH + max(strip.width for strip in strips)
@@ -83,10 +78,9 @@ def _draw_sheet(rows: Sequence[tuple[str, Preview]], name: str, folder: ReportFo
         sheet.save(temporary, format="PNG", compress_type=zlib.Z_RLE)  # The fastest strategy that suits photos.
 
 
-def _draw_captions(captions: Sequence[str], height: int) -> Image:
+def _draw_captions(captions: Sequence[str], height: int) -> Image.Image:
     """Return the column of captions. Matplotlib draws it because Pillow cannot fall back to other fonts."""
     from matplotlib.backends.backend_agg import FigureCanvasAgg
-    from PIL import Image
 
     width = MARGIN + TEXT_WIDTH
     figure = create_figure(width / DPI, height / DPI)

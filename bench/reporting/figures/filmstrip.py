@@ -13,6 +13,7 @@ from textwrap import shorten
 from typing import TYPE_CHECKING
 
 import numpy as np
+from av import VideoFrame
 from PIL import Image
 
 from bench._system.console import log_message
@@ -30,7 +31,6 @@ from bench.store.records import Record
 from generators.api import Frames
 
 if TYPE_CHECKING:
-    from av import VideoFrame
     from matplotlib.figure import Figure
 
 FILMSTRIP_FILE = "filmstrip.pdf"

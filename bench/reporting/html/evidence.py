@@ -11,7 +11,9 @@ from dataclasses import replace
 from functools import partial
 from itertools import islice
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+import av
+from av import VideoFrame
 
 from bench.analysis.leaderboard.failed_videos import FailedVideo, limit_evidence
 from bench.analysis.records.preview_files import preview_file
@@ -32,9 +34,6 @@ from bench.store.files import path_exists
 from bench.store.records import Record
 from generators.api import Frames
 from metrics.decoding.sources import stored_file
-
-if TYPE_CHECKING:
-    from av import VideoFrame
 
 STILL_HEIGHT = 180
 """Height of the frames in pixels. A filmstrip's frames are too small to show blur."""
@@ -86,8 +85,6 @@ def _find_stored_report(sources: Sources, video: FailedVideo) -> Path | None:
 
 
 def _write_files(sources: Sources, video: FailedVideo, folder: ReportFolder) -> None:
-    import av
-
     evidence = plan_evidence(video)
     stored_report = _find_stored_report(sources, video)
     if stored_report is not None:

@@ -19,9 +19,11 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
+import av
 import numpy as np
+from av import VideoFrame
+from PIL import Image
 
 from bench._system.console import escape_text
 from bench._system.resources import count_usable_cores
@@ -36,9 +38,6 @@ from bench.store.records import Record
 from generators.api import Frames
 from metrics.decoding.reader import VideoReader
 from metrics.errors import VideoError
-
-if TYPE_CHECKING:
-    from av import VideoFrame
 
 PREVIEW_SIDE = 384
 """Longest side of a preview in pixels, so that four players fit side by side on a desktop screen."""
@@ -193,8 +192,6 @@ def _plan_preview(record: Record) -> Preview:
 
 def _write_preview(sources: Sources, record: Record, preview: Preview, folder: ReportFolder) -> None:
     """Write a video's preview and filmstrip. An existing preview from another folder or a bundle is copied."""
-    import av
-
     existing = sources.preview(record)
     indices = choose_strip_frames(record.num_frames)
     thumbnails: dict[int, Frames] = {}
@@ -244,8 +241,6 @@ def collect_thumbnails(
 
 
 def _make_thumbnail(frame: Frames, height: int) -> Frames:
-    from PIL import Image
-
     image = Image.fromarray(frame)
     width = max(1, round(image.width * height / image.height))
     return np.asarray(image.resize((width, height), Image.Resampling.LANCZOS))
@@ -253,8 +248,6 @@ def _make_thumbnail(frame: Frames, height: int) -> Frames:
 
 def draw_strip(thumbnails: Sequence[Frames], path: Path) -> None:
     """Write frames of one size side by side, as a JPEG image."""
-    from PIL import Image
-
     height, width = thumbnails[0].shape[:2]
     pitch = width + STRIP_GAP
     row = Image.new("RGB", (len(thumbnails) * pitch - STRIP_GAP, height), "white")

@@ -10,12 +10,15 @@ from collections.abc import Iterable, Iterator
 from fractions import Fraction
 from itertools import islice
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+import av
+from av import VideoFrame
+from av.sidedata.sidedata import SideDataContainer
+from av.video.frame import PictureType
+from av.video.reformatter import ColorRange, Colorspace, VideoReformatter
 
 from generators.api import Frames
-
-if TYPE_CHECKING:
-    from av import VideoFrame
 
 MIN_FRAME_RATE = Fraction(1, 1001)
 """Lowest frame rate of a preview, limited by the denominator of its time base."""
@@ -37,9 +40,6 @@ PLAIN_EXTENSIONS = frozenset({".mkv", ".mov", ".mp4", ".webm"})
 
 def is_plain_video(path: Path, height: int, width: int) -> bool:
     """Return whether a file is a single stream of 8-bit YUV frames of the given size, neither rotated nor mirrored."""
-    import av
-    from av.sidedata.sidedata import SideDataContainer
-
     if path.suffix.lower() not in PLAIN_EXTENSIONS or not path.is_file():
         return False
     try:
@@ -63,11 +63,9 @@ def decode_plain_video(path: Path, num_frames: int) -> Iterator[VideoFrame]:
 
 def wrap_rgb_frames(chunks: Iterable[Frames]) -> Iterator[VideoFrame]:
     """Yield the frames of RGB arrays [t, H, W, 3] as PyAV frames."""
-    import av
-
     for chunk in chunks:
         for pixels in chunk:
-            yield av.VideoFrame.from_ndarray(pixels, format="rgb24")
+            yield VideoFrame.from_ndarray(pixels, format="rgb24")
 
 
 def encode_preview(frames: Iterable[VideoFrame], path: Path, size: tuple[int, int], fps: float) -> None:
@@ -79,10 +77,6 @@ def encode_preview(frames: Iterable[VideoFrame], path: Path, size: tuple[int, in
         size: The (height, width) of the preview.
         fps: The frame rate.
     """
-    import av
-    from av.video.frame import PictureType
-    from av.video.reformatter import ColorRange, Colorspace, VideoReformatter
-
     converter = VideoReformatter()  # Reused, because its setup takes longer than encoding a small frame.
     rate = max(Fraction(fps), MIN_FRAME_RATE).limit_denominator(1001)
     height, width = size
@@ -108,8 +102,6 @@ def encode_preview(frames: Iterable[VideoFrame], path: Path, size: tuple[int, in
 
 
 def _open_video(path: Path) -> Any:
-    import av
-
     container = av.open(str(path), options={"protocol_whitelist": "file"}, metadata_errors="replace")
     for stream in container.streams.video:
         if stream.codec_context is not None:
