@@ -38,7 +38,7 @@ from bench.analysis.records.selection import select_metrics
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.results import Results
-from bench.analysis.scorecard.build import ScorecardInput, build_scorecard
+from bench.analysis.scorecard.build import build_scorecard
 from bench.analysis.scorecard.card import Scorecard
 from bench.analysis.sentences.caveats import write_caveats
 from bench.analysis.sentences.detector import (
@@ -159,8 +159,8 @@ class Report:
     @cached_property
     def scorecard(self) -> Scorecard:
         """The answer of the report: one sentence, one row per model, and a few notes."""
-        source = ScorecardInput(
-            results=self.results,
+        scorecard = build_scorecard(
+            self.results,
             table=self.ordered_rows,
             columns=self.columns,
             main_columns=self._choose_scorecard_columns(),
@@ -169,7 +169,6 @@ class Report:
             warnings=(*self.warnings, *fidelity.warn_of_uncompared(self.results)),
             remarks=(*self.unscored_notes, self.duration_note, *describe_context(self.results.records)),
         )
-        scorecard = build_scorecard(source)
         return replace(scorecard, verdict=fidelity.describe_fidelity(self.results) or scorecard.verdict)
 
     def _choose_scorecard_columns(self) -> Sequence[MetricInfo]:

@@ -13,7 +13,6 @@ from bench.analysis.scorecard.findings import list_findings
 from bench.analysis.scorecard.motion import compare_motion
 from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.sentences.model_events import name_event
-from bench.analysis.temporal.stability import StabilityStatistics
 from bench.store.records import Record
 from metrics.api import MetricInfo
 
@@ -54,13 +53,15 @@ class ScorecardRow:
 
     @property
     def failed_text(self) -> str:
-        """The failed videos, such as "2/13"."""
-        return NO_VALUE if self.stability is None else format_failed(self.stability)
+        """The failed videos, including the broken ones, and all videos, such as "2/13"."""
+        return NO_VALUE if self.stability is None else f"{len(self.stability.onsets)}/{len(self.stability.videos)}"
 
     @property
     def time_text(self) -> str:
         """The mean time to failure, such as "≥ 54.6 s"."""
-        return NO_VALUE if self.stability is None else format_mean_time(self.stability)
+        if self.stability is None:
+            return NO_VALUE
+        return format_seconds(self.stability.restricted_mean.seconds, is_lower_bound=self.stability.is_censored)
 
     @property
     def motion_text(self) -> str:
@@ -132,15 +133,9 @@ def write_legend(*, has_bound: bool, motion_reference: str) -> str:
     return " ".join(entries)
 
 
-def format_failed(model: StabilityStatistics) -> str:
-    """Return the number of failed videos, including the broken ones, and the number of all videos."""
-    return f"{len(model.onsets)}/{len(model.videos)}"
-
-
-def format_mean_time(model: StabilityStatistics) -> str:
-    """Return the mean time to failure, marked as a lower bound if some videos end before they fail."""
-    seconds = f"{model.restricted_mean.seconds:.1f} s"
-    return f"{LOWER_BOUND} {seconds}" if model.is_censored else seconds
+def format_seconds(seconds: float, *, is_lower_bound: bool) -> str:
+    """Format a mean time to failure. It is a lower bound if some videos end before they fail."""
+    return f"{LOWER_BOUND} {seconds:.1f} s" if is_lower_bound else f"{seconds:.1f} s"
 
 
 def build_rows(

@@ -3,21 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import NamedTuple
 
 from bench.analysis.scorecard.card import MAX_SHOWN_FINDINGS, Scorecard, ScorecardRow
-from bench.analysis.titles import with_display_title
 from bench.reporting.figures.survival_chart import SurvivalPaths, choose_survival_axis, choose_ticks, trace_survival
-from bench.reporting.tables.formatting import format_header
-from bench.reporting.tables.scorecard import format_plain_score
-
-
-class Cell(NamedTuple):
-    """A number in a row. It `leads` if the model has or shares a significant lead in the column."""
-
-    header: str
-    text: str
-    leads: bool = False
+from bench.reporting.tables.scorecard import Cell, list_cells
 
 
 @dataclass(frozen=True)
@@ -64,21 +53,8 @@ def describe_scorecard(scorecard: Scorecard) -> dict[str, object]:
 
 
 def _build_lane(scorecard: Scorecard, row: ScorecardRow, axis_seconds: float) -> Lane:
-    cells = _list_cells(scorecard, row)
+    cells = list_cells(scorecard, row, str.capitalize)
     if row.stability is None:
         return Lane(row, cells, curve=None, continues_to=None)
     longest = max(row.stability.lengths)
     return Lane(row, cells, trace_survival(row.stability, axis_seconds), longest if longest > axis_seconds else None)
-
-
-def _list_cells(scorecard: Scorecard, row: ScorecardRow) -> list[Cell]:
-    cells = []
-    for column in map(with_display_title, scorecard.columns):
-        cells.append(Cell(format_header(column), format_plain_score(row.model, column), column.name in row.model.leads))
-    if scorecard.shows_failures:
-        cells.append(Cell("Failed", row.failed_text))
-    if not scorecard.columns:
-        cells.append(Cell("Mean time to failure", row.time_text, row.leads))
-    if scorecard.shows_motion:
-        cells.append(Cell("Motion", row.motion_text))
-    return cells

@@ -1,9 +1,12 @@
-"""The cells of a scorecard as plain text, for the terminal and for Markdown."""
+"""The cells of a scorecard as plain text, for the page, the terminal and Markdown."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import NamedTuple
+
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.scorecard.card import Scorecard
+from bench.analysis.scorecard.card import Scorecard, ScorecardRow
 from bench.analysis.titles import with_display_title
 from bench.reporting.tables.formatting import format_header, format_score
 from metrics.api import MetricInfo
@@ -11,21 +14,33 @@ from metrics.api import MetricInfo
 FINDING_HEADER = "main finding"
 
 
-def tabulate_scorecard(scorecard: Scorecard) -> list[tuple[str, ...]]:
-    """Return the header and the rows, without the findings."""
-    rows = scorecard.rows
-    columns = {"model": [row.model.title for row in rows]}
-    scores = []
-    for metric in map(with_display_title, scorecard.columns):
-        scores.append((format_header(metric), *(format_plain_score(row.model, metric) for row in rows)))
+class Cell(NamedTuple):
+    """A number in a row. It `leads` if the model has or shares a significant lead in the column."""
+
+    header: str
+    text: str
+    leads: bool = False
+
+
+def list_cells(scorecard: Scorecard, row: ScorecardRow, change_case: Callable[[str], str]) -> list[Cell]:
+    """Return the numbers of a row. `change_case` applies to the headers that are not the title of a metric."""
+    cells = []
+    for column in map(with_display_title, scorecard.columns):
+        cells.append(Cell(format_header(column), format_plain_score(row.model, column), column.name in row.model.leads))
     if scorecard.shows_failures:
-        columns["failed"] = [row.failed_text for row in rows]
+        cells.append(Cell(change_case("failed"), row.failed_text))
     if not scorecard.columns:
-        columns["mean time to failure"] = [row.time_text for row in rows]
+        cells.append(Cell(change_case("mean time to failure"), row.time_text, row.leads))
     if scorecard.shows_motion:
-        columns["motion"] = [row.motion_text for row in rows]
-    names, *others = ((header, *cells) for header, cells in columns.items())
-    return list(zip(names, *scores, *others, strict=True))
+        cells.append(Cell(change_case("motion"), row.motion_text))
+    return cells
+
+
+def tabulate_scorecard(scorecard: Scorecard) -> list[tuple[str, ...]]:
+    """Return the header and the rows of a scorecard that has at least one model, without the findings."""
+    rows = [[Cell("model", row.model.title), *list_cells(scorecard, row, str.lower)] for row in scorecard.rows]
+    header = tuple(cell.header for cell in rows[0])
+    return [header, *(tuple(cell.text for cell in cells) for cells in rows)]
 
 
 def format_plain_score(row: TableRow, column: MetricInfo) -> str:

@@ -9,7 +9,7 @@ from bench._system.console import count_noun
 from bench.analysis.metric_names import STABILITY_METRICS, TIME_TO_FAILURE
 from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
 from bench.analysis.regression.gate import VersionComparison
-from bench.analysis.scorecard.card import MAX_NOTES, write_legend
+from bench.analysis.scorecard.card import MAX_NOTES, format_seconds, write_legend
 from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.temporal.paired_qualities import MOTION
 from bench.analysis.titles import display_title
@@ -82,8 +82,9 @@ def _tabulate(comparison: VersionComparison) -> Table:
         time = metrics.pop(TIME_TO_FAILURE.name)
         counts = (f"{failed}/{overview.checked}" for failed in (overview.old_failed, overview.new_failed))
         rows.append(("failed videos", *counts, overview.main_cause and f"main cause: {overview.main_cause}"))
-        means = (_format_seconds(time.old, time.old_is_lower_bound), _format_seconds(time.new, time.new_is_lower_bound))
-        rows.append(("mean time to failure", *means, _format_verdict(time)))
+        old = format_seconds(time.old, is_lower_bound=time.old_is_lower_bound)
+        new = format_seconds(time.new, is_lower_bound=time.new_is_lower_bound)
+        rows.append(("mean time to failure", old, new, _format_verdict(time)))
     if overview.motion is not None and MOTION.name in metrics and metrics[MOTION.name].videos:
         rows.append((MOTION_ROW, "1.0×", f"{overview.motion:.1f}×", _format_verdict(metrics.pop(MOTION.name))))
 
@@ -120,10 +121,6 @@ def _format_verdict(row: Any) -> str:
     if row.verdict not in ("worse", "better", "not compared"):
         return ""
     return str(row.verdict) if row.p_adjusted is None else f"{row.verdict} (p = {row.p_adjusted:.2g})"
-
-
-def _format_seconds(seconds: float, is_lower_bound: bool) -> str:
-    return f"{LOWER_BOUND} {seconds:.1f} s" if is_lower_bound else f"{seconds:.1f} s"
 
 
 def _apply_display_titles(comparison: VersionComparison) -> VersionComparison:
