@@ -11,7 +11,7 @@ from urllib.parse import quote
 import pandas as pd
 
 from bench.analysis.leaderboard.fidelity import fidelity_table
-from bench.analysis.leaderboard.preview_selection import sample_videos
+from bench.analysis.leaderboard.preview_selection import limit_previews, sample_videos
 from bench.analysis.leaderboard.report import Report, ReportOptions, build_full_report, select_frames
 from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.records.sources import Sources
@@ -28,8 +28,9 @@ from bench.reporting.figures.survival_chart import draw_survival
 from bench.reporting.figures.time_curves import DATA_FILE as TIME_WINDOWS_FILE
 from bench.reporting.figures.time_curves import draw_time_curves
 from bench.reporting.folder import ReportFolder
-from bench.reporting.html.media import write_media
+from bench.reporting.html.evidence import write_evidence
 from bench.reporting.html.page import render_page
+from bench.reporting.html.previews import write_previews
 from bench.reporting.paper_files import list_paper_files
 from bench.reporting.progress import ReportProgress
 from bench.reporting.tables import latex, protocol
@@ -69,7 +70,16 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
         figures["survival"] = draw_survival(for_figures, folder)
 
     sampled_keys, sampling_note = sample_videos(report, every=options.all_videos)
-    previews = write_media(report, sampled_keys, filmstrip_videos, folder, progress, every=options.all_videos)
+    evidence, evidence_notes = write_evidence(report, folder, progress, every=options.all_videos)
+    previewed = sampled_keys if options.all_videos else limit_previews(report, sampled_keys, filmstrip_videos)
+    previews = write_previews(report.results.sources, previewed, folder, progress)
+    previews = replace(
+        previews,
+        evidence=evidence,
+        notes=tuple(dict.fromkeys((*previews.notes, *evidence_notes))),
+        num_omitted=len(set(sampled_keys).difference(previewed)),
+    )
+
     progress.show_step("filmstrips and the page")
     draw_sheets(for_figures, previews, folder)
     draw_filmstrip(for_figures, filmstrip_videos, previews, folder)

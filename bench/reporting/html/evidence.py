@@ -6,7 +6,7 @@ Like previews, the files are named after the video's content, so later reports r
 from __future__ import annotations
 
 import shutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 from itertools import islice
@@ -15,7 +15,8 @@ from pathlib import Path
 import av
 from av import VideoFrame
 
-from bench.analysis.leaderboard.failed_videos import FailedVideo, limit_evidence
+from bench.analysis.leaderboard.failed_videos import FailedVideo, limit_evidence, list_failed_videos
+from bench.analysis.leaderboard.report import Report
 from bench.analysis.records.preview_files import preview_file
 from bench.analysis.records.sources import Sources
 from bench.errors import StoreError
@@ -50,17 +51,18 @@ def plan_evidence(video: FailedVideo) -> Evidence:
 
 
 def write_evidence(
-    sources: Sources, videos: Sequence[FailedVideo], folder: ReportFolder, progress: ReportProgress, *, every: bool
+    report: Report, folder: ReportFolder, progress: ReportProgress, *, every: bool
 ) -> tuple[dict[str, Evidence], list[str]]:
     """Write the missing evidence. Return all evidence by record key, and a note for each video that cannot be read.
 
     Args:
-        sources: The locations of the videos.
-        videos: The result of `list_failed_videos`.
+        report: The report, whose failed videos are shown.
         folder: The report's folder.
         progress: Receives the number of finished videos.
         every: Whether to ignore the limits of `limit_evidence`.
     """
+    sources = report.with_whole_videos.results.sources
+    videos = list_failed_videos(report)
     viewable = sources.viewable_keys
     available = [video for video in videos if video.record.key in viewable or _find_stored_report(sources, video)]
     selected = available if every else limit_evidence(available)

@@ -61,13 +61,11 @@ class Preview:
         file: Path of the MP4 file, relative to the report's folder.
         height: Display height in pixels.
         width: Display width in pixels.
-        seconds: The times of the filmstrip's frames.
     """
 
     file: str
     height: int
     width: int
-    seconds: tuple[float, ...]
 
     @property
     def strip(self) -> str:
@@ -141,21 +139,22 @@ def write_previews(
         progress: Receives the number of finished previews.
     """
     records = [record for record in sources.records if record.status == "ok" and record.key in shown]
-    previews = {record.key: _plan_preview(record) for record in records}
+    previews = {}
     # Identical videos share a preview. It is written once, because two concurrent writers would corrupt it.
     jobs = {}
     reused = []
     viewable = sources.viewable_keys
     for record in records:
-        preview = previews[record.key]
+        preview = Preview(preview_file(record), *compute_preview_size(record.height, record.width))
         has_video = folder.keep_existing(preview.file)
         has_strip = folder.keep_existing(preview.strip)
         if has_video and has_strip:
             reused.append(record)
         elif record.key not in viewable and _is_from_bundle(record):
-            del previews[record.key]
+            continue
         else:
             jobs[preview.file] = partial(_write_preview, sources, record, preview, folder)
+        previews[record.key] = preview
     notes = list(sources.changed(reused))
     errors = write_in_parallel("video previews", jobs, progress)
     written = {key: preview for key, preview in previews.items() if preview.file not in errors}
@@ -182,12 +181,6 @@ def write_in_parallel(step: str, jobs: Mapping[str, Callable[[], None]], progres
 def _is_from_bundle(record: Record) -> bool:
     """Return whether an external video is known only by its file name."""
     return bool(record.source) and not Path(record.source).is_absolute()
-
-
-def _plan_preview(record: Record) -> Preview:
-    height, width = compute_preview_size(record.height, record.width)
-    seconds = tuple(index / record.fps for index in choose_strip_frames(record.num_frames))
-    return Preview(preview_file(record), height, width, seconds)
 
 
 def _write_preview(sources: Sources, record: Record, preview: Preview, folder: ReportFolder) -> None:

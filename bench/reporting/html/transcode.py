@@ -82,7 +82,13 @@ def encode_preview(frames: Iterable[VideoFrame], path: Path, size: tuple[int, in
     height, width = size
     options = {"movflags": "faststart", "fflags": "bitexact"}
     with av.open(str(path), "w", format="mp4", options=options) as container:
-        stream = _add_h264_stream(container, height, width, rate)
+        stream = container.add_stream("libx264", rate=rate)
+        stream.height = height
+        stream.width = width
+        stream.pix_fmt = "yuv420p"
+        stream.codec_context.thread_count = 1  # The output must not depend on the number of CPU cores.
+        stream.codec_context.gop_size = KEYFRAME_INTERVAL
+        stream.codec_context.options = dict(X264_OPTIONS)
         for index, frame in enumerate(frames):
             scaled = converter.reformat(
                 frame,
@@ -109,14 +115,3 @@ def _open_video(path: Path) -> Any:
             # No other frame depends on these frames, and downscaling hides their unfiltered block edges.
             stream.codec_context.options = {"skip_loop_filter": "noref"}
     return container
-
-
-def _add_h264_stream(container: Any, height: int, width: int, rate: Fraction) -> Any:
-    stream = container.add_stream("libx264", rate=rate)
-    stream.height = height
-    stream.width = width
-    stream.pix_fmt = "yuv420p"
-    stream.codec_context.thread_count = 1  # The output must not depend on the number of CPU cores.
-    stream.codec_context.gop_size = KEYFRAME_INTERVAL
-    stream.codec_context.options = dict(X264_OPTIONS)
-    return stream

@@ -27,7 +27,7 @@ def scores(freeze=None, **stability):
 
 
 def render(report):
-    previews = {record.key: Preview(f"{record.key}.mp4", 2, 2, ()) for record in report.results.records}
+    previews = {record.key: Preview(f"{record.key}.mp4", 2, 2) for record in report.results.records}
     return render_page(arrange_for_display(report), {}, Previews(previews, ()), (previews, ""), {})
 
 
