@@ -26,6 +26,7 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.sentences.footnotes import LOWER_BOUND, MEDIAN_NOTE, NOT_COMPARED, OWN_START, describe_intervals
 from bench.analysis.temporal.breaks import KINDS
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_unit
@@ -33,9 +34,8 @@ from bench.reporting.figures.model_plot import has_small_multiples
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import get_method_style
 from bench.reporting.figures.time_curves import MAX_LINES
-from bench.reporting.html.captions import write_score_caption
 from bench.reporting.html.failures import list_failure_entries, read_public_url
-from bench.reporting.html.filmstrips import Filmstrip, FilmstripGroup, build_filmstrips
+from bench.reporting.html.filmstrips import build_filmstrips
 from bench.reporting.html.page_data import build_viewer_data, describe_broken, to_script_json
 from bench.reporting.html.previews import STRIP_FRAMES, Previews
 from bench.reporting.html.scorecard import describe_scorecard
@@ -45,7 +45,7 @@ from bench.reporting.tables.causes import count_first_failures, name_first_failu
 from bench.reporting.tables.display import find_shared_flags, opens_with_table_1, split_columns
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
 from bench.reporting.templates import create_environment
-from bench.store.records import Record
+from metrics.api import MetricInfo
 from metrics.cards import load_cards
 
 SCRIPTS = ("tables.js", "players.js", "failures.js", "compare.js", "judge.js")
@@ -133,8 +133,8 @@ def render_page(
         "failures": list_failure_entries(report, previews, links),
         "filmstrips": filmstrips,
         "first_filmstrips": max(filmstrips, key=lambda group: len(group.strips), default=None),
-        "has_borderline_videos": any(strip.is_borderline for strip in _list_strips(filmstrips)),
-        "videos_by_model": _group_by_model(report, sampled_keys),
+        "has_borderline_videos": any(strip.is_borderline for group in filmstrips for strip in group.strips),
+        "listed_videos": [record for record in report.results.sources.records if record.key in sampled_keys],
         "sampling_note": sampling_note,
         "viewer": to_script_json(build_viewer_data(report, previews)),
         # The other parts of the page
@@ -177,6 +177,26 @@ def _describe_score_tables(report: Report) -> dict[str, object]:
     }
 
 
+def write_score_caption(report: Report, columns: Sequence[MetricInfo]) -> str:
+    """Return the caption of a score table, which explains the signs that occur in the table."""
+    intervals = describe_intervals(report.rows, report.results.records)
+    sentences = [f"Means over videos [{intervals}]." if intervals else "Means over videos."]
+    cells = [formatting.format_score(row, column) for row in report.rows for column in columns]
+    if any(cell.mark == "best" for cell in cells):
+        sentences.append("Bold scores have or share a significant lead.")
+    elif not report.comparisons.empty and significant_pairs(report.comparisons).empty:
+        sentences.append("No difference is significant.")
+    if any(cell.sign == NOT_COMPARED for cell in cells):
+        sentences.append(f"{NOT_COMPARED} marks scores that are not compared with the other models.")
+    if any(cell.bound for cell in cells):
+        sentences.append(f"{LOWER_BOUND} marks a lower bound: some videos end before they fail.")
+    if any(cell.median for cell in cells):
+        sentences.append(f"{MEDIAN_NOTE.capitalize()}.")
+    if any(row.own_start for row in report.rows):
+        sentences.append(f"{OWN_START} marks models that generate their own first frames.")
+    return " ".join(sentences)
+
+
 def _describe_details(report: Report) -> dict[str, object]:
     """Return the variables of `details.html.j2` and of the templates that it includes."""
     differences = significant_pairs(report.comparisons).sort_values("p_adjusted", kind="stable")
@@ -193,19 +213,6 @@ def _describe_details(report: Report) -> dict[str, object]:
         "start_time": _format_timestamp(report.info.created),
         "settings": {name: value for name, value in report.info.settings.items() if name not in HIDDEN_SETTINGS},
     }
-
-
-def _group_by_model(report: Report, keys: Collection[str]) -> dict[str, list[Record]]:
-    """Return the stored records that have one of the keys, by method."""
-    records = [record for record in report.results.sources.records if record.key in keys]
-    by_method = {}
-    for row in report.rows:
-        by_method[row.method] = [record for record in records if record.method == row.method]
-    return by_method
-
-
-def _list_strips(groups: Sequence[FilmstripGroup]) -> list[Filmstrip]:
-    return [strip for group in groups for strip in group.strips]
 
 
 def group_figures(figures: Mapping[str, SavedFigure], *, with_table_1: bool = False) -> dict[str, list[SavedFigure]]:

@@ -142,11 +142,6 @@ def format_score(row: TableRow, column: MetricInfo) -> FormattedScore:
     return score
 
 
-def format_all_scores(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[FormattedScore]:
-    """Format every cell of a table. A legend uses this to find the marks that it must explain."""
-    return [format_score(row, column) for row in rows for column in columns]
-
-
 def format_video_count(row: TableRow) -> str:
     """Return "finished/planned", followed by the numbers of failed, skipped and pending videos."""
     count = f"{row.ok}/{row.planned}"
