@@ -36,7 +36,6 @@ from bench.reporting.progress import ReportProgress
 from bench.reporting.tables import latex, protocol
 from bench.reporting.tables.display import arrange_for_display, opens_with_table_1
 from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, TABLE_1_FILE, format_paper_table, format_table_1
-from bench.reporting.tables.stability import format_stability_latex, tabulate_survival
 from bench.reporting.templates import format_drift_markdown, format_results_markdown
 from bench.reporting.terminal import summary as terminal
 from bench.store.files import path_exists
@@ -138,7 +137,7 @@ def build_data_tables(report: Report, sources: Sources) -> dict[str, pd.DataFram
         "comparisons.csv": report.comparisons,
         "drift-tests.csv": data_files.tabulate_drift_tests(report.drift_tests),
         "segments.csv": data_files.tabulate_segments(whole),
-        **{name: data_files.tabulate_summary(report, name) for name in data_files.SUMMARY_FILES},
+        **data_files.tabulate_summaries(report),
         TIME_WINDOWS_FILE: summarize_time_windows(results),
         "breaks.csv": data_files.tabulate_video_breaks(whole.results),
         "worst.csv": data_files.tabulate_worst_windows(whole),
@@ -150,7 +149,7 @@ def build_data_tables(report: Report, sources: Sources) -> dict[str, pd.DataFram
     if report.protocol is not None:
         tables["protocol.csv"] = protocol.tabulate_protocol(report.protocol)
     if report.stability:
-        tables["survival.csv"] = tabulate_survival(report)
+        tables["survival.csv"] = data_files.tabulate_survival(report)
     if report.steps:
         tables["training.csv"] = data_files.tabulate_training(report)
     return tables
@@ -170,7 +169,7 @@ def build_text_files(report: Report) -> dict[str, str]:
     if opens_with_table_1(report):
         texts[TABLE_1_FILE] = format_table_1(label_toy_models(report))
     if report.stability:
-        texts["stability.tex"] = format_stability_latex(report)
+        texts["stability.tex"] = latex.format_stability_latex(report)
     if report.protocol is not None:
         texts["protocol.md"] = protocol.format_protocol_markdown(report.protocol)
         texts["protocol.tex"] = protocol.format_protocol_latex(report.protocol)

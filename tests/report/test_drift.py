@@ -109,7 +109,7 @@ def test_every_definition_of_every_metric_has_a_row_and_a_test(run):
 
 
 def test_csv_has_all_definitions(run):
-    rows = rows_of(data_files.tabulate_summary(read(*run), "drift.csv"))
+    rows = rows_of(data_files.tabulate_summaries(read(*run))["drift.csv"])
     assert {row["definition"] for row in rows} == set(DRIFTS)
     assert all(row["metric"] == "clip" for row in rows)
 
@@ -240,7 +240,7 @@ def test_a_pair_without_a_test_is_not_counted_among_the_tests(run):
 
 
 def test_first_and_last_seconds_are_those_of_the_same_videos(survivors):
-    rows = rows_of(data_files.tabulate_summary(read(*survivors), "drift-ends.csv"))
+    rows = rows_of(data_files.tabulate_summaries(read(*survivors))["drift-ends.csv"])
     by = {row["quantity"]: row for row in rows if row["method"] == "falling"}
     assert {quantity: (row["n"], row["undefined"]) for quantity, row in by.items()} == {
         "first": ("1", "3"),
@@ -254,7 +254,7 @@ def test_first_and_last_seconds_are_those_of_the_same_videos(survivors):
 
 def test_every_mean_over_time_has_its_number_of_videos_beside_it(survivors):
     data = read(*survivors)
-    windows = [r for r in rows_of(data_files.tabulate_summary(data, "timelines.csv")) if r["method"] == "falling"]
+    windows = [r for r in rows_of(data_files.tabulate_summaries(data)["timelines.csv"]) if r["method"] == "falling"]
     counts = {int(row["stop"]) <= FRAMES - 60: (row["n"], row["undefined"]) for row in windows}
     assert counts == {True: ("4", "0"), False: ("1", "3")}
     (row,) = [r for r in rows_of(data_files.tabulate_results(data)) if r["method"] == "falling"]

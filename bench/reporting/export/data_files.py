@@ -6,7 +6,7 @@ The `key` column identifies a video's record (`cells/METHOD/KEY.json`), regardle
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
 
 import numpy as np
@@ -21,61 +21,32 @@ from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
+from bench.analysis.stats.survival import SurvivalStep
 from bench.analysis.temporal.windows import column_metric, column_name
 from bench.config.prompt import Prompt
 from metrics.aggregation.drift import DRIFTS
 
 
-@dataclasses.dataclass(frozen=True)
-class SummaryFile:
-    """A CSV file that is a selection of `Report.summary`.
+def tabulate_summaries(report: Report) -> dict[str, pd.DataFrame]:
+    """Return the files that are a selection of `Report.summary`, by name."""
 
-    Attributes:
-        readings: The readings whose rows the file includes.
-        columns: The columns of the summary, in output order.
-        headers: The header of each column that is renamed.
-    """
+    def select(readings: Collection[str], columns: list[str]) -> pd.DataFrame:
+        """Return the rows of some readings, sorted by their identifying columns and then by window."""
+        rows = report.summary[report.summary["reading"].isin(readings)]
+        identifiers = [column for column in columns if column in ("metric", "method", "reading")]
+        return rows.sort_values([*identifiers, "window"])[columns]
 
-    readings: Collection[str]
-    columns: Sequence[str]
-    headers: Mapping[str, str] = dataclasses.field(default_factory=dict)
-
-
-SUMMARY_FILES = {
-    "curves.csv": SummaryFile(
-        readings=["prefix"],
-        columns=["metric", "method", "stop", *STATISTIC_COLUMNS],
-        headers={"stop": "frames"},
-    ),
-    "timelines.csv": SummaryFile(
-        readings=["sliding"],
-        columns=["metric", "method", "start", "stop", "mean", "n", "undefined"],
-    ),
-    "drift-ends.csv": SummaryFile(
-        readings=["first", "last", "change", "slope"],
-        columns=["metric", "method", "reading", *STATISTIC_COLUMNS],
-        headers={"reading": "quantity"},
-    ),
-    "drift.csv": SummaryFile(
-        readings=DRIFTS,
-        columns=["metric", "reading", "method", *STATISTIC_COLUMNS],
-        headers={"reading": "definition"},
-    ),
-    "seams.csv": SummaryFile(
-        readings=["seam"],
-        columns=["method", "start", "mean", "low", "high", "n", "undefined"],
-        headers={"start": "frame", "mean": "contrast"},
-    ),
-}
-
-
-def tabulate_summary(report: Report, name: str) -> pd.DataFrame:
-    """Return the table of one file in `SUMMARY_FILES`, sorted by its identifying columns and then by window."""
-    file = SUMMARY_FILES[name]
-    rows = report.summary[report.summary["reading"].isin(file.readings)]
-    identifiers = [column for column in file.columns if column in ("metric", "method", "reading")]
-    rows = rows.sort_values([*identifiers, "window"])
-    return rows[list(file.columns)].rename(columns=file.headers)
+    curves = select(["prefix"], ["metric", "method", "stop", *STATISTIC_COLUMNS])
+    ends = select(["first", "last", "change", "slope"], ["metric", "method", "reading", *STATISTIC_COLUMNS])
+    drift = select(DRIFTS, ["metric", "reading", "method", *STATISTIC_COLUMNS])
+    seams = select(["seam"], ["method", "start", "mean", "low", "high", "n", "undefined"])
+    return {
+        "curves.csv": curves.rename(columns={"stop": "frames"}),
+        "timelines.csv": select(["sliding"], ["metric", "method", "start", "stop", "mean", "n", "undefined"]),
+        "drift-ends.csv": ends.rename(columns={"reading": "quantity"}),
+        "drift.csv": drift.rename(columns={"reading": "definition"}),
+        "seams.csv": seams.rename(columns={"start": "frame", "mean": "contrast"}),
+    }
 
 
 DRIFT_TEST_COLUMNS = (
@@ -193,6 +164,17 @@ def tabulate_training(report: Report) -> pd.DataFrame:
     return pd.DataFrame(lines, dtype=object)
 
 
+def tabulate_survival(report: Report) -> pd.DataFrame:
+    """Return the table of `survival.csv`: one row per model and step of its Kaplan-Meier curve."""
+    curves = {model.row.method: model.survival for model in report.stability}
+    lines = []
+    for row in report.rows:
+        for step in curves.get(row.method, ()):
+            lines.append({"method": row.method, "title": row.title, **dataclasses.asdict(step)})
+    step_columns = [field.name for field in dataclasses.fields(SurvivalStep)]
+    return pd.DataFrame(lines, columns=["method", "title", *step_columns])
+
+
 # -- Tables of individual videos ---------------------------------------------------------------------------------------
 
 VIDEO_COLUMN_NAMES = {"prompt_id": "prompt", "prompt": "prompt_text", "file": "video"}
@@ -286,8 +268,7 @@ def tabulate_segments(report: Report) -> pd.DataFrame:
 
 def get_segment_prompt(prompt: Prompt, number: int) -> str:
     """Return the prompt text of segment `number`, counted from 0. The last text also applies to later segments."""
-    texts = [prompt.text, *(change.text for change in prompt.changes)]
-    return texts[min(number, len(texts) - 1)]
+    return prompt.texts[min(number, len(prompt.changes))]
 
 
 def tabulate_video_scores(scores: pd.DataFrame) -> pd.DataFrame:

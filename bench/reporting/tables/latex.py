@@ -19,6 +19,7 @@ from bench._system.console import count_noun, pluralize
 from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS
 from bench.analysis.hardware import UNKNOWN_HARDWARE
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.ranking.flags import Flag
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.results_folder import STORED_LABELS
@@ -85,6 +86,16 @@ def format_scores_latex(report: Report) -> str:
     """Return `scores.tex`: the tables of `table1.tex` with the titles, the order and the units of the page."""
     table = build_score_table(arrange_for_display(report), "scores", with_units=True)
     return render_tex_tables([table, *_build_first_seconds_tables(report, "scores")])
+
+
+def format_stability_latex(report: Report) -> str:
+    """Return `stability.tex`: the stability metrics, in the order of the page."""
+    displayed = arrange_for_display(report)
+    by_name = {column.name: column for column in displayed.columns}
+    columns = [by_name[name] for name in STABILITY_METRICS if name in by_name]
+    columns = [replace(column, title=f"{column.title} ({column.unit})") for column in columns]
+    table = build_score_table(replace(displayed, columns=tuple(columns)), "stability")
+    return render_tex_tables([table])
 
 
 def build_score_table(report: Report, label: str, *, with_units: bool = False) -> TexTable:

@@ -21,7 +21,7 @@ from hypothesis import strategies as st
 from bench.config.prompt import Prompt
 from bench.errors import StoreError
 from bench.reporting.export.csv_text import format_csv
-from bench.reporting.export.data_files import tabulate_results, tabulate_summary
+from bench.reporting.export.data_files import tabulate_results, tabulate_summaries
 from bench.store.records import Record, StoredScore, read_record, write_record
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.store import Store
@@ -274,7 +274,7 @@ def test_every_mean_matches_the_stored_records(
         values = found[row["method"]]
         assert close(number(row["m_mean"]), mean(list(values.values())))
         assert int(row["m_n"]) + int(row["m_undefined"]) == len(values) == int(row["ok"]) == int(row["planned"])
-    for line in csv.DictReader(io.StringIO(format_csv(tabulate_summary(data, "curves.csv")))):
+    for line in csv.DictReader(io.StringIO(format_csv(tabulate_summaries(data)["curves.csv"]))):
         assert close(number(line["mean"]), mean(list(found[line["method"]].values())))
     tests = list(csv.DictReader(io.StringIO(format_csv(data.comparisons))))
     assert len(tests) == len(data.comparisons)
