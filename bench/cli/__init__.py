@@ -27,8 +27,6 @@ COMMANDS_BY_PURPOSE = {
     "Check correctness": (check.check, verify.verify, audit.audit, validate.validate),
 }
 
-COMMANDS = tuple(itertools.chain.from_iterable(COMMANDS_BY_PURPOSE.values()))
-
 ALIASES = {
     "check-plugin": check.check,
     "verify-run": verify.verify,

@@ -6,7 +6,9 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from bench.cli import ALIASES, COMMANDS, cli
+from bench.cli import ALIASES, cli
+
+COMMANDS = [command for name, command in cli.commands.items() if name not in ALIASES]
 
 
 def render_help(*words):
