@@ -71,7 +71,8 @@ def score_model(name, clips):
         scores = {}
         for metric, score in scorer.compute().items():
             scores[metric] = StoredScore(None, version=load_metrics()[metric].info.version).with_score(score)
-        records.append(record(name, prompt, 0.0, len(frames), scores=scores, fps=float(videos.FPS), start=""))
+        video = record(name, prompt, 0.0, len(frames), scores=scores, fps=float(videos.FPS), start="")
+        records.append(replace(video, video_sha256=video.key))  # Videos with one hash would be pooled as one.
     return records
 
 
