@@ -103,7 +103,7 @@ def _to_python_scalar(value: object) -> object:
 
 def _to_float(value: object, context: str) -> float | None:
     """Convert a real number to a float, or to None if it is not finite. `context` starts the error message."""
-    if type(value) is float:  # The usual case, thousands of times per video. The checks below are ten times slower.
+    if type(value) is float:  # The checks below are ten times slower.
         return value if math.isfinite(value) else None
     number = _to_python_scalar(value)
     if not isinstance(number, Real):
@@ -130,6 +130,8 @@ def _convert_series(values: object, context: str) -> Sequence[float | None]:
     numbers = values.tolist() if isinstance(values, np.ndarray) and values.ndim == 1 else values
     if not isinstance(numbers, list | tuple | range):
         raise MetricFailure(f"{context} as {_describe_value(values)}; return a list of floats and None")
+    if set(map(type, numbers)) == {float} and all(map(math.isfinite, numbers)):
+        return list(numbers)  # The usual case. Converting thousands of values per video one by one is much slower.
     return [None if number is None else _to_float(number, context) for number in numbers]
 
 
