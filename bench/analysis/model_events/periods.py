@@ -52,8 +52,20 @@ def find_period(frames: Positions, num_frames: int, tolerance: int) -> Period | 
             # The shortest candidate can lie at the edge of the matching intervals.
             is_match = np.abs(intervals - np.median(intervals[is_match])) <= tolerance
             length = _round_length(intervals[is_match], tolerance)
-            return Period(length, np.union1d(starts[is_match], stops[is_match]))
+            if _share_a_phase(starts[is_match], length, tolerance):
+                return Period(length, np.union1d(starts[is_match], stops[is_match]))
     return None
+
+
+def _share_a_phase(frames: Positions, length: float, tolerance: int) -> bool:
+    """Return whether two of the frames are whole periods apart.
+
+    Among the joins of short chunks, two unrelated pairs are easily the same distance apart.
+    """
+    distances = np.subtract.outer(frames, frames)
+    num_periods = np.round(distances / length)
+    is_in_phase = np.abs(distances - num_periods * length) <= tolerance * num_periods
+    return bool((is_in_phase & (num_periods > 0)).any())
 
 
 def _round_length(intervals: Positions, tolerance: int) -> float:

@@ -83,6 +83,11 @@ def test_a_fault_in_the_last_frames_is_found():
     assert name_events(make_videos(("luma", LENGTH - 4, LENGTH, 1.5))) == ["jumps in brightness by 19% at 19.8 s"]
 
 
+def test_two_unrelated_pairs_of_faults_have_no_period():
+    events = pool_events(make_videos(*at_joins("motion", 4, 1, joins=(32, 112, 168, 248))))
+    assert {event.frames: event.period for event in events} == {(32,): None, (112,): None, (168,): None, (248,): None}
+
+
 def test_a_period_need_not_be_a_whole_number_of_frames():
     videos = make_videos(*at_joins("motion", 4, 1, np.arange(30, LENGTH, 22.5).astype(int)))
     assert [event.period for event in pool_events(videos)] == [22.5]
