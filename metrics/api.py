@@ -348,7 +348,7 @@ class Accumulator(Protocol):
 
         Args:
             seams: The first frame of every chunk except the first, if the video was generated in chunks. Empty if
-                unknown.
+                unknown. They are passed here because they are known only when the video is complete.
         """
         ...
 

@@ -19,8 +19,8 @@ NO_NOISE_AND_BLUR_NOTE = (
 """The warning for a comparison that cannot detect added noise or blur."""
 
 NO_BREAKS_NOTE = (
-    "Freezes, loops and cuts are not counted: they need the metrics scuts, stillness, exposure and collapse. Score "
-    "both versions with `--profile gate`, which needs neither weights nor optical flow."
+    "The number of breaks (freezes, loops and cuts) is not compared: it needs the metrics scuts, stillness, exposure "
+    "and collapse. Score both versions with `--profile gate`, which needs neither weights nor optical flow."
 )
 """The warning for a comparison that cannot detect frozen videos."""
 
