@@ -414,12 +414,13 @@ class Store:
 def open_store(location: str, records: bool = True) -> Store:
     """Open the run in a folder or at a URL such as s3://bucket/run.
 
-    If `records` is set, all records in object storage are downloaded now. Workers need only those of their own cells.
+    If `records` is set, all records in object storage are downloaded now, and those of release 0.1.0 are converted.
+    Workers need only the records of their own cells. If they converted the folder too, they would overwrite run.json.
     """
     if "://" in location:
         return Store(location, ObjectStorage(location, records))
     folder = find_existing_spelling(Path(location))
-    return Store(folder, EarlierScores(folder) if holds_earlier_scores(folder) else None)
+    return Store(folder, EarlierScores(folder) if records and holds_earlier_scores(folder) else None)
 
 
 def find_latest_run(results: Path) -> Path:

@@ -21,6 +21,7 @@ from bench.cli import cli
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
+from bench.store.store import open_store
 from tests.releases.sample import COMMANDS, PLUGINS, tables_of
 
 HERE = Path(__file__).parent
@@ -111,6 +112,15 @@ def test_scores_are_reused_or_recomputed_with_a_reason(sample: Path) -> None:
     bench(*COMMANDS["scores"])
     assert "0 videos to score, 0 to score again" in bench(*COMMANDS["scores"], "--dry-run").output
     bench("verify", "scores")
+
+
+@pytest.mark.parametrize("sample", [path for path in RELEASES if path.name == "d6e5b39"], indirect=True)
+def test_workers_do_not_bring_back_the_replaced_scores(sample: Path) -> None:
+    worker = open_store("scores", records=False)  # Workers start before the command writes run.json.
+    bench(*COMMANDS["scores"])
+    rescored = open_store("scores").records()
+    worker.save(rescored[0])
+    assert open_store("scores").info().cells == tuple(f"{record.method}/{record.key}" for record in rescored)
 
 
 def test_scores_json_keeps_its_keys(sample: Path) -> None:

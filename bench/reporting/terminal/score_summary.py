@@ -39,9 +39,10 @@ def print_score_summary(
     records = _with_time_to_failure(records, report)
     derived = [metric for metric in report.info.metrics if is_time_to_failure(metric) and metric not in metrics]
     columns = (*derived, *metrics)
-    has_scores = scores_table.has_any_score(records)
+    # There are no rows if a concurrent command has replaced these models.
+    has_scorecard = bool(report.rows) and scores_table.has_any_score(records)
 
-    if screen.details or not has_scores:
+    if screen.details or not has_scorecard:
         print_output(scores_table.format_score_tables(records, columns, screen) + "\n")
     elif not report.scorecard.shows_all(requested):
         print_output(scores_table.format_model_table(records, columns, screen) + "\n")
@@ -57,7 +58,7 @@ def print_score_summary(
         print_output(screen.wrap(remark))
     if any(remarks) or not screen.details:
         print_output("")  # This sets the verdict apart from the progress and the remarks.
-    if has_scores:
+    if has_scorecard:
         print_output(format_scorecard(report.scorecard, screen))
 
 
