@@ -84,6 +84,7 @@ def describe_machine(catalog: Catalog, profile: Profile, command: str = "doctor"
 def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str]) -> Iterator[str]:
     """Yield everything that these methods lack on this machine, for the profile's number of videos."""
     grid = plan(catalog, profile, methods=",".join(names))
+    catalog = catalog.with_sections(profile.methods)  # `plan` rejects a catalog that already has them.
     machine = Machine.detect(profile.run.device)
     if not is_torch_installed():
         yield _describe_gpu()
@@ -109,6 +110,7 @@ def _list_obstacles(name: str, grid: Grid, catalog: Catalog, machine: Machine) -
 def _summarize_obstacles(name: str, catalog: Catalog, profile: Profile, machine: Machine, command: str) -> str:
     try:
         grid = plan(catalog, profile, methods=name)
+        catalog = catalog.with_sections(profile.methods)
         reasons = _list_obstacles(name, grid, catalog, machine) or ["can run"]
     except BenchError as error:
         return str(error)

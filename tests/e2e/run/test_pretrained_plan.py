@@ -76,3 +76,7 @@ def test_doctor_suggests_a_command_with_the_same_options(bench):
     assert f"`{command} svd`" in bench(command)
     assert bench(f"{command} svd").startswith("svd: cannot run here")
     assert "toy version" in bench("doctor svd")
+
+
+def test_doctor_checks_the_methods_that_a_profile_defines(bench):
+    assert re.search(r"^wan22_ti2v_5b +lacks [\d.]+ GB of weights", bench("doctor --profile modern"), re.MULTILINE)
