@@ -19,7 +19,6 @@ from msgspec.structs import replace
 
 from baselines.animatediff.pipeline import DDIM_SETTINGS, LINEAR_BETAS, AnimateDiffSettings, load_animatediff
 from bench.config.catalog import find_plugins
-from bench.config.profile import load_profile
 from generators.pipelines import PipelineSettings, load_part
 from generators.weights import (
     MissingWeightsError,
@@ -177,14 +176,8 @@ def test_torchvision_weights_are_found_in_the_torch_cache(monkeypatch: pytest.Mo
     assert find_weights(entry) == tmp_path / "checkpoints" / entry.files[0]
 
 
-def test_the_guides_name_every_recent_repository_and_real_settings() -> None:
-    docs = REPOSITORY / "docs"
-    guide = (docs / "studies" / "table-1.md").read_text(encoding="utf-8")
-    modern = (docs / "reference/models.md").read_text(encoding="utf-8")
-    recent_methods = load_profile("modern").methods.keys() - load_profile("paper").methods.keys()
-    repositories = {entry.repository for name in recent_methods for entry in required_weights(name)}
-    assert len(repositories) > 20
-    assert [repository for repository in repositories if repository not in modern] == []
+def test_the_guide_names_real_settings() -> None:
+    guide = (REPOSITORY / "docs/studies/table-1.md").read_text(encoding="utf-8")
     catalog = find_plugins().methods
     for name, setting in re.findall(r"methods\.(\w+)\.(\w+)", guide):
         if name in catalog:

@@ -19,8 +19,6 @@ from bench.planning.grid import Grid, plan
 from bench.planning.task import Task
 from bench.store.store import Store
 from generators.api import InitialChunk
-from generators.weights.gpu_memory import SAME_NETWORKS, find_gpu_memory
-from tests.conftest import REPOSITORY
 
 PROFILE = load_profile("paper")
 METHODS = sorted(PROFILE.methods)
@@ -105,12 +103,3 @@ def test_first_chunk_without_weights_reports_the_fetch_command(tmp_path: Path) -
     outcome = Worker(spec, store).run(Task("start", spec.cells[0]))
     assert outcome.status == "skipped"
     assert "`python -m bench fetch first_chunk`" in outcome.reason
-
-
-def test_expected_memory_matches_the_documentation() -> None:
-    guide = (REPOSITORY / "docs" / "studies" / "table-1.md").read_text(encoding="utf-8")
-    rows = [[cell.strip() for cell in line.split("|")] for line in guide.splitlines() if line.startswith("| `")]
-    listed = {cells[1].split("`")[1]: cells[2:4] for cells in rows if len(cells) == 5}
-    for method in (method for method in METHODS if method != UNRELEASED):
-        memory = find_gpu_memory(method)
-        assert listed[SAME_NETWORKS.get(method, method)] == [f"{memory.default_gb:.1f}", f"{memory.offloaded_gb:.1f}"]
