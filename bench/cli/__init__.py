@@ -74,7 +74,9 @@ def main(arguments: Sequence[str] | None = None) -> None:
         require_supported_platform()
         with storage_errors():
             cli.main(args=words, prog_name=_get_program_name(), standalone_mode=False)
-    except click.exceptions.Abort:
+    except click.exceptions.Abort as abort:
+        if isinstance(abort.__cause__, EOFError):  # Click takes it for Ctrl-D at a prompt, but no command prompts.
+            raise abort.__cause__ from None
         command = shlex.join([*_get_program_name().split(), *words])
         kept = "Finished videos are kept. " if words[:1] in (["run"], ["score"]) else ""
         print_stderr(f"\ninterrupted. {kept}To resume, run: {command}")

@@ -72,7 +72,7 @@ from bench.cli import main
 resource.setrlimit(resource.RLIMIT_FSIZE, ({limit}, resource.RLIM_INFINITY))
 main(sys.argv[1:])
 """
-    limited_python = [sys.executable, "-c", limited]
+    limited_python = [sys.executable, "-B", "-c", limited]  # Python would cache truncated bytecode.
     command = arguments(methods="walk,still")
     result = run_command(tmp_path, limited_python + command)
     assert result.returncode == 4, result.stderr

@@ -144,6 +144,12 @@ def test_only_a_command_that_stores_videos_says_after_ctrl_c_that_they_are_kept(
     assert capsys.readouterr().err.endswith(f"interrupted. {kept}To resume, run: python -m bench {command} ours\n")
 
 
+def test_an_unexpected_end_of_file_is_not_reported_as_ctrl_c(monkeypatch):
+    monkeypatch.setattr(cli.commands["report"], "callback", Mock(side_effect=EOFError("marshal data too short")))
+    with pytest.raises(EOFError, match="marshal"):
+        main(["report", "ours"])
+
+
 def test_a_corrupt_video_loses_only_its_frames(tmp_path):
     store = write_run(tmp_path, {"a": [stability_scores(4.0), stability_scores(8.0)]})
     (tmp_path / "cells/a/a-p1.mkv").write_bytes(b"torn")
