@@ -39,6 +39,23 @@ def compute_curve(metric: Metric, series: Series, num_frames: int, fps: float) -
         points = max(points, candidate, key=_count_values)
         if _count_values(points) > 1:
             break
+    return tabulate_curve(points, fps)
+
+
+def compute_survived_time(seconds: float | None, num_frames: int, fps: float) -> pd.DataFrame:
+    """Return the curve of a time to failure: the seconds that a video has lasted by the end of each frame.
+
+    Example:
+        >>> compute_survived_time(1.0, num_frames=4, fps=2.0)["value"].tolist()
+        [0.5, 1.0, 1.0, 1.0]
+    """
+    if seconds is None:
+        return tabulate_curve({}, fps)
+    return tabulate_curve({frame: min((frame + 1) / fps, seconds) for frame in range(num_frames)}, fps)
+
+
+def tabulate_curve(points: Mapping[int, float | None], fps: float) -> pd.DataFrame:
+    """Return values by frame as a table with the columns frame, seconds and value."""
     frames = np.array(list(points), np.int64)
     return pd.DataFrame({"frame": frames, "seconds": frames / fps, "value": np.array(list(points.values()), float)})
 

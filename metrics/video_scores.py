@@ -77,24 +77,33 @@ class VideoScores(dict[str, Score]):
 
         There is one row per frame, frame pair or sampled frame, depending on what the metric measures. Other metrics,
         such as cut counts, get one row per 16 frames. `frame` and `seconds` give the start of a row's interval,
-        or its end for a metric that is defined only from the start of the video.
+        or its end for a metric that is defined only from the start of the video. `time_to_failure` and `stable_time`
+        rise with the time until the video fails, and then stay constant. A metric that was skipped has no rows.
 
         Raises:
-            SettingError: The metric was not scored, or it has no values over time.
+            SettingError: The metric is not among these scores.
         """
-        from metrics.curves import compute_curve
+        from metrics.curves import compute_curve, compute_survived_time, tabulate_curve
+        from metrics.failures.time_to_failure import TIME_TO_FAILURE
+        from metrics.stability.stable_time import StableTime
 
-        if metric in self and metric not in self._metrics and self._find_info(metric):
-            raise SettingError(f"{metric} describes a whole video, and has no values over time")
-        if metric not in self._metrics:
-            raise SettingError(f"the metric {metric!r} was not scored. Available: {', '.join(self._metrics)}")
+        if metric not in self:
+            raise SettingError(f"the metric {metric!r} was not scored. Available: {', '.join(self)}")
+        if self._find_info(metric) is TIME_TO_FAILURE or isinstance(self._metrics.get(metric), StableTime):
+            return compute_survived_time(self[metric].value, self._num_frames, self._fps)
+        if metric not in self._metrics:  # Its weights are missing.
+            return tabulate_curve({}, self._fps)
         return compute_curve(self._metrics[metric], self[metric].series, self._num_frames, self._fps)
 
     def plot_over_time(self, metric: str, ax: Axes | None = None, *, label: str = "") -> Axes:
         """Plot `over_time(metric)` on a Matplotlib axis, by default in a new figure. `label` adds a legend entry."""
         from metrics.curves import plot_curves
 
-        return plot_curves({label: [self.over_time(metric)]}, self._metrics[metric].info, ax)
+        curve = self.over_time(metric)
+        info = self._find_info(metric)
+        if info is None:
+            raise SettingError(f"{metric} has no values to plot: {self[metric].reason}")
+        return plot_curves({label: [curve]}, info, ax)
 
     def __repr__(self) -> str:
         table = self.to_dataframe().to_string(index=False, na_rep="-", float_format="{:.4g}".format)

@@ -159,3 +159,16 @@ def test_torch_checkpoints_are_found_without_torch(monkeypatch, variables):
     expected = f"{torch.hub._get_torch_home()}/hub/checkpoints"
     monkeypatch.delitem(sys.modules, "torch")
     assert str(availability.find_torch_checkpoints()) == str(torch_checkpoints()) == expected
+
+
+def test_every_returned_name_has_a_curve_even_if_it_was_skipped_or_not_requested():
+    frames = np.tile(FRAMES, (8, 1, 1, 1))
+    with pytest.warns(UserWarning, match="clip is not scored"):
+        scores = score_frames(
+            frames, 8, "a wall", "degradation,stillness,exposure,collapse,stable_time,clip", profile="gate"
+        )
+    curves = {name: scores.over_time(name) for name in scores}
+    assert curves["clip"].empty
+    for name in ("time_to_failure", "stable_time"):
+        assert len(curves[name]) == len(frames)
+        assert curves[name]["value"].iloc[-1] == scores[name].value
