@@ -45,6 +45,8 @@ class PrintableComparison(VersionComparison):
 def format_comparison_text(comparison: VersionComparison, gate: bool = False, screen: Screen = PIPE) -> str:
     """Return the scorecard. With details, the table of all metrics and the further notes precede it.
 
+    Text for a pipe also starts with the verdict, because programs read it from the first line.
+
     Args:
         comparison: The comparison of the two versions.
         gate: If true, also state whether the regression gate passes.
@@ -65,6 +67,8 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False, sc
     if screen.details:
         all_metrics = screen.format_table([COLUMN_HEADERS, *map(format_comparison_row, comparison.rows)])
         parts = [all_metrics, screen.wrap("\n".join(notes[MAX_NOTES:])), format_scorecard(notes[:MAX_NOTES])]
+        if screen.width is None:
+            parts.insert(0, verdict)
         return "\n\n".join(filter(None, parts))
 
     next_step = "All metrics, tests and notes: --details"

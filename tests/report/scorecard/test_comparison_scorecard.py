@@ -61,8 +61,8 @@ def test_details_and_pipes_get_the_table_of_all_metrics_before_the_scorecard(tmp
     comparison = compare_onsets(tmp_path, [None] * 8, [3.0] * 8)
     assert "interval" not in " ".join(show(comparison))
     for screen in (Screen(), replace(TERMINAL, details=True)):
-        details, verdict, scorecard = format_comparison_text(comparison, True, screen).partition("FAILS: new is worse")
-        assert verdict
+        details, verdict, scorecard = format_comparison_text(comparison, True, screen).rpartition("FAILS: new is worse")
+        assert details.startswith(verdict) == (screen.width is None)
         assert "95 % interval" in details
         assert scorecard.count(".mp4") == 8
 
