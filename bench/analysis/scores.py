@@ -80,7 +80,7 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         broken: "blank", "noise", "unrelated" or "nonfinite" if the video is broken, otherwise "". Such a video has
             the worst `degradation` and `stable_time`. Its other values are as measured, so they may look good.
         cause: In a row of `time_to_failure`, the kind of the first failure, such as "loop". It is "" in other rows,
-            and if the video never fails, in which case the value is its duration.
+            and if no failure was found, in which case the value is its duration.
         extra.NAME: Additional columns of a manifest.
         step: The training step. Present only if the models are checkpoints of a training run.
     """

@@ -84,7 +84,7 @@ class SeverityReader(EmbeddingReader):
     unit="0 to 3",
     better="lower",
     version="4",
-    definition="How much worse the video gets than its own beginning: 0 holds up, 1 slight, 2 clear, 3 collapse.",
+    definition="How much worse the video gets than its own beginning: 0 none, 1 slight, 2 clear, 3 collapse.",
     reads="fps, switches",
     same_series=("1", "2", "3"),
 )

@@ -91,7 +91,7 @@ def test_the_onset_is_marked_under_the_frame_at_which_it_happens(browser, index,
 def test_the_filmstrips_follow_the_prompt_selector(browser, index):
     page = open_page(browser, index)
     assert texts(page, "#prompt option") == ["Prompt number 0", "Prompt number 1"]
-    assert texts(page, ".filmstrip .more") == ["holds up", "oversaturation after 8.0 s", "blur after 3.0 s"]
+    assert texts(page, ".filmstrip .more") == ["no failure found", "oversaturation after 8.0 s", "blur after 3.0 s"]
     page.find_element("css selector", "#prompt option[value='1/0']").click()
     assert texts(page, ".filmstrip .more")[::2] == ["stagnates after 4.0 s", "blur after 6.0 s"]
 

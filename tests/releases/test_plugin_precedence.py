@@ -69,7 +69,7 @@ def test_plugins_with_later_names_are_scored_reported_and_compared(tmp_path, mon
     assert (scores.nunique(axis=1) == 1).all()
     assert (scores > 3).all(axis=None)  # gray levels; the built-in metrics stay below 3 on these videos
     bench("report", "mine", *plugins)
-    assert "holds up" not in Path("mine/report/table1.txt").read_text("utf-8")
+    assert "no failure found" not in Path("mine/report/table1.txt").read_text("utf-8").lower()
     bench("compare", "mine:mine", "mine:other")
 
 

@@ -130,7 +130,7 @@ def equal_videos_at(*shapes):
 def test_videos_of_different_frame_rates_keep_the_same_duration(length):
     report = report_on(*equal_videos_at((192, 16.0), (288, 24.0)), **length)
     assert {record.num_frames for record in report.results.records} == {128, 192}
-    assert report.scorecard.verdict.startswith("No video fails")
+    assert report.scorecard.verdict.startswith("No failure found")
     assert not report.caveats
     assert any("their first 8 s" in note for note in report.notes)
 

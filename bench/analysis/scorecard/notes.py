@@ -40,7 +40,7 @@ def qualify_failures(rows: Sequence[ScorecardRow], comparisons: pd.DataFrame, re
         # A finding, such as a pause at each join, already tells a model from the others.
         alike = [row.model.title for row in top if row.model.title in flawless and not row.findings]
         if len(alike) > 1:
-            yield f"{format_model_list(alike)} never fail. Use longer videos to tell them apart."
+            yield f"No failure found for {format_model_list(alike)}. Use longer videos to tell them apart."
     elif len(top) > 1:
         yield _advise_on_prompts(top[0], top[1], tests)
     if 0 < len(ranking.untested) < len(ranking.order):

@@ -38,7 +38,7 @@ def write_verdict(
     only_model = models[0].stability if len(models) == 1 else None
     if only_model is not None and only_model.row.ok == 1 and not only_model.uncounted:
         (video,) = only_model.videos.values()
-        if only_model.onsets or not only_model.is_static:  # A static video does not hold up, even if it never fails.
+        if only_model.onsets or not only_model.is_static:  # The sentence below says that a video is static.
             return describe_video(video, only_model.row.title)
     has_no_failure_scores = all(row.stability is None for row in models)
     if has_no_failure_scores or (columns and only_model is None):
@@ -73,7 +73,7 @@ def _judge_failures(models: Sequence[ScorecardRow], comparisons: pd.DataFrame, r
         return f"No clear winner: {_explain_lost_lead(top[0])}"
     tests = comparisons[comparisons["metric"] == TIME_TO_FAILURE.name]
     if not _count_failed(models):
-        claim = "No video fails"
+        claim = "No failure found"
     elif all(row.leads for row in top):
         claim = f"{join_words([row.model.title for row in top], most=MAX_NAMED_LEADERS)} tie for the lead{among}"
     elif not tests["prompts"].all():
@@ -92,7 +92,7 @@ def _describe_without_ranking(models: Sequence[ScorecardRow]) -> str:
         return f"{_describe_failed(models)}; the models cannot be ranked"
     (row,) = usable
     title = row.model.title
-    claim = f"{title} holds up in every video" if row.holds_up else _describe_failed(usable, f" of {title}")
+    claim = _describe_failed(usable, f" of {title}")
     unranked = [other.model for other in models if other is not row]
     if len(unranked) == 1:
         return f"{claim}; {unranked[0].title} is not ranked, because {unranked[0].unranked}"
@@ -118,7 +118,7 @@ def _describe_failed(models: Sequence[ScorecardRow], owner: str = "") -> str:
     """Return a clause such as "6 of 12 videos fail". `owner` follows the word "videos"."""
     num_failed = _count_failed(models)
     if not num_failed:
-        return f"No video{owner} fails"
+        return f"No failure found in any video{owner}"
     num_videos = sum(len(row.stability.videos) for row in models if row.stability is not None)
     return f"{num_failed} of {count_noun(num_videos, 'video')}{owner} {pluralize(num_failed, 'fails', 'fail')}"
 

@@ -20,8 +20,9 @@ COURSES = {"recovered": "is only temporary", "only_at_end": "rests on the last s
 """The phrase for a degradation that does not simply last. See `metrics.stability.persistence`."""
 
 
-def describe_video(video: VideoStability, subject: str = "The video") -> str:
-    """Return one sentence about a single video."""
+def describe_video(video: VideoStability, model: str = "") -> str:
+    """Return one sentence about a single video. It names the video after its `model`, if there is one."""
+    subject = model or "The video"
     if video.broken:
         return f"{subject} is broken from the start ({content.KINDS[video.broken]})."
     details = [name_kinds(video.kinds)] if video.cause == DEGRADATION else []
@@ -33,7 +34,7 @@ def describe_video(video: VideoStability, subject: str = "The video") -> str:
     if video.onset is None:
         if video.degradation_onset is not None:
             details.append(f"recovers from a mild degradation at {video.degradation_onset:.1f} s")
-        finding = f"{subject} holds up for all {length}{_parenthesize(details)}"
+        finding = f"No failure found in {length} of {model or 'video'}{_parenthesize(details)}"
         conjunction = "though it"
     else:
         moment = f"after {video.onset:.1f} s of {length}" if video.onset else "from the start"

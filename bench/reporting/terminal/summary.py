@@ -113,7 +113,7 @@ def _list_remarks(row: ScorecardRow, columns: Sequence[MetricInfo]) -> Iterator[
     """Yield a model's findings, and the reason if it is not ranked or not compared."""
     model = row.model
     if row.holds_up:
-        yield "holds up"
+        yield "no failure found"
     yield from (finding for finding in row.findings if finding != NOT_RANKED)
     if model.own_start:
         yield "own first frames"

@@ -111,7 +111,7 @@ def relate_to_labels(pairs: pd.DataFrame, labels: pd.DataFrame) -> pd.DataFrame:
     videos = labels.join(pd.DataFrame({"score": ratios.mean(), "change": ratios.last() / ratios.first()}), how="inner")
     degraded = videos.severity >= 2
     groups = {
-        "holds up": videos.severity == 0,
+        "clean": videos.severity == 0,
         "degraded": degraded,
         "degraded with blur": degraded & videos.kinds.str.contains("blur", na=False),
         "degraded with saturation": degraded & videos.kinds.str.contains("saturation", na=False),

@@ -52,11 +52,11 @@ def test_a_model_that_holds_up_with_one_quiet_scene_has_no_frozen_video():
     quiet = score_scene(12, has_motion=True)
     lively = quiet | {"stillness": replace(quiet["stillness"], parts={})}
     report = report_on({"a": [quiet, lively, lively]}, 12)
-    assert report.scorecard.verdict.startswith("A holds up in every video")
+    assert report.scorecard.verdict.startswith("No failure found in any video of A")
     assert "A: 1 of 3 videos is nearly static." in report.notes
     assert "is frozen" not in format_summary(report)
 
 
 def test_a_single_quiet_video_is_not_said_to_hold_up():
     verdict = report_on({"a": [score_scene(12, has_motion=True)]}, 12).scorecard.verdict
-    assert verdict.startswith("No video of A fails; main finding: nearly static 1/1")
+    assert verdict.startswith("No failure found in any video of A; main finding: nearly static 1/1")

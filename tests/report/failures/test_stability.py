@@ -153,7 +153,7 @@ def test_a_frozen_model_is_not_said_to_hold_up():
     info, records = stability_run({"frozen": [STAGNATES] * 2, "moving": [HOLDS] * 2})
     flagged = {"stillness": StoredScore(100.0, {"flag": "frozen"})}
     report = make_report(info, [replace(r, scores=r.scores | flagged) if r.method == "frozen" else r for r in records])
-    assert report.scorecard.verdict.startswith("Moving holds up in every video; Frozen is not ranked")
+    assert report.scorecard.verdict.startswith("No failure found in any video of Moving; Frozen is not ranked")
     assert report.scorecard.rows[1].findings == ("frozen 2/2", "not ranked")
     assert [row.method for row in arrange_for_display(report).rows] == ["moving", "frozen"]
 

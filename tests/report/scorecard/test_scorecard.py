@@ -46,16 +46,16 @@ def list_cells(scorecard):
             {"a": [HOLDS] * 4, "b": [EARLY] * 4},
             "4 of 8 videos fail; too few prompts to rank the models (4 prompts, 12 s).",
         ),
-        ({"a": [HOLDS] * 3, "b": [HOLDS] * 3}, "No video fails (3 prompts, 12 s)."),
-        ({"a": [HOLDS] * 2, "b": [STAGNATES] * 2}, "No video fails, but B hardly changes (2 prompts, 12 s)."),
+        ({"a": [HOLDS] * 3, "b": [HOLDS] * 3}, "No failure found (3 prompts, 12 s)."),
+        ({"a": [HOLDS] * 2, "b": [STAGNATES] * 2}, "No failure found, but B hardly changes (2 prompts, 12 s)."),
         (
             {"a": [STAGNATES] * 10, "b": [LATE] * 10},
             "No clear winner: A lasts longest, but hardly changes (10 prompts, 12 s).",
         ),
-        ({"a": [HOLDS] * 2}, "A holds up in every video (2 prompts, 12 s)."),
+        ({"a": [HOLDS] * 2}, "No failure found in any video of A (2 prompts, 12 s)."),
         ({"a": [EARLY, EARLY, HOLDS]}, "2 of 3 videos of A fail; main finding: blur (3 prompts, 12 s)."),
         ({"a": [stability_scores(3.5, "blur,color_cast")]}, "A degrades after 3.5 s of 12 s (blur, color cast)."),
-        ({"a": [STAGNATES]}, "A holds up for all 12 s, though it hardly changes after 4.0 s."),
+        ({"a": [STAGNATES]}, "No failure found in 12 s of A, though it hardly changes after 4.0 s."),
     ],
 )
 def test_verdict(videos, verdict):
@@ -105,7 +105,7 @@ def test_tied_leaders_are_told_apart_by_motion_and_longer_videos_are_advised():
     scorecard = stability_report(videos).scorecard
     assert scorecard.verdict.startswith("Calm and Lively tie for the lead, but Lively moves 4.0 times as much as Calm")
     assert [row.motion_text for row in scorecard.rows] == ["0.5×", "2.0×", "1.0×"]
-    assert scorecard.notes[0] == "Calm and Lively never fail. Use longer videos to tell them apart."
+    assert scorecard.notes[0] == "No failure found for Calm and Lively. Use longer videos to tell them apart."
 
 
 def test_a_note_says_what_a_leader_lacks():

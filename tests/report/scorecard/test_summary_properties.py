@@ -96,7 +96,7 @@ def test_the_scorecard_matches_the_data(run):
 
         assert row.failed_text == f"{num_failed}/{len(videos)}"
         assert not (row.holds_up and num_failed)
-        assert row.holds_up or f"{row.model.title} holds up in" not in scorecard.verdict
+        assert not num_failed or f"No failure found in any video of {row.model.title}" not in scorecard.verdict
         assert row.leads or f"{row.model.title} lasts significantly" not in scorecard.verdict
         assert ("broken" in row.finding_text) == any(video.broken for video in videos)
         assert {*row.findings} & {*KINDS.values()} <= kinds
