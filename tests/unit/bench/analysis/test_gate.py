@@ -136,7 +136,7 @@ def test_static_videos_never_count_as_better(old: Path, tmp_path: Path) -> None:
         assert ("all 12 videos are frozen" in " ".join(comparison.notes)) == (name == "frozen")
 
 
-def test_the_verdict_follows_the_table_and_each_reason_appears_once(
+def test_the_verdict_surrounds_the_table_and_each_reason_appears_once(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     old, new = (
@@ -153,7 +153,7 @@ def test_the_verdict_follows_the_table_and_each_reason_appears_once(
     summary = "after is worse on Wobble (12 prompts)."
     assert call("compare", str(old), str(new)) == 0
     output = capsys.readouterr().out
-    assert output.startswith("metric ")
+    assert output.startswith(f"{summary}\n\nmetric ")
     assert summary in output.splitlines()
     assert output.count("no weights here") == 1
     assert "FAILS" not in output
