@@ -5,7 +5,11 @@ from __future__ import annotations
 import os
 import shutil
 from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from threading import Thread
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -136,13 +140,25 @@ def page(browser: Chrome, report: Path) -> Chrome:
     return open_page(browser, report)
 
 
-def open_page(browser: Chrome, report: Path, hash_: str = "", width: int = 1400, dark: bool = False) -> Chrome:
-    """Open a page at the given width and color scheme, and return the browser."""
+@contextmanager
+def serve(report: Path) -> Iterator[str]:
+    """Serve a page as `python -m http.server` does, which is without range requests, and yield its URL."""
+    handler = partial(SimpleHTTPRequestHandler, directory=report.parent)
+    with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
+        Thread(target=server.serve_forever, args=(0.05,)).start()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}/{report.name}"
+        finally:
+            server.shutdown()
+
+
+def open_page(browser: Chrome, report: Path | str, hash_: str = "", width: int = 1400, dark: bool = False) -> Chrome:
+    """Open a file or a URL at the given width and color scheme, and return the browser."""
     metrics = {"width": width, "height": 1000, "deviceScaleFactor": 1, "mobile": False}
     browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", metrics)
     scheme = [{"name": "prefers-color-scheme", "value": "dark" if dark else "light"}]
     browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": scheme})
     browser.get("about:blank")
     browser.get_log("browser")  # Reading the log clears the errors of earlier pages.
-    browser.get(report.as_uri() + hash_)
+    browser.get((report.as_uri() if isinstance(report, Path) else report) + hash_)
     return browser

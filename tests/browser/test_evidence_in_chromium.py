@@ -11,7 +11,7 @@ import pytest
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.store.store import Store
-from tests.browser.conftest import open_page
+from tests.browser.conftest import open_page, serve
 from tests.browser.test_report_in_chromium import wait_for_script
 from tests.browser.test_stability_in_chromium import texts
 from tests.report.sample import write_video
@@ -75,6 +75,16 @@ def test_a_failure_plays_from_just_before_it_with_or_without_a_clip(browser, ind
     assert wait_for_playback(page) == pytest.approx([0, 6.5])  # The clip has the frames from 2 s to 8 s.
     click(page, "[data-key=blurry-p1] .play")
     assert wait_for_playback(page) == pytest.approx([5, 12])
+
+
+def test_a_failure_plays_from_just_before_it_on_a_server_without_range_requests(browser, index):
+    with serve(index) as url:
+        page = open_page(browser, url, "#failures-blurry")
+        click(page, "[data-key=blurry-p1] .play")
+        assert wait_for_playback(page) == pytest.approx([5, 12])
+        click(page, "#videos summary")
+        click(page, "#videos a.bad")
+        assert wait_for_playback(page) == pytest.approx([4, 12])
 
 
 @pytest.mark.parametrize("width", [1400, 390])

@@ -15,7 +15,7 @@ import pytest
 from bench.analysis.leaderboard.report import ReportOptions
 from bench.reporting import write_report
 from bench.store.store import Store
-from tests.browser.conftest import AXE, FPS, FRAMES, METHODS, PROMPTS, open_page, skip_or_fail
+from tests.browser.conftest import AXE, FPS, FRAMES, METHODS, PROMPTS, open_page, serve, skip_or_fail
 
 if TYPE_CHECKING:
     from selenium.webdriver import Chrome
@@ -44,6 +44,17 @@ const done = arguments[arguments.length - 1];
 requestAnimationFrame(() => done([...document.querySelectorAll("#grid video")].map((v) => v.currentTime)));
 """
 """A script that reads the videos' times in an animation frame. On a busy machine they drift between frames."""
+
+COUNT_SPEED_WRITES = """
+window.counts = { writes: 0, synchronizations: 0 };
+const { get, set } = Object.getOwnPropertyDescriptor(HTMLMediaElement.prototype, "playbackRate");
+Object.defineProperty(HTMLMediaElement.prototype, "playbackRate", {
+  get,
+  set(speed) { counts.writes += 1; set.call(this, speed); },
+});
+const { synchronize } = compareClock;
+compareClock.synchronize = (video) => { counts.synchronizations += 1; synchronize.call(compareClock, video); };
+"""
 
 
 def wait_for_script(page: Chrome, script: str, seconds: float = 240.0) -> Any:
@@ -91,8 +102,9 @@ def test_html_in_prompts_is_not_executed(page: Chrome) -> None:
     )
 
 
-def test_videos_play_within_one_frame_of_each_other(page: Chrome) -> None:
+def test_videos_play_within_one_frame_of_each_other_and_rarely_change_their_speed(page: Chrome) -> None:
     wait_for_videos(page)
+    page.execute_script(COUNT_SPEED_WRITES)
     page.execute_script("document.getElementById('play').click()")
     wait_for_script(page, "return compareClock.frame > 4")
     for _ in range(10):
@@ -100,6 +112,8 @@ def test_videos_play_within_one_frame_of_each_other(page: Chrome) -> None:
         assert len(times) == len(METHODS)
         assert max(times) - min(times) <= 1 / FPS, times
         time.sleep(0.1)
+    counts = wait_for_script(page, "return counts.synchronizations > 200 && counts")
+    assert counts["writes"] < counts["synchronizations"] / 5
     page.execute_script("document.getElementById('play').click()")
     before = page.execute_script("return compareClock.frame")
     page.execute_script("document.getElementById('forth').click()")
@@ -119,9 +133,21 @@ def test_a_click_on_a_curve_seeks_all_players(page: Chrome) -> None:
     assert f"f={FRAMES // 2}" in page.current_url
 
 
-def test_a_shared_url_restores_the_view(browser: Chrome, report: Path) -> None:
-    page = open_page(browser, report, "#compare?p=2&s=0&m=mine,still&k=scuts&f=20&w=mine,still,25")
-    wait_for_videos(page)
+def read_settled_times(page: Chrome, selector: str) -> list[float]:
+    """Return the time of some players, once they have loaded their videos and finished seeking."""
+    script = f"""
+        const videos = [...document.querySelectorAll("{selector}")];
+        return videos.every((video) => video.readyState >= 2 && !video.seeking) && videos.map((v) => v.currentTime);
+    """
+    return wait_for_script(page, script)
+
+
+def test_a_shared_url_restores_the_view_from_a_server_without_range_requests(browser: Chrome, report: Path) -> None:
+    with serve(report) as url:
+        page = open_page(browser, url, "#compare?p=2&s=0&m=mine,still&k=scuts&f=20&w=mine,still,25")
+        assert read_settled_times(page, "#compare video") == pytest.approx([20.5 / FPS] * 4)
+        page.execute_script("document.getElementById('forth').click(); document.getElementById('back').click()")
+        assert read_settled_times(page, "#compare video") == pytest.approx([20.5 / FPS] * 4)
     state = page.execute_script("""
         const methods = [...document.querySelectorAll(".player")].map((p) => p.dataset.method);
         const wiped = document.querySelectorAll("#wipe video");

@@ -13,9 +13,30 @@ function createElement(tag, attributes = {}, ...children) {
   return element;
 }
 
+const isServed = location.protocol.startsWith("http");
+const blobUrls = new FinalizationRegistry((url) => URL.revokeObjectURL(url));
+
+// Give a player its file. A served file is downloaded first, because browsers cannot seek in it unless the server
+// supports range requests, which `python -m http.server` does not.
+async function loadVideo(element, address) {
+  const url = new URL(address, location.href);
+  if (!isServed || url.origin !== location.origin) {
+    element.src = address;
+    return;
+  }
+  try {
+    const response = await fetch(url);
+    if (!response.ok) throw new Error(response.statusText);
+    const blobUrl = URL.createObjectURL(await response.blob());
+    blobUrls.register(element, blobUrl);
+    element.src = blobUrl + url.hash;
+  } catch {
+    element.src = address; // Some hosts forbid `fetch`. If the file is missing, the player reports the error.
+  }
+}
+
 function createVideoElement(video, label) {
   const element = createElement("video", {
-    src: video.src,
     width: video.width,
     height: video.height,
     preload: "auto",
@@ -24,8 +45,15 @@ function createVideoElement(video, label) {
     tabindex: "-1",
   });
   element.muted = true;
+  loadVideo(element, video.src);
   return element;
 }
+
+// A video that is this many frames off the clock changes its speed by this fraction, until it has caught up.
+const CORRECTION_FRAMES = 0.4;
+const CORRECTION_SPEED = 0.1;
+// A video that is this many frames off seeks instead.
+const SEEK_FRAMES = 0.9;
 
 class Clock {
   constructor(onFrame) {
@@ -42,6 +70,7 @@ class Clock {
   show(items) {
     for (const item of this.items) if (!items.includes(item)) item.element.pause();
     this.items = items;
+    for (const { element } of items) element.onloadedmetadata = () => this.seekVideo(element);
     this.fps = Math.max(...items.map((item) => item.video.fps), 1);
     const length = Math.max(...items.map((item) => item.video.frames / item.video.fps), 0);
     this.frames = Math.max(Math.ceil(length * this.fps - 1e-6), 1);
@@ -57,8 +86,11 @@ class Clock {
   // Seek to the middle of a frame, so that rounding never shows an adjacent one.
   seek(frame) {
     this.time = (Math.max(0, Math.min(frame, this.frames - 1)) + 0.5) / this.fps;
-    for (const { element } of this.items) element.currentTime = Math.min(this.time, element.duration || this.time);
+    for (const { element } of this.items) this.seekVideo(element);
     this.onFrame(this.frame);
+  }
+  seekVideo(element) {
+    element.currentTime = Math.min(this.time, element.duration || this.time);
   }
   step(frames) {
     this.pause();
@@ -70,7 +102,7 @@ class Clock {
     this.playing = true;
     this.lastTick = performance.now();
     for (const { element } of this.items) {
-      element.playbackRate = this.rate;
+      setSpeed(element, this.rate);
       element.play().catch(() => {});
     }
     cancelAnimationFrame(this.request);
@@ -93,7 +125,7 @@ class Clock {
   tick(now) {
     if (!this.playing) return;
     const ready = this.items.every(({ element }) => element.readyState >= 3 || element.ended || element.error);
-    if (ready) this.time += ((now - this.lastTick) / 1000) * this.rate;
+    if (ready) this.time = this.readTime(now);
     this.lastTick = now;
     if (this.time >= (this.loopRange ? this.loopRange.until : this.length)) {
       if (!this.loop) {
@@ -107,16 +139,29 @@ class Clock {
     this.onFrame(this.frame);
     this.request = requestAnimationFrame((then) => this.tick(then));
   }
+  // Return the time of an animation frame. A single video sets the pace itself, so that it is never corrected.
+  readTime(now) {
+    const element = this.items.length === 1 ? this.items[0].element : null;
+    if (element && !element.ended && !element.error) return element.currentTime;
+    return this.time + (Math.max(0, now - this.lastTick) / 1000) * this.rate;
+  }
   // Correct a video's offset from the clock: seek if it is about a frame off, otherwise adjust its speed.
   synchronize(element) {
     if (element.seeking || element.ended || element.readyState < 2) return;
-    const ahead = element.currentTime - this.time;
-    if (Math.abs(ahead) > 0.9 / this.fps) {
-      element.currentTime = Math.min(this.time, element.duration || this.time);
+    const framesAhead = ((element.currentTime - this.time) * this.fps) / Math.max(1, this.rate);
+    const isCatchingUp = framesAhead * (element.playbackRate - this.rate) < 0;
+    if (Math.abs(framesAhead) > SEEK_FRAMES) {
+      this.seekVideo(element);
+    } else if (isCatchingUp || Math.abs(framesAhead) > CORRECTION_FRAMES) {
+      setSpeed(element, this.rate * (1 - CORRECTION_SPEED * Math.sign(framesAhead)));
     } else {
-      const slowdown = Math.max(-0.2, Math.min(0.2, ahead * 2));
-      element.playbackRate = this.rate * (1 - slowdown);
+      setSpeed(element, this.rate);
     }
     if (element.paused) element.play().catch(() => {});
   }
+}
+
+// Safari stutters whenever `playbackRate` is written (WebKit bug 208142), so it is written only to change it.
+function setSpeed(element, speed) {
+  if (element.playbackRate !== speed) element.playbackRate = speed;
 }
