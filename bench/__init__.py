@@ -28,7 +28,7 @@ def _is_our_command() -> bool:
 # These two steps must precede all other imports.
 if os.environ.get("PYTHONSAFEPATH") == "bench":  # Set for our own child processes; see `bench.config.environment`.
     del os.environ["PYTHONSAFEPATH"]
-if _is_our_command() and not sys.flags.safe_path and __file__ != f"{sys.path[0]}/bench/__init__.py":
+if _is_our_command() and not sys.flags.safe_path and __file__ != os.sep.join([sys.path[0], "bench", "__init__.py"]):  # noqa: PTH118
     del sys.path[0]  # `python -m bench` would otherwise import a file such as click.py from the working directory.
 
 from bench._compat.import_hook import load_hook as _load_hook

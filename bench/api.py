@@ -26,14 +26,12 @@ Names = str | Sequence[str]
 
 @contextmanager
 def _api_call(*, reads_only: bool = False) -> Iterator[None]:
-    """Prepare an API call: check the platform, handle user files that shadow our packages, and disable downloads.
+    """Prepare an API call: handle user files that shadow our packages, and disable downloads.
 
     A call that only reads results works next to such files. Other calls run the user's code, which may import them.
     """
     from bench.config.environment import offline, reject_shadowed_packages, use_our_packages
-    from bench.errors import require_supported_platform
 
-    require_supported_platform()
     if not reads_only:
         reject_shadowed_packages()
     with use_our_packages(), offline():
@@ -89,10 +87,12 @@ def run(
     Raises:
         BenchError: An argument, a plugin or the results folder is invalid. The subclass tells which.
     """
+    from bench.errors import require_supported_platform
     from bench.execution.run import execute
     from bench.planning.options import RunOptions
     from bench.planning.prepare import prepare_run
 
+    require_supported_platform()
     options = RunOptions(
         methods=",".join(_split_names(methods)),
         prompts=str(prompts) if isinstance(prompts, int | Path) else prompts,

@@ -128,9 +128,12 @@ class MetricFailure(BenchError):
 
 
 def require_supported_platform() -> None:
-    """Raise ConfigError on native Windows, which lacks the process groups and file semantics that runs rely on."""
+    """Raise ConfigError on native Windows, which lacks the process groups and locks that runs and Monitor need."""
     if sys.platform == "win32":
-        raise ConfigError("native Windows is not supported: run longvideo-bench in WSL (`wsl --install`)")
+        raise ConfigError(
+            "generating videos and Monitor are not supported on native Windows: use WSL (`wsl --install`). "
+            "`score` and `report` work here"
+        )
 
 
 class InterruptHandler:

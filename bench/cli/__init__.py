@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import itertools
 import os
-import shlex
 import sys
 from collections.abc import Sequence
-from io import TextIOWrapper
 from pathlib import Path
 
 import click
 
 from bench._system.console import print_stderr
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
+from bench._system.portability import configure_output_streams, expand_arguments, join_arguments
 from bench.cli import audit, breaks, check, compare, doctor, fetch, judge, report, run, score, validate, verify
 from bench.cli import list as list_
 from bench.cli.help import CommandGroup
@@ -35,6 +34,9 @@ ALIASES = {
 }
 """Longer names that tell the four checking commands apart."""
 
+POSIX_COMMANDS = (run.run, check.check, validate.validate)
+"""The commands that generate videos, and therefore need WSL on Windows."""
+
 SCRIPT = "longvideo-bench"
 """Name of the installed command."""
 
@@ -55,6 +57,8 @@ def cli(context: click.Context) -> None:
     A method is a model that generates videos. A profile is a named set of settings, and a protocol is a profile that
     reproduces the evaluation of a paper. A bundle is a .zip file of results, written by `report --bundle`.
     """
+    if cli.commands[str(context.invoked_subcommand)] in POSIX_COMMANDS:
+        require_supported_platform()
     if context.invoked_subcommand != "fetch":
         stay_offline()
 
@@ -62,22 +66,21 @@ def cli(context: click.Context) -> None:
 def main(arguments: Sequence[str] | None = None) -> None:
     """Run the command line. An expected error prints one message and exits with that error's exit code."""
     sys.stdout = sys.stdout or Path(os.devnull).open("w")  # noqa: SIM115 - stdout is None after `>&-`
-    for stream in (sys.stdout, sys.stderr):
-        if isinstance(stream, TextIOWrapper):
-            stream.reconfigure(errors="backslashreplace")  # Do not fail on characters that the terminal cannot encode.
+    configure_output_streams()
     prefer_our_packages()
     stop_busy_waiting()
     collect_less_often()
     keep_freed_memory()
     words = _strip_comment(sys.argv[1:] if arguments is None else arguments)
     try:
-        require_supported_platform()
+        # `score` expands wildcards itself, because a pattern also says which videos form a model.
+        words = expand_arguments(words, wildcards=words[:1] != ["score"])
         with storage_errors():
             cli.main(args=words, prog_name=_get_program_name(), standalone_mode=False)
     except click.exceptions.Abort as abort:
         if isinstance(abort.__cause__, EOFError):  # Click takes it for Ctrl-D at a prompt, but no command prompts.
             raise abort.__cause__ from None
-        command = shlex.join([*_get_program_name().split(), *words])
+        command = join_arguments([*_get_program_name().split(), *words])
         kept = "Finished videos are kept. " if words[:1] in (["run"], ["score"]) else ""
         print_stderr(f"\ninterrupted. {kept}To resume, run: {command}")
         sys.exit(130)

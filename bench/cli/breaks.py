@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
 import click
 
 from bench._system.console import escape_text, log_message, print_output
+from bench._system.portability import quote_argument
 from bench.cli.help import Command
 from bench.cli.options import (
     SEAMS_HELP,
@@ -96,7 +96,7 @@ def _require_single_video(path: Path, other_paths: Sequence[str]) -> None:
         if extensions & IMAGE_EXTENSIONS and not extensions & VIDEO_EXTENSIONS:
             return
         problem = f"{path} is not a folder of frames"
-        arguments = shlex.quote(str(path))
+        arguments = quote_argument(str(path))
     else:
         return
     raise ConfigError(f"breaks reads one video, but {problem}. For several, run: python -m bench score {arguments}")

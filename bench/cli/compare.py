@@ -125,7 +125,7 @@ def compare(
             used_stdout = True
         elif name is not None:
             with atomic_write(Path(name)) as temporary:
-                temporary.write_text(formatter(result), encoding="utf-8")
+                temporary.write_text(formatter(result), encoding="utf-8", newline="\n")
     print_table = log_message if used_stdout else print_output  # Keep machine-readable output free of the table.
     print_table(format_comparison_text(result, is_gate, screen))
     if is_gate and not result.passed:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 
 import click
 from click.core import ParameterSource
 
 from bench._system.console import print_output
+from bench._system.portability import join_arguments
 from bench.cli.help import Command
 from bench.cli.options import (
     WEIGHTS_DIR_HELP,
@@ -75,4 +75,4 @@ def _format_command(profile: str, overrides: Sequence[str], weights_dir: str, pl
     for option, values in options.items():
         for value in filter(None, values):
             words += [option, value]
-    return shlex.join(words)
+    return join_arguments(words)

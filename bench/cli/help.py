@@ -8,6 +8,8 @@ from typing import Any
 
 import click
 
+from bench._system.portability import requote_example
+
 
 class GroupedOption(click.Option):
     """An option that `--help` lists under a heading."""
@@ -42,7 +44,7 @@ class Command(click.Command):
         """Write the examples. They are not wrapped, so that they can be copied."""
         with formatter.section("Examples"):
             for example in self.examples:
-                formatter.write(f"  {context.find_root().info_name} {example}\n")
+                formatter.write(f"  {context.find_root().info_name} {requote_example(example)}\n")
 
 
 class CommandGroup(click.Group):

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from pathlib import Path
 
 import click
 
 from bench._system.console import print_output
+from bench._system.portability import quote_argument
 from bench.cli.help import Command
 
 
@@ -62,7 +62,7 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
         titles |= {column.name: display_title(column) for column in report.columns}
         print_output("\n".join(format_human_evaluation(agreement, titles)))
     if len(stores) > 1:
-        runs = " ".join(shlex.quote(str(store)) for store in stores)
+        runs = " ".join(quote_argument(str(store)) for store in stores)
         print_output(f"Stored in {stores[0]}. Next: python -m bench report {runs} --out FOLDER")
     else:
         options = ReportOptions(all_videos=shows_all_videos(stores[0].path / "report"))

@@ -6,6 +6,7 @@ import textwrap
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from bench._system.portability import is_windows
 from bench.config.catalog import Catalog
 from bench.config.profile import Overrides, Profile
 from bench.config.provenance import PACKAGES, collect_provenance, installed_version
@@ -104,6 +105,8 @@ def _list_obstacles(name: str, grid: Grid, catalog: Catalog, machine: Machine) -
     """Return everything that keeps a method from running, beginning with a missing PyTorch."""
     needs_start = any(cell.start_key for cell in grid.cells if cell.method == name)
     lacks_torch = methods_without_torch(grid, catalog) & {name, FIRST_CHUNK if needs_start else name}
+    if is_windows():
+        return ["needs WSL, because `run` does not support native Windows"]
     return [*(["needs PyTorch"] if lacks_torch else []), *list_obstacles(name, grid, machine)]
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
@@ -14,6 +13,7 @@ from rich.progress import BarColumn, MofNCompleteColumn, TextColumn, TimeElapsed
 from rich.progress import Progress as Bar
 
 from bench._system.console import escape_lines, escape_text, log_message, stderr_is_terminal
+from bench._system.portability import quote_argument
 from bench.errors import BenchError
 from bench.execution.run import Progress
 from bench.execution.summary import RunSummary
@@ -137,7 +137,7 @@ def format_last_line(store: Store, summary: RunSummary, screen: Screen) -> str:
     if not summary.ok:
         return counts
     separator = " " if screen.width is None else "\n"  # A command that is wrapped cannot be copied.
-    return f"{counts}{separator}Next: python -m bench report {shlex.quote(str(store))}"
+    return f"{counts}{separator}Next: python -m bench report {quote_argument(str(store))}"
 
 
 def format_duration(seconds: float) -> str:

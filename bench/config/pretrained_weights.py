@@ -6,12 +6,12 @@ names are replaced with file paths. Image-text metrics also accept any compatibl
 
 from __future__ import annotations
 
-import shlex
 from pathlib import Path, PurePosixPath
 from typing import Any
 
 import msgspec
 
+from bench._system.portability import quote_argument
 from bench.config.profile import Settings
 from bench.errors import ConfigError
 from generators.weights import (
@@ -82,7 +82,7 @@ def resolve_weights_path(metric: str, settings: Settings, setting: str, weights_
         check_repository_name(location.removeprefix(HUB_PREFIX).partition("@")[0])  # `fetch` would reject it, too
         if missing.entry in required_weights(metric):  # the plain `fetch METRIC` downloads it
             raise
-        override = shlex.quote(f"metrics.{metric}.{setting}={location}")
+        override = quote_argument(f"metrics.{metric}.{setting}={location}")
         fetch = f"{fetch_command([metric], weights_dir)} --set {override}"
         raise MissingWeightsError(f"no {location.removeprefix(HUB_PREFIX)} on this machine: run `{fetch}`") from missing
 

@@ -5,13 +5,13 @@ Prompts and seeds come from a manifest or a prompt list. The model comes from th
 
 from __future__ import annotations
 
-import os
 from collections import Counter, defaultdict
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, join_words
+from bench._system.portability import remove_common_folder
 from bench.config.prompt import Prompt, normalize_prompt
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
@@ -163,9 +163,7 @@ def _build_prompt(video: VideoEntry) -> Prompt:
 
 def _choose_unique_names(paths: Sequence[str]) -> dict[str, str]:
     """Return the shortest unique name for each path: its stem, or as much more of the path as is needed."""
-    absolute = {path: absolute_path(path) for path in paths}
-    root = os.path.commonpath([file.parent for file in absolute.values()])
-    relative = {path: file.relative_to(root).as_posix() for path, file in absolute.items()}
+    relative = dict(zip(paths, remove_common_folder([absolute_path(path) for path in paths]), strict=True))
     names: dict[str, str] = {}
     for candidates in (
         {path: Path(path).stem for path in paths},

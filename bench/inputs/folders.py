@@ -14,13 +14,13 @@ from __future__ import annotations
 
 import glob
 import os
-import shlex
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 from bench._system.console import escape_text, log_message
+from bench._system.portability import quote_argument, quote_folder_entries
 from bench.errors import ConfigError
 from bench.inputs.file_names import select_prompt_folders
 from bench.inputs.tables.reader import TABLE_EXTENSIONS
@@ -151,7 +151,7 @@ def _scan_folder(folder: Path) -> Sequence[str]:
     video_stems = {video.stem for video in videos}  # An image with the same name as a video is its thumbnail.
     images = [file for file in files if file.suffix.lower() in IMAGE_EXTENSIONS and file.stem not in video_stems]
     if videos and images:
-        globs = " ".join(sorted({f"'{folder}/*{video.suffix}'" for video in videos}))
+        globs = " ".join(sorted({quote_argument(str(folder / f"*{video.suffix}")) for video in videos}))
         raise ConfigError(
             f"{escape_text(str(folder))} contains both videos ({len(videos)}) and images ({len(images)}). To score the "
             f"videos, pass {escape_text(globs)}. If the images are the frames of one video, list the folder in a "
@@ -275,11 +275,12 @@ def check_subfolders(argument: str, videos: Sequence[str], prompts: Sequence[str
     root = Path(os.path.commonpath(list(parents)))
     subfolders = {parent.relative_to(root).parts[0] for parent in parents - {root}}
     are_prompts = select_prompt_folders(subfolders, prompts) == subfolders
-    prefix = shlex.quote(f"{root}/") if root.parts else ""
-    model_per_folder = escape_text(f"{prefix}*")
+    model_per_folder = escape_text(quote_folder_entries(root))
     if subfolders and not _is_glob(argument) and not (prompts and are_prompts):
         first = Path(videos[0]).relative_to(argument)
-        single_model = escape_text(repr(str(Path(argument, *["*"] * (len(first.parts) - 1), f"*{first.suffix}"))))
+        single_model = escape_text(
+            quote_argument(str(Path(argument, *["*"] * (len(first.parts) - 1), f"*{first.suffix}")))
+        )
         raise ConfigError(
             f"{escape_text(argument)} contains subfolders of videos. If each subfolder is a model, pass "
             f"{model_per_folder}. If one model generated all videos, pass {single_model}"

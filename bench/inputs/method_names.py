@@ -19,6 +19,7 @@ from pathlib import Path
 from types import MappingProxyType
 
 from bench._system.console import normalize_nfc, to_one_line
+from bench._system.portability import avoid_device_name, list_path_names
 from bench.errors import ConfigError
 from bench.inputs.file_names import find_prompts_in_names, is_prompt_name, select_prompt_folders
 from bench.inputs.manifest import VideoEntry
@@ -133,7 +134,7 @@ def list_model_folders(videos: Sequence[VideoEntry]) -> list[Path]:
 
 
 def _split_folder(folder: Path) -> list[str]:
-    return [to_one_line(part) for part in folder.resolve().parts[1:]] or [ROOT_FOLDER_TITLE]
+    return [to_one_line(part) for part in list_path_names(folder.resolve())] or [ROOT_FOLDER_TITLE]
 
 
 def disambiguate_folders(folders: Sequence[Path]) -> dict[Path, str]:
@@ -184,7 +185,7 @@ def make_method_name(title: str) -> str:
     title = normalize_nfc(title)
     slug = _slugify(title)
     loses_letters = len(slug) > MAX_NAME_LENGTH or any(char.isalnum() and not char.isascii() for char in title)
-    return _append_hash(slug, title) if loses_letters and slug else _make_unhashed_name(title)
+    return _append_hash(slug, title) if loses_letters and slug else avoid_device_name(_make_unhashed_name(title))
 
 
 def _make_unhashed_name(title: str) -> str:

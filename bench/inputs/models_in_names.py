@@ -9,6 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, log_message
+from bench._system.portability import quote_argument
 from bench.errors import ConfigError
 from bench.inputs.embedded import get_relative_name
 from bench.inputs.manifest import VideoEntry
@@ -53,7 +54,8 @@ def warn_of_pooled_checkpoints(videos: Sequence[VideoEntry], pattern: str) -> No
             advice = _suggest_model_pattern(next(iter(by_text.values())))
             warnings[folder] = (
                 f"{folder.name}: the videos of {abbreviate(list(by_text), 3)} are averaged as one model. If they come "
-                f"from different checkpoints or settings, mark that number with {{model}}, as in --names {advice!r}"
+                f"from different checkpoints or settings, mark that number with {{model}}, as in "
+                f"--names {quote_argument(advice)}"
             )
     for warning in warnings.values():
         log_message(f"warning: {escape_text(warning)}")

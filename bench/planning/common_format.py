@@ -10,12 +10,12 @@ Example:
 from __future__ import annotations
 
 import math
-import shlex
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from bench._system.console import join_words
+from bench._system.portability import quote_argument
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.decoding.rates import FrameSelector, common_rate, frame_stride, same_rate
@@ -171,7 +171,7 @@ def advise_on_formats(records: Iterable[Record], folder: str) -> str:
     frames = common_spec(external, generated).frames
     return (
         f"The models' videos differ in length. To compare their first {frames} frames without scoring again: "
-        f"python -m bench report {shlex.quote(folder)} --frames {frames}"
+        f"python -m bench report {quote_argument(folder)} --frames {frames}"
     )
 
 

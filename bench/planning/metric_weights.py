@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 
 from bench._system.console import count_noun, join_words
+from bench._system.portability import chain_commands
 from bench.config.catalog import Plugin
 from bench.config.profile import Settings
 from bench.config.settings import construct, with_local_weights
@@ -70,7 +71,7 @@ def explain_missing_models(
         commands.append(fetch_command(to_fetch, weights_dir))
     cause = NO_TORCH if lacks_torch else "pretrained weights are missing"
     return (
-        f"skipped {join_words(videos + skipped_covered + parts)}: {cause}. Run `{' && '.join(commands)}`.",
+        f"skipped {join_words(videos + skipped_covered + parts)}: {cause}. Run {chain_commands(commands)}.",
         skipped_covered,
     )
 

@@ -11,7 +11,6 @@ Example:
 
 from __future__ import annotations
 
-import shlex
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -21,6 +20,7 @@ from pathlib import Path
 from bench._compat.earlier_videos import default_folder, with_earlier_videos
 from bench._system.console import log_message
 from bench._system.garbage_collection import gc_disabled
+from bench._system.portability import quote_argument
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.profile import Profile, is_set_by_user, load_profile, merge_overrides
 from bench.errors import ConfigError
@@ -190,7 +190,8 @@ def note_reusable_run(grid: Grid, store: Store) -> tuple[str, ...]:
     videos = store.path.parent.glob("*/cells/*/*.mkv")
     runs = Counter(video.parents[2] for video in videos if f"{video.parent.name}/{video.name}" in planned)
     return tuple(
-        f"{run} already has {count} of these {len(planned)} videos. To reuse them, pass --out {shlex.quote(str(run))}"
+        f"{run} already has {count} of these {len(planned)} videos. "
+        f"To reuse them, pass --out {quote_argument(str(run))}"
         for run, count in runs.most_common(1)
     )
 

@@ -13,6 +13,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from types import MappingProxyType
 
+from bench._system.portability import quote_argument
 from bench.config.catalog import Catalog, Plugin
 from bench.config.pretrained_weights import list_named_weights
 from bench.config.profile import Settings, load_profile
@@ -66,7 +67,7 @@ def find_unusable_metrics(catalog: Catalog, metrics: Mapping[str, Settings], wei
         plugin = catalog.metrics[name]
         package = plugin.info.package
         if package and not installed_version(package):
-            requirement = f"'longvideo-bench[{EXTRAS[package]}]'" if package in EXTRAS else package
+            requirement = quote_argument(f"longvideo-bench[{EXTRAS[package]}]") if package in EXTRAS else package
             reasons[name] = f"the package {package} is not installed. Run `pip install {requirement}`"
         elif not plugin.info.is_built_in or lacks_network(name, settings, weights_dir):
             continue

@@ -15,6 +15,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
+from bench._system.portability import describe_write_error, retry_while_open
 from bench.errors import StoreError
 from bench.store.files import atomic_write, read_json, write_json
 
@@ -61,7 +62,7 @@ class ReportFolder:
     def write_text(self, name: str, text: str) -> None:
         """Write a UTF-8 text file."""
         with self.replacing(name) as temporary:
-            temporary.write_text(text, encoding="utf-8")
+            temporary.write_text(text, encoding="utf-8", newline="\n")
 
     def keep_existing(self, name: str) -> bool:
         """Keep a file from an earlier report as part of this one. Return False if the file does not exist."""
@@ -83,7 +84,10 @@ class ReportFolder:
             path = self.path / name
             is_inside = path.resolve().is_relative_to(self.path.resolve())
             if is_inside and path.is_file():
-                path.unlink()
+                try:
+                    retry_while_open(path.unlink)
+                except OSError as cause:
+                    raise StoreError(f"{path}: cannot be deleted ({describe_write_error(cause)})") from cause
         write_json(self.path / FILE_LIST, {"files": sorted(self.written), "all_videos": all_videos})
 
 

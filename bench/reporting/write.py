@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -10,6 +9,7 @@ from urllib.parse import quote
 
 import pandas as pd
 
+from bench._system.portability import make_relative
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.preview_selection import limit_previews, sample_videos
 from bench.analysis.leaderboard.report import Report, ReportOptions, build_full_report, select_frames
@@ -185,16 +185,13 @@ def label_toy_models(report: Report) -> Report:
 def build_video_links(sources: Sources, folder: Path) -> dict[str, str]:
     """Return the URL of each available video by record key, for a page in `folder`.
 
-    Generated videos get relative URLs, and external videos get absolute `file:` URLs.
+    Generated videos on the page's drive get relative URLs. All others get absolute `file:` URLs.
     """
     urls = {}
     for key, path in sources.videos.items():
         if not path_exists(path):
             continue
         _, record = sources.places[key]
-        if record.source:
-            urls[key] = path.absolute().as_uri()
-        else:
-            relative = os.path.relpath(path.absolute(), folder.absolute())
-            urls[key] = quote(Path(relative).as_posix())
+        target = path.absolute() if record.source else Path(make_relative(path.absolute(), folder.absolute()))
+        urls[key] = target.as_uri() if target.is_absolute() else quote(target.as_posix())
     return urls

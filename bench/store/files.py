@@ -30,6 +30,14 @@ import msgspec
 from filelock import FileLock, Timeout
 
 from bench._system.console import log_message
+from bench._system.portability import (
+    delete_locked_file,
+    describe_write_error,
+    is_missing_file_error,
+    open_without_blocking,
+    retry_while_open,
+    sync_to_disk,
+)
 from bench.config.provenance import current_release
 from bench.errors import TRANSIENT_ERRNOS, ConfigError, CorruptFileError, StoreError, TransientStorageError
 
@@ -106,7 +114,7 @@ def hold_lock(path: Path, *, wait: bool = False) -> Iterator[bool]:
     finally:
         if acquired:
             with suppress(OSError):  # Unlink before releasing: a lock on a deleted file cannot be acquired.
-                path.unlink(missing_ok=True)
+                delete_locked_file(path)
             with suppress(OSError):  # A plugin may have closed the file, which releases the lock.
                 lock.release()
 
@@ -120,7 +128,7 @@ def _acquire(lock: FileLock, path: Path, wait: bool) -> bool:
     except OSError as cause:
         if cause.errno in LOCKS_UNSUPPORTED:
             return True
-        message = f"{path.parent}: cannot be written ({cause.strerror}); make it writable"
+        message = f"{path.parent}: cannot be written ({describe_write_error(cause)}); make it writable"
         raise storage_error(message, cause) from cause
     return True
 
@@ -128,7 +136,7 @@ def _acquire(lock: FileLock, path: Path, wait: bool) -> bool:
 def remove_unlocked(path: Path) -> bool:
     """Remove a file unless a process holds a lock on it. Return False if it is locked or its state is unknown."""
     with suppress(OSError), _lock(path).acquire(blocking=False):
-        path.unlink(missing_ok=True)
+        delete_locked_file(path)
         return True
     return False
 
@@ -154,15 +162,15 @@ def atomic_write(path: Path) -> Iterator[Path]:
             try:
                 temporary.touch()
                 yield temporary
-                _sync(temporary)
-                temporary.replace(path)
+                sync_to_disk(temporary)
+                retry_while_open(lambda: temporary.replace(path))
             except BaseException:
                 with suppress(OSError):
                     temporary.unlink(missing_ok=True)
                 raise
-        _sync(path.parent)
+        sync_to_disk(path.parent)
     except OSError as cause:
-        raise storage_error(f"{path}: cannot be written ({cause.strerror or cause})", cause) from cause
+        raise storage_error(f"{path}: cannot be written ({describe_write_error(cause)})", cause) from cause
 
 
 def write_json(path: Path, content: Mapping[str, Any]) -> None:
@@ -176,7 +184,7 @@ def write_text(path: Path, text: str) -> None:
     """Write a text file atomically."""
     with atomic_write(path) as temporary:
         # File names that are not UTF-8 contain surrogates. Their backslash escapes are also valid JSON escapes.
-        temporary.write_text(text, encoding="utf-8", errors="backslashreplace")
+        temporary.write_text(text, encoding="utf-8", errors="backslashreplace", newline="\n")
 
 
 def check_output(path: Path, option: str, ending: str, made: Path) -> None:
@@ -274,7 +282,7 @@ def file_digest(path: Path) -> str:
 def _read_whole(path: Path) -> Iterator[BufferedReader]:
     """Open a file, and check afterwards that the block read all of it. A pipe reads as empty instead of blocking."""
     try:
-        with open(path, "rb", opener=lambda name, flags: os.open(name, flags | os.O_NONBLOCK)) as file:
+        with open(path, "rb", opener=open_without_blocking) as file:
             yield file
             size = os.fstat(file.fileno()).st_size
             read = file.tell() if size else 0
@@ -302,7 +310,7 @@ def path_exists(path: Path) -> bool:
 
 def read_error(path: Path, cause: OSError) -> StoreError:
     """Convert a failed read to CorruptFileError if the file certainly does not exist, otherwise to StoreError."""
-    if cause.errno in (errno.ENOENT, errno.ENOTDIR):
+    if is_missing_file_error(cause):
         return CorruptFileError(f"{path}: not found; {CREATE_RUN_HINT}")
     message = f"{path}: cannot be read ({cause.strerror or cause}). Run the command again once it is readable."
     return storage_error(message, cause)
@@ -366,7 +374,7 @@ def _remove_if_abandoned(path: Path) -> None:
         lock = temporary.with_name(temporary.name + WRITER_LOCK)
         with suppress(OSError), _lock(lock).acquire(blocking=False):
             temporary.unlink(missing_ok=True)
-            lock.unlink()
+            delete_locked_file(lock)
     elif path.name.startswith((f".tmp-{_machine_id()}-", ".lock-")):  # Earlier releases lock the temporary file itself.
         remove_unlocked(path)
     elif path.name.startswith(".tmp-"):
@@ -390,14 +398,6 @@ def _machine_id() -> str:
     boot = Path("/proc/sys/kernel/random/boot_id")
     name = boot.read_text() if boot.exists() else platform.node()
     return hashlib.sha256(name.encode()).hexdigest()[:12]
-
-
-def _sync(path: Path) -> None:
-    descriptor = os.open(path, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
 
 
 def _parse_finite_float(text: str) -> float:

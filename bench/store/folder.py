@@ -140,7 +140,7 @@ class ObjectStorage(Folder):
                 self._objects, self._root = fsspec.core.url_to_fs(self._address, **options)
         except (ImportError, ValueError) as cause:
             raise ConfigError(
-                f"--out {address}: {cause}. For s3:// addresses: pip install 'longvideo-bench[remote]'"
+                f'--out {address}: {cause}. For s3:// addresses: pip install "longvideo-bench[remote]"'
             ) from cause
         path, remove = create_local_folder()
         super().__init__(path)

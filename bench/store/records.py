@@ -25,6 +25,7 @@ from typing import Annotated, Any, Literal, Self
 import msgspec
 from msgspec import Meta
 
+from bench._system.portability import localize_stored_path
 from bench.config.prompt import Prompt
 from bench.store.cell import Positional
 from bench.store.files import check_format, nan_to_none, parse_as, parse_json, read_bytes, schema_error, write_text
@@ -265,7 +266,8 @@ def read_record(path: Path, *, series: bool = True) -> Record:
         raise schema_error(path, f"it is the record of {record.method}/{record.key}")
     if problem := _find_inconsistency(record):
         raise schema_error(path, problem)
-    return record
+    source = localize_stored_path(record.source)
+    return record if source == record.source else replace(record, source=source)
 
 
 def _decode_fast(text: bytes, series: bool) -> Record | None:

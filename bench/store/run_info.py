@@ -9,6 +9,7 @@ from typing import Annotated, Any
 
 from msgspec import Meta
 
+from bench._system.portability import localize_stored_path
 from bench.config.profile import Settings
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
@@ -253,7 +254,12 @@ def read_info(path: Path) -> RunInfo:
     info = parse_as(raw, RunInfo, path)
     if "merged_runs" not in raw and " + " in info.name and _list_nested_settings(info):
         info = replace(info, merged_runs=tuple(info.name.split(" + ")))  # Bundles up to 0.7.0 only joined the names.
-    return replace(info, cells=tuple(dict.fromkeys(info.cells)))
+    return replace(
+        info,
+        cells=tuple(dict.fromkeys(info.cells)),
+        folders={method: localize_stored_path(folder) for method, folder in info.folders.items()},
+        plugins=tuple(map(localize_stored_path, info.plugins)),
+    )
 
 
 def write_info(path: Path, info: RunInfo) -> None:

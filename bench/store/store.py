@@ -18,6 +18,7 @@ from pathlib import Path
 from bench._compat.earlier_scores import EarlierScores, holds_earlier_scores
 from bench._system.console import escape_text
 from bench._system.garbage_collection import gc_disabled
+from bench._system.portability import parse_stored_path
 from bench.config.provenance import current_release
 from bench.errors import CorruptFileError, StoreError
 from bench.store.cell import Cell
@@ -279,6 +280,8 @@ class Store:
 
         A bundle stores only the file names of external videos, so the returned path does not exist in that case.
         """
+        if parse_stored_path(record.source).is_absolute():  # It may be a path of another operating system.
+            return Path(record.source)
         return self.path / (record.source or _file_name(record, ".mkv"))
 
     def prepare_video_path(self, cell: Cell) -> Path:
@@ -404,7 +407,7 @@ class Store:
             return
         self._fetch_latest("run.log")
         try:
-            with (self.path / "run.log").open("a", encoding="utf-8") as log:
+            with (self.path / "run.log").open("a", encoding="utf-8", newline="\n") as log:
                 log.writelines(entries)
         except OSError as cause:
             raise storage_error(f"{self.path / 'run.log'}: cannot be written ({cause.strerror})", cause) from cause

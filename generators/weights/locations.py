@@ -183,8 +183,13 @@ def torch_checkpoints() -> Path:
 
 def fetch_command(names: Sequence[str], weights_dir: str = "") -> str:
     """Return the shell command that downloads the weights of the given methods or metrics."""
-    dir_option = ["--weights-dir", weights_dir] if weights_dir else []
-    return shlex.join(["python", "-m", "bench", "fetch", *names, *dir_option])
+    dir_option = f" --weights-dir {_quote_folder(weights_dir)}" if weights_dir else ""
+    return shlex.join(["python", "-m", "bench", "fetch", *names]) + dir_option
+
+
+def _quote_folder(folder: str) -> str:
+    """Quote a folder for the user's shell. cmd has no single quotes. This package cannot use the quoting of `bench`."""
+    return f'"{Path(folder)}"' if os.name == "nt" else shlex.quote(folder)
 
 
 def check_repository_name(repository: str) -> None:
@@ -230,7 +235,7 @@ def _resolve_hub(name: str, weights_dir: str, explicit_revision: str) -> Path:
         if not missing:
             return folder / subpath
     problem = f"{repository} without {', '.join(missing)}" if missing else f"no {repository}"
-    dir_option = f" --local-dir {shlex.quote(f'{weights_dir}/{repository}')}" if weights_dir else ""
+    dir_option = f" --local-dir {_quote_folder(f'{weights_dir}/{repository}')}" if weights_dir else ""
     remedy = (
         download_instructions(entry, weights_dir)
         if entry

@@ -1,4 +1,4 @@
-"""Commands work without the interfaces that only Linux has, and native Windows is pointed to WSL.
+"""Commands work without the interfaces that only Linux has, and generation on native Windows is pointed to WSL.
 
 Other systems are simulated: a `sitecustomize` module removes the interfaces from each process, workers included.
 """
@@ -6,12 +6,14 @@ Other systems are simulated: a `sitecustomize` module removes the interfaces fro
 import os
 import subprocess
 import sys
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 from PIL import Image
 
 import bench
+from bench.cli import cli
 from bench.errors import ConfigError
 from tests.conftest import REPOSITORY
 
@@ -56,13 +58,6 @@ import filelock  # on Windows it locks with msvcrt
 sys.modules.update(fcntl=None, termios=None, resource=None)
 """
 
-ON_WINDOWS = """
-import sys
-from bench.cli import main
-sys.platform = "win32"
-main()
-"""
-
 
 def run_python(folder, customization, *arguments):
     site = folder / "site"
@@ -105,17 +100,16 @@ def test_scoring_imports_no_posix_only_module(folder):
     assert result.returncode == 0, result.stderr
 
 
-def test_the_command_line_points_windows_users_to_wsl(folder):
-    result = run_python(folder, WITHOUT_POSIX_MODULES, "-c", ON_WINDOWS, "score", "old")
-    assert result.returncode == 2
-    (line,) = result.stderr.splitlines()
-    assert "WSL" in line
+@pytest.mark.parametrize("line", ["run --methods still", "check-plugin plugin.py", "validate"])
+def test_commands_that_generate_videos_point_windows_users_to_wsl(line, monkeypatch):
+    monkeypatch.setattr("bench.errors.sys", SimpleNamespace(platform="win32"))
+    with pytest.raises(ConfigError, match="WSL"):
+        cli.main(line.split(), standalone_mode=False)
 
 
-def test_the_python_functions_point_windows_users_to_wsl(folder, monkeypatch):
-    with monkeypatch.context() as patch:
-        patch.setattr(sys, "platform", "win32")
-        with pytest.raises(ConfigError, match="WSL"):
-            bench.score(folder / "old", out=folder / "run")
-        with pytest.raises(ConfigError, match="WSL"):
-            bench.Monitor(folder / "run")
+def test_run_and_monitor_point_windows_users_to_wsl(tmp_path, monkeypatch):
+    monkeypatch.setattr("bench.errors.sys", SimpleNamespace(platform="win32"))
+    with pytest.raises(ConfigError, match="WSL"):
+        bench.run("still", out=tmp_path / "run")
+    with pytest.raises(ConfigError, match="WSL"):
+        bench.Monitor(tmp_path / "run")

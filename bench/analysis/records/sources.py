@@ -17,6 +17,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from bench._system.console import abbreviate, count_noun, escape_text, log_message
+from bench._system.portability import parse_stored_path
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.protocols.imports import ImportedResults
 from bench.analysis.records.imported_scores import merge_imports
@@ -95,7 +96,7 @@ class Sources(RunRecords):
         """Yield a message for each external video that has moved or changed since it was scored."""
         for record in records:
             store, stored = self.places[record.key]
-            if Path(stored.source).is_absolute():  # a bundle stores only file names
+            if parse_stored_path(stored.source).is_absolute():  # a bundle stores only file names
                 try:
                     store.verified_video(stored)
                 except StoreError as error:

@@ -61,7 +61,7 @@ def _locate_version(argument: str) -> tuple[str, str]:
         latest = str(find_latest_run(RESULTS_FOLDER))
     except StoreError:
         return location, model  # Opening it raises an error that names the argument.
-    name = location.rstrip("/")
+    name = Path(location).as_posix()  # Tab completion turns `old` into `old/` or `.\old\`.
     run = gather([open_records(latest)], keep_variants=True)
     if name in run.info.methods or name in _list_other_names(run):
         return latest, name

@@ -141,8 +141,9 @@ def describe_exit(exit_code: int | None) -> str:
     """
     if exit_code is None or exit_code >= 0:
         return f"ended with exit code {exit_code}"
-    hint = ", probably because memory ran out; try fewer --workers" if exit_code == -signal.SIGKILL else ""
-    return f"killed by {signal.Signals(-exit_code).name} (signal {-exit_code}){hint}"
+    name = signal.Signals(-exit_code).name
+    hint = ", probably because memory ran out; try fewer --workers" if name == "SIGKILL" else ""
+    return f"killed by {name} (signal {-exit_code}){hint}"
 
 
 # -- in the process ----------------------------------------------------------------------------------------------------

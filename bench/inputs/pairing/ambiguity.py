@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from pathlib import PurePath
 
 from bench._system.console import escape_text
+from bench._system.portability import quote_argument
 from bench.errors import ConfigError
 from bench.inputs.file_names import extract_keywords, split_around_prompt, tokenize_name
 from bench.inputs.folders import check_video_path
@@ -30,13 +31,13 @@ def make_ambiguity_error(videos: VideoNames, listing: PromptList, problem: str) 
         legend = "{n} counts the prompts from 1, {n0} counts from 0, and {_} matches anything"
         if "{model}" in pattern:
             legend = "{model} makes each checkpoint or setting a model, " + legend
-        options = f"--names {escape_text(pattern)!r}"
+        options = f"--names {quote_argument(escape_text(pattern))}"
         if "{n}" in pattern and len(videos.names) % len(listing.texts):
             from_zero = escape_text(pattern.replace("{n}", "{n0}"))
-            options = f"--names {from_zero!r} if video 0 is missing and {options} otherwise"
+            options = f"--names {quote_argument(from_zero)} if video 0 is missing and {options} otherwise"
         remedies.append(f"describe the file names with {options}, where {legend}")
     if len(videos.names) == len(listing.texts):
-        remedies.append("pair them in list order with --names '*'")
+        remedies.append(f"pair them in list order with --names {quote_argument('*')}")
     example = f"{name}{extension}|{_shorten_prompt(likeliest)}"
     remedies.append(f"add the file names to the list, as in {escape_text(example)}")
     remedies.append("list the videos with their prompts in a --manifest")

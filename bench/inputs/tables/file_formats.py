@@ -417,7 +417,7 @@ def parse_workbook(content: bytes, name: str) -> dict[str, NumberedRows]:
         from openpyxl import load_workbook
     except ImportError as cause:
         raise ConfigError(
-            f"{name}: reading Excel files requires openpyxl. Run pip install 'longvideo-bench[xlsx]', or save the "
+            f'{name}: reading Excel files requires openpyxl. Run pip install "longvideo-bench[xlsx]", or save the '
             "table as CSV UTF-8"
         ) from cause
     with _translate_errors(name, "Excel workbook", *WORKBOOK_ERRORS):

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import html
 import io
+import json
 import os
 import re
 import sys
@@ -22,6 +23,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from bench._system.console import escape_text
+from bench._system.portability import parse_stored_path
 from bench.analysis.records.sources import Sources
 from bench.reporting.tables.tex_source import escape_latex
 from bench.reporting.templates import escape_markdown
@@ -33,6 +35,9 @@ TEXT_EXTENSIONS = (".csv", ".json", ".md", ".tex", ".txt")
 
 FOLDER_PATTERN = re.compile(r"""(?<![\w./:-])/(?:[^\s/"'`<>|,;:()]+/)+""")
 """An absolute directory path inside a longer string."""
+
+WINDOWS_FOLDER_PATTERN = re.compile(r"""(?<![\w\\])(?:[A-Za-z]:[\\/]|\\\\)(?:[^\s\\/"'`<>|,;:()]+[\\/]+)+""")
+"""The same for a path that starts with a drive letter or a network share."""
 
 TRACEBACK_FOLDER_PATTERN = re.compile(r'(?<=File ")[^"\n]*[/\\]')
 """The directory of a file in a traceback, which may come from another machine."""
@@ -138,12 +143,9 @@ class PathRedactor:
 def _compile_prefix_pattern(folders: Iterable[str | PurePath]) -> re.Pattern[str]:
     """Return a pattern that matches a folder at the start of a path, as any file format of a report spells it."""
     spellings = set()
-    for folder in map(PurePath, folders):
-        if folder == folder.parent:  # a file system root
-            continue
-        prefix = f"{folder}{os.sep}"
+    for prefix in _list_prefixes(folders):
         spellings.add(prefix)
-        for escape in (escape_text, html.escape, escape_markdown, escape_latex):
+        for escape in (escape_text, html.escape, escape_markdown, escape_latex, _double_backslashes, _escape_json):
             spellings.add(escape(prefix))
     if not spellings:
         return re.compile(r"(?!)")  # matches nothing
@@ -152,18 +154,39 @@ def _compile_prefix_pattern(folders: Iterable[str | PurePath]) -> re.Pattern[str
     return re.compile(rf"(?<![\w./-])(?:{alternatives})")
 
 
+def _list_prefixes(folders: Iterable[str | PurePath]) -> Iterator[str]:
+    """Yield each folder with a final separator. A folder of Windows or on a network share has two spellings."""
+    for folder in folders:
+        path = parse_stored_path(str(folder))
+        if path == path.parent:  # a file system root
+            continue
+        prefix = f"{path.as_posix()}/"
+        yield prefix
+        if path.drive or prefix.startswith("//"):
+            yield prefix.replace("/", "\\")
+
+
+def _double_backslashes(text: str) -> str:
+    """Spell a path as Python's error messages do."""
+    return text.replace("\\", "\\\\")
+
+
+def _escape_json(text: str) -> str:
+    return json.dumps(text)[1:-1]
+
+
 def create_redactor(sources: Sources) -> PathRedactor:
     """Return a redactor for the results, video and plugin folders, and for any folder that the records mention."""
     home = os.path.expanduser("~")  # noqa: PTH111 - Path.home() raises if the user has no home directory
     installation = Path(__file__).resolve().parents[3]
     folders: set[PurePath] = {Path(home), Path.cwd(), installation, Path(sys.prefix)}
     folders.update(store.path.absolute() for store, _ in sources.places.values())
-    folders.update(PurePath(plugin).parent for plugin in sources.info.plugins)
+    folders.update(parse_stored_path(plugin).parent for plugin in sources.info.plugins)
     folders.update(_find_folders([sources.info.settings, sources.info.provenance]))
     host_names = set()
     for record in sources.records:
         if record.source:
-            folders.add(PurePath(record.source).parent)
+            folders.add(parse_stored_path(record.source).parent)
         folders.update(_find_folders([record.reason, record.lost, record.extra]))
         for score in record.scores.values():
             folders.update(_find_folders([score.reason, score.settings]))
@@ -175,9 +198,10 @@ def create_redactor(sources: Sources) -> PathRedactor:
 def _find_folders(value: Any) -> Iterator[PurePath]:
     """Yield the directories that the strings in a JSON value mention."""
     if isinstance(value, str):
-        if value.startswith("/"):
-            yield PurePath(value).parent
-        yield from map(PurePath, FOLDER_PATTERN.findall(value))
+        if (path := parse_stored_path(value)).is_absolute():
+            yield path.parent
+        for pattern in (FOLDER_PATTERN, WINDOWS_FOLDER_PATTERN):
+            yield from map(parse_stored_path, pattern.findall(value))
     elif isinstance(value, Mapping):
         yield from _find_folders([*value.values()])
     elif isinstance(value, list | tuple):

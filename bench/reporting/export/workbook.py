@@ -35,7 +35,7 @@ def require_openpyxl() -> None:
     try:
         import openpyxl  # noqa: F401 - only checks that it is installed
     except ImportError as cause:
-        raise ConfigError("--xlsx needs openpyxl. Install it with: pip install 'longvideo-bench[xlsx]'") from cause
+        raise ConfigError('--xlsx needs openpyxl. Install it with: pip install "longvideo-bench[xlsx]"') from cause
 
 
 def write_workbook(sheets: Mapping[str, pd.DataFrame], path: Path) -> None:

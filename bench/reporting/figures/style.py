@@ -36,7 +36,14 @@ FIGURE_WIDTH = 4.4
 MAX_LABEL_LENGTH = 36
 """Model titles with more characters than this are abbreviated."""
 
-FONTS = ("DejaVu Sans", "Noto Sans CJK SC", "Noto Sans Arabic", "Noto Sans Devanagari", "Noto Emoji")
+FONTS = (
+    "DejaVu Sans",
+    "Noto Sans CJK SC",
+    "Noto Sans Arabic",
+    "Noto Sans Devanagari",
+    "Noto Emoji",
+    "Microsoft YaHei",
+)
 """Matplotlib's bundled font, followed by fallbacks for other scripts that are used if they are installed."""
 
 RC_PARAMS = {

@@ -26,6 +26,7 @@ from av import VideoFrame
 from PIL import Image
 
 from bench._system.console import escape_text
+from bench._system.portability import parse_stored_path
 from bench._system.resources import count_usable_cores
 from bench.analysis.records.preview_files import preview_file
 from bench.analysis.records.sources import Sources
@@ -180,7 +181,7 @@ def write_in_parallel(step: str, jobs: Mapping[str, Callable[[], None]], progres
 
 def _is_from_bundle(record: Record) -> bool:
     """Return whether an external video is known only by its file name."""
-    return bool(record.source) and not Path(record.source).is_absolute()
+    return bool(record.source) and not parse_stored_path(record.source).is_absolute()
 
 
 def _write_preview(sources: Sources, record: Record, preview: Preview, folder: ReportFolder) -> None:

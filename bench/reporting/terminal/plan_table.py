@@ -8,12 +8,12 @@ Example:
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator, Sequence
 from pathlib import PurePath
 from textwrap import shorten
 
 from bench._system.console import abbreviate, count_noun, escape_text
+from bench._system.portability import make_relative
 from bench.config.prompt import Prompt
 from bench.inputs.manifest import VideoEntry
 from bench.planning.grid import Grid
@@ -185,7 +185,7 @@ def _shorten_middle(text: str, width: int) -> str:
 
 def format_path(path: str) -> str:
     """Return a path relative to the working directory, unless it is outside and the absolute path is shorter."""
-    relative = os.path.relpath(path)
+    relative = make_relative(path)
     is_outside = relative.startswith("..")
     if is_outside and len(path) <= len(relative):
         return path

@@ -8,13 +8,13 @@ Example:
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
 from bench._system.console import join_words
+from bench._system.portability import make_relative
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, fail_if_broken
 from bench.analysis.dataframes.summary import summarize_records
 from bench.analysis.metric_names import is_survival_time, is_time_to_failure
@@ -179,7 +179,7 @@ def write_results(path: Path, records: Sequence[Record], metrics: Sequence[Metri
 
 def _build_legacy_fields(record: Record) -> dict[str, Any]:
     """Return a video's fields under the names that release 0.1.0 (d6e5b39) used."""
-    relative = os.path.relpath(record.source)
+    relative = make_relative(record.source)
     path = record.source if relative.startswith("..") else relative
     job = {"path": path, "prompt": record.prompt.text, "method": record.title, "seed": str(record.seed)}
     measured = [name for name, score in record.scores.items() if not read_checks(score)]

@@ -77,7 +77,7 @@ def test_a_workbook_stores_strings_as_text(store: Store) -> None:
 def test_xlsx_without_openpyxl_fails_before_any_work(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "openpyxl", None)
     with pytest.raises(
-        ConfigError, match=r"--xlsx needs openpyxl\. Install it with: pip install 'longvideo-bench\[xlsx\]'"
+        ConfigError, match=r'--xlsx needs openpyxl\. Install it with: pip install "longvideo-bench\[xlsx\]"'
     ):
         write_report(store, options=ReportOptions(xlsx=True))
     assert not (store.path / "report").exists()
