@@ -13,7 +13,7 @@ from importlib.metadata import requires
 
 FULL_ONLY = frozenset(
     {
-        *("accelerate", "beautifulsoup4", "diffusers", "ftfy", "open_clip_torch", "protobuf"),
+        *("accelerate", "beautifulsoup4", "diffusers", "ftfy", "open_clip_torch", "peft", "protobuf"),
         *("sentencepiece", "timm", "tokenizers", "torch", "torchvision", "transformers"),
     }
 )

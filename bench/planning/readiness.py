@@ -98,15 +98,18 @@ def list_obstacles(name: str, grid: Grid, machine: Machine) -> list[str]:
 def describe_missing_weights(name: str, settings: Settings, weights_dir: str) -> list[str]:
     """Return a message for each setting whose weights are missing, including settings that are plain paths.
 
-    Plain paths are checked in `weights` and `parts` if the class accepts `weights_dir`. A plugin may use these names
-    for something else, so a run never skips a method because of them alone.
+    Plain paths are checked in `weights`, `parts` and `lora` if the class accepts `weights_dir`. A plugin may use these
+    names for something else, so a run never skips a method because of them alone.
     """
     messages = [f"{setting}: {missing}" for setting, missing in missing_weights(name, settings, weights_dir)]
     parts = settings["parts"] if isinstance(settings.get("parts"), dict) else {}
-    paths = {"weights": settings.get("weights"), **{f"parts.{part}": path for part, path in parts.items()}}
+    loras = settings["lora"] if isinstance(settings.get("lora"), list | tuple) else [settings.get("lora")]
+    paths = [("weights", settings.get("weights"))]
+    paths += [(f"parts.{part}", path) for part, path in parts.items()]
+    paths += [("lora", path) for path in loras]
     if "weights_dir" not in settings:
         return messages
-    for setting, path in paths.items():
+    for setting, path in paths:
         if path and isinstance(path, str) and not path.startswith(WEIGHT_SCHEMES):
             try:
                 resolve_weights(path)

@@ -15,7 +15,7 @@ rejects such settings before any weights load, and suggests valid values.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from functools import cached_property, partial
 from typing import Any
@@ -33,6 +33,7 @@ from baselines.adapters.diffusers_pipeline.checks import (
     resolve_spec,
 )
 from baselines.adapters.diffusers_pipeline.context import conditioning_arguments, select_context
+from baselines.adapters.diffusers_pipeline.lora import check_lora_support, find_lora_file, load_loras, parse_loras
 from baselines.adapters.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS, Drop, PipelineSpec
 from baselines.autoregressive import continue_video
 from baselines.padding import unletterbox
@@ -82,6 +83,10 @@ class DiffusersVideo(ImageVaeSettings):
         revision: Branch, tag or commit of "hub:" weights; empty for the default.
         parts: Locations of models, tokenizers and processors outside the weights folder, by component name.
         part_dtypes: Precision of individual components, such as { vae = "float32" }. The others use `dtype`.
+        lora: Location of a LoRA's safetensors file or of its folder, or a list of several.
+        lora_scale: Scale of all LoRAs, or a list with one scale per LoRA. The default is 1.
+        lora_part: Component that receives all LoRAs, or a list with one per LoRA: "transformer" (the default) or
+            "transformer_2", the low-noise expert of Wan 2.2.
         scheduler: Class name of a diffusers scheduler; empty for the one in the weights folder.
         scheduler_settings: Overrides for the scheduler's configuration.
         guider: Settings of the pipeline's guider, if it has one (HunyuanVideo 1.5).
@@ -116,6 +121,9 @@ class DiffusersVideo(ImageVaeSettings):
     revision: str = ""
     parts: dict[str, str] = field(default_factory=dict)
     part_dtypes: dict[str, str] = field(default_factory=dict)
+    lora: str | Sequence[str] | None = field(default=None, metadata={"added": "0.9.0"})
+    lora_scale: float | Sequence[float] | None = field(default=None, metadata={"added": "0.9.0"})
+    lora_part: str | Sequence[str] | None = field(default=None, metadata={"added": "0.9.0"})
     scheduler: str = ""
     scheduler_settings: dict[str, Any] = field(default_factory=dict)
     guider: dict[str, Any] = field(default_factory=dict)
@@ -143,6 +151,7 @@ class DiffusersVideo(ImageVaeSettings):
 
     def __post_init__(self) -> None:
         super().__post_init__()
+        self._loras = parse_loras(self.lora, self.lora_scale, self.lora_part)
         spec = self.facts
         check_context(self.pipeline, spec)
         if self.num_frames:
@@ -264,12 +273,17 @@ class DiffusersVideo(ImageVaeSettings):
 
         cls = getattr(diffusers, self.pipeline)
         folder = resolve_weights(self.weights, self.weights_dir, self.revision)
+        lora_files = [find_lora_file(lora.location, self.weights_dir) for lora in self._loras]
+        if self._loras:
+            check_lora_support(cls)
         parts = {
             name: load_part(cls, name, resolve_weights(location, self.weights_dir), self._part_settings(name))
             for name, location in self.parts.items()
         }
         pipeline = load_pipeline(cls, folder, self, parts, self.part_dtypes)
         check_tokenizers(pipeline.components)
+        if self._loras:
+            load_loras(pipeline, self._loras, lora_files)
         use_scheduler(pipeline, self.scheduler, self.scheduler_settings)
         if self.guider:
             pipeline.guider = pipeline.guider.new(**self.guider)

@@ -1,0 +1,125 @@
+"""LoRAs in `diffusers_video`, with a tiny random Wan. The reference is the pipeline, called directly."""
+
+import diffusers
+import numpy as np
+import pytest
+import torch
+from PIL import Image
+from safetensors.torch import save_file
+
+from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
+from bench.config.settings import drop_added_defaults, resolve_settings
+from generators.api import InitialChunk, Request
+from generators.seeds import chunk_seed
+from generators.weights import MissingWeightsError
+from tests.support import tiny_modern
+
+pytestmark = pytest.mark.filterwarnings("ignore")  # diffusers and transformers warn about the tiny configurations.
+
+PIPELINE = "WanImageToVideoPipeline"
+QUICK = {"num_inference_steps": 3, "max_sequence_length": 8, "guidance_scale": 1.0}
+START = np.random.default_rng(0).integers(0, 256, (1, 16, 16, 3), np.uint8)
+LAYER = "transformer.blocks.0.attn1.to_v"
+
+
+@pytest.fixture(scope="module")
+def weights(tmp_path_factory):
+    """A Wan 2.2 with two experts."""
+    return tiny_modern.save("wan22_a14b_i2v", tmp_path_factory.mktemp("wan"))
+
+
+@pytest.fixture(autouse=True)
+def workdir(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def make_lora(*layers, width=24, seed=0):
+    generator = torch.Generator().manual_seed(seed)
+    shapes = {"lora_A": (2, width), "lora_B": (width, 2)}
+    return {
+        f"{layer}.{name}.weight": torch.randn(shape, generator=generator)
+        for layer in layers
+        for name, shape in shapes.items()
+    }
+
+
+def generate(weights, **settings):
+    method = DiffusersVideo(pipeline=PIPELINE, weights=str(weights), num_frames=5, arguments=QUICK, **settings)
+    return np.concatenate(list(method.generate(Request("a ball", 0, 5, 16, 16, 8.0), InitialChunk(START, START))))
+
+
+def call_directly(pipeline):
+    generator = torch.Generator().manual_seed(chunk_seed(0, "a ball", 1))
+    output = pipeline(
+        Image.fromarray(START[0]), "a ball", height=16, width=16, num_frames=5, generator=generator, **QUICK
+    )
+    return np.rint(output.frames[0, 1:] * 255).astype(np.uint8)
+
+
+@pytest.mark.slow
+def test_frames_equal_those_of_the_pipeline_and_depend_on_every_lora_and_scale(weights, tmp_path):
+    save_file(make_lora(LAYER), "high.safetensors")
+    (tmp_path / "low").mkdir()
+    save_file(make_lora(LAYER, seed=1), "low/pytorch_lora_weights.safetensors")
+    pipeline = diffusers.WanImageToVideoPipeline.from_pretrained(weights)
+    base = call_directly(pipeline)
+
+    pipeline.load_lora_weights("high.safetensors", adapter_name="high")
+    single = call_directly(pipeline)
+    np.testing.assert_array_equal(generate(weights, lora="high.safetensors"), single)
+
+    pipeline.set_adapters("high", 0.25)
+    weaker = call_directly(pipeline)
+    pipeline.load_lora_weights("low", adapter_name="low", load_into_transformer_2=True)
+    pipeline.set_adapters(["high", "low"], [0.25, 2.0])
+    both = call_directly(pipeline)
+    settings = {"lora_scale": [0.25, 2], "lora_part": ["transformer", "transformer_2"]}
+    np.testing.assert_array_equal(generate(weights, lora=["high.safetensors", "low"], **settings), both)
+
+    assert len({video.tobytes() for video in (base, single, weaker, both)}) == 4
+
+
+@pytest.mark.parametrize(
+    ("tensors", "message"),
+    [
+        (make_lora("unet.mid_block.to_q"), "matches no layer of Wan.*'unet.mid_block.to_q'"),
+        (make_lora("base_model.model.blocks.0.attn1.to_v"), "matches no layer of Wan.*'base_model.model"),
+        ({"lora_te_mlp.lora_up.weight": torch.ones(2, 2)}, "matches no layer of Wan.*'lora_te_mlp"),
+        (make_lora(LAYER, "transformer.blocks.39.attn1.to_v"), "only partly matches.*blocks.39"),
+        (make_lora(LAYER, width=32), "cannot load tuned.safetensors: .*size mismatch"),
+        (make_lora(LAYER) | {f"{LAYER}.dora_scale": torch.ones(24)}, "is a DoRA"),
+        (dict(list(make_lora(LAYER, "transformer.blocks.1.attn1.to_v").items())[1:]), "lacks the tensor"),
+    ],
+)
+def test_a_lora_that_would_be_ignored_wholly_or_partly_is_an_error(weights, tensors, message):
+    save_file(tensors, "tuned.safetensors")
+    with pytest.raises(ValueError, match=message):
+        generate(weights, lora="tuned.safetensors")
+
+
+@pytest.mark.parametrize(
+    ("settings", "message"),
+    [
+        ({"lora": "tuned.pt"}, "not a .safetensors file"),
+        ({"lora": "."}, r"has 2 safetensors files.*such as \./a\.safetensors"),
+        ({"lora": "lost.safetensors"}, 'lora: no weights at "lost.safetensors"'),
+        ({"lora": ["a.safetensors", "b.safetensors"], "lora_scale": [1]}, "one value per LoRA"),
+        ({"lora": "a.safetensors", "lora_scale": "high"}, "lora_scale = 'high' is invalid"),
+        ({"lora": "a.safetensors", "lora_part": "vae"}, "lora_part"),
+        ({"lora_scale": 0.5}, "need a LoRA"),
+    ],
+)
+def test_settings_are_checked_before_the_pipeline_loads(tmp_path, settings, message):
+    for name in ("tuned.pt", "a.safetensors", "b.safetensors"):
+        (tmp_path / name).touch()
+    with pytest.raises((ValueError, MissingWeightsError), match=message):
+        generate(tmp_path, **settings)
+
+
+def test_lora_settings_enter_the_key_only_if_they_are_set():
+    def list_keys(**section):
+        settings = resolve_settings(DiffusersVideo, {"pipeline": PIPELINE, **section}, {}, "methods.mine")
+        return {name for name in drop_added_defaults(DiffusersVideo, settings) if name.startswith("lora")}
+
+    assert list_keys() == set()
+    assert list_keys(lora="a.safetensors", lora_scale=0.5) == {"lora", "lora_scale"}
