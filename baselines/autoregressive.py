@@ -24,13 +24,14 @@ Example:
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import ClassVar
+from typing import Any, ClassVar
 
 import numpy as np
 
+from baselines.model_output import OutputConverter, split_chunks
 from baselines.padding import PAD_MODES, letterbox, unletterbox, zero_padding
 from generators.api import Frames, InitialChunk, Request
 from generators.pipelines import check_option, check_sides
@@ -38,11 +39,11 @@ from generators.seeds import chunk_seed
 
 __all__ = ["ChunkExtender", "ChunkGenerator", "ChunkModel", "autoregress", "continue_video"]
 
-ChunkExtender = Callable[[Frames, int], Frames]
-"""(conditioning [C, h, w, 3], seed) -> [F, h, w, 3], whose first C frames re-render the conditioning frames."""
+ChunkExtender = Callable[[Frames, int], Any]
+"""(conditioning [C, h, w, 3], seed) -> F frames of h x w pixels, the first C of which re-render the conditioning."""
 
-ChunkGenerator = Callable[[str, Frames, int, int], Frames | Iterable[Frames]]
-"""(prompt, latest frames [n, h, w, 3], seed, number of missing frames) -> new frames, as one array or several."""
+ChunkGenerator = Callable[[str, Frames, int, int], Any]
+"""(prompt, latest frames [n, h, w, 3], seed, number of missing frames) -> new frames, as one chunk or several."""
 
 
 @dataclass(kw_only=True)
@@ -51,6 +52,9 @@ class ChunkModel(ABC):
 
     To write a method, subclass this class, set the defaults, define `conditioning_frames` (C) as a setting or a
     property, and implement `begin`.
+
+    The model may return PIL images, arrays or tensors, as uint8 or as floats from 0 to 1 or from -1 to 1. If an error
+    reports that their range is unclear, define the attribute `value_range`, such as (0, 255).
 
     Attributes:
         num_frames: Frames per model call (F), including the conditioning frames. Each call adds F - C new frames.
@@ -91,9 +95,11 @@ class ChunkModel(ABC):
         if self.num_frames <= num_conditioning:
             raise ValueError(f"num_frames = {self.num_frames} must exceed the {num_conditioning} conditioning frames")
         begin = lru_cache(maxsize=1)(self.begin)
+        converter = OutputConverter(type(self).__name__, getattr(self, "value_range", None))
 
         def generate_chunk(prompt: str, history: Frames, seed: int, num_missing: int) -> Frames:
-            frames = begin(prompt)(history[-num_conditioning:], seed)
+            conditioning = history[-num_conditioning:]
+            frames = converter.convert(begin(prompt)(conditioning, seed), conditioning[:1])
             expected = (self.num_frames, *size, 3)
             if frames.shape != expected:
                 raise ValueError(f"{type(self).__name__} returned a chunk of shape {frames.shape}, expected {expected}")
@@ -121,10 +127,11 @@ def continue_video(
 ) -> Iterator[Frames]:
     """Continue a video until it has exactly the requested length, and yield the new frames.
 
-    One item is yielded per call of `make`, or per array if a call returns several.
+    One item is yielded per call of `make`, or per chunk if a call returns several.
 
     Args:
-        make: Function that generates the next frames. Surplus frames are discarded.
+        make: Function that generates the next frames, in any form that a `ChunkModel` may return. Surplus frames are
+            discarded.
         request: The video to generate.
         given: Initial frames at the requested resolution; empty to generate from the prompt alone.
         size: Native height and width, at which `make` works.
@@ -136,6 +143,7 @@ def continue_video(
     height, width = request.height, request.width
     position = len(given)
     chunk_index = 0
+    converter = OutputConverter("the model")
     history = letterbox(given[-keep:], *size) if keep else np.empty((0, *size, 3), dtype=np.uint8)
     for segment in request.prompt_segments(position):
         while position < segment.stop:
@@ -143,9 +151,8 @@ def continue_video(
             chunk_start = position
             seed = chunk_seed(request.seed, request.prompt, chunk_index)
             output = make(segment.text, history, seed, segment.stop - position)
-            parts = [output] if isinstance(output, np.ndarray) else output
-            for part in parts:
-                new_frames = part[: segment.stop - position]
+            for part in split_chunks(output):
+                new_frames = converter.convert(part, history)[: segment.stop - position]
                 if not len(new_frames):
                     continue
                 position += len(new_frames)

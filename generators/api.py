@@ -210,9 +210,10 @@ class Method(Protocol):
         """Yield the new frames of the video in order, in chunks of any length >= 1.
 
         The total must be exactly `request.num_frames - len(start.frames)` if `info.continues_start` is set, and
-        `request.num_frames` otherwise. Every chunk is uint8 [t, request.height, request.width, 3]. The boundary between
-        two chunks is a seam, and the benchmark records its position. The same request and first chunk must produce
-        identical frames.
+        `request.num_frames` otherwise. Every chunk is uint8 [t, request.height, request.width, 3]. The benchmark also
+        converts PIL images, float arrays and tensors, and reads the method's optional attribute `value_range` for
+        them. The boundary between two chunks is a seam, and the benchmark records its position. The same request and
+        first chunk must produce identical frames.
         """
 
 

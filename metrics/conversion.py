@@ -1,4 +1,7 @@
-"""Conversion of arrays, tensors and images to uint8 RGB frames, for NumPy files and for videos in memory.
+"""Conversion of arrays, tensors and images to uint8 RGB frames, for NumPy files, videos in memory and methods.
+
+Floats run from 0 to 1 or from -1 to 1. Unclamped decoders overshoot their range, so the range is detected from the
+fraction of negative values, not from the smallest one. Values that fit neither range clearly raise an error.
 
 This module imports none of the benchmark's packages. `bench.Monitor` loads it by path, because a training repository
 may have its own `metrics` package. It does not import torch either.
@@ -16,7 +19,7 @@ import os
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 from numbers import Real
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -30,11 +33,25 @@ LAYOUTS = ("THWC", "TCHW", "CTHW")
 FRAMES_PER_CHUNK = 16
 """Number of frames that are converted at a time, so that no whole video is copied. Scores do not depend on it."""
 
-RANGE_BOUNDS = {(0.0, 1.0): (-0.02, 1.25), (-1.0, 1.0): (-1.5, 1.5)}
-"""The ranges that are detected, each with the values that it tolerates. Unclamped decoders overshoot their range."""
+UNIT_RANGE = (0.0, 1.0)
+SIGNED_RANGE = (-1.0, 1.0)
 
-SURELY_SIGNED = -0.25
-"""A value below this shows that the range is -1..1. A smaller undershoot could also come from the range 0..1."""
+MAX_OVERSHOOT = 0.5
+"""No value may exceed a detected range by more than this."""
+
+UNIT_TOLERANCE = (-0.02, 1.25)
+MAX_OUTLIER_FRACTION = 0.001
+"""The range is 0..1 if at most this fraction of the values lies outside of `UNIT_TOLERANCE`."""
+
+CLEARLY_NEGATIVE = -0.25
+MIN_NEGATIVE_FRACTION = 0.02
+"""The range is -1..1 if at least this fraction of the values lies below `CLEARLY_NEGATIVE`. Snow scenes have 5%."""
+
+MATCH_RATIO = 2
+"""A known frame decides the range if the other range gives at least this many times the error."""
+
+MAX_BLOCK_VALUES = 2**22
+"""Number of values that are compared at a time, so that no mask of a whole video is allocated."""
 
 _RANGE_ADVICE = "Pass the values of black and white as `value_range`, such as value_range=(-1, 1) or (0, 255)."
 
@@ -51,23 +68,51 @@ def convert_video(video: Any, pixels: PixelConverter, layout: str = "") -> Itera
     """Yield a video as chunks of uint8 RGB [t, H, W, 3]. See `metrics.score_frames` for `video` and `layout`."""
     if layout and layout not in LAYOUTS:
         raise FramesError("not-frames", f"layout must be one of {', '.join(LAYOUTS)}, not {layout!r}")
-    value_range = pixels.value_range
-    if value_range is not None and not _is_range(value_range):
-        raise FramesError("depth", f"value_range must be two increasing numbers, such as (-1, 1), not {value_range!r}")
     video = _unwrap_output(video)
-    if value_range is None:
-        pixels.detect_range(_list_arrays(video))
-    position = 0
-    previous = ""
-    for part in _split_parts(video):
-        array = _to_array(part, position)
-        if not math.prod(array.shape):
-            continue
-        previous = layout or _detect_layout(tuple(array.shape), previous, position)
-        frames = _to_channels_last(array, previous, position)
+    if pixels.value_range is None:
+        pixels.detect_range(_list_arrays(video), is_whole_video=True)
+    for frames in _AxisSorter(layout, "pass layout='TCHW' or layout='CTHW'").sort(video):
         for start in range(0, len(frames), FRAMES_PER_CHUNK):
             yield pixels.convert(_to_numpy(frames[start : start + FRAMES_PER_CHUNK]))
-        position += len(frames)
+
+
+class ChunkConverter:
+    """Converts the chunks that a method generates for one video. All chunks share one range.
+
+    Args:
+        value_range: The range of all frames that are not uint8, or None to detect it.
+
+    Example:
+        >>> bright = np.full((4, 8, 8, 3), 0.6)
+        >>> [int(ChunkConverter().convert(bright, np.full((8, 8, 3), known)).max()) for known in (150, 200)]
+        [153, 204]
+    """
+
+    def __init__(self, value_range: ValueRange | None = None) -> None:
+        advice = "Return uint8 frames, or set the method's attribute `value_range`, such as (-1, 1) or (0, 255)."
+        self._pixels = PixelConverter(value_range, advice)
+        self._axes = _AxisSorter("", "the time and color axes are ambiguous, so return the frames as [T, H, W, 3]")
+
+    def convert(self, chunk: Any, known_frame: NDArray[np.uint8] | None = None) -> NDArray[np.uint8]:
+        """Return a chunk as uint8 RGB [t, H, W, 3].
+
+        Args:
+            chunk: Frames in any form that `convert_video` accepts.
+            known_frame: A frame [H, W, 3] that the chunk's first frame repeats or continues. It tells bright frames
+                from -1 to 1, which have no negative values, from darker ones from 0 to 1.
+        """
+        parts = [_to_numpy(part) for part in self._axes.sort(_unwrap_output(chunk))]
+        if not parts:
+            raise FramesError("no-frames", "the chunk is empty, but at least one frame was expected")
+        sizes = dict.fromkeys(f"{part.shape[1]} x {part.shape[2]}" for part in parts)
+        if len(sizes) > 1:
+            raise FramesError("resized", f"the frames have {' and '.join(sizes)} pixels, but must have one resolution")
+        if self._pixels.value_range is None and known_frame is not None:
+            self._pixels.match_range(parts, known_frame)
+        if self._pixels.value_range is None:
+            self._pixels.detect_range(parts)
+        converted = [_to_rgb(part) if part.dtype == np.uint8 else self._pixels.convert(part) for part in parts]
+        return np.concatenate(converted)
 
 
 def split_batch(videos: Any) -> list[Any]:
@@ -101,7 +146,7 @@ def detect_batch_range(batch: Any) -> ValueRange | None:
     finite_videos = [arrays for arrays in videos if all(map(_is_finite, arrays))]
     if _is_array(_unwrap_output(batch)):
         return PixelConverter().detect_range(chain.from_iterable(finite_videos))
-    if {PixelConverter().detect_range(arrays) for arrays in finite_videos} >= RANGE_BOUNDS.keys():
+    if {PixelConverter().detect_range(arrays) for arrays in finite_videos} >= {UNIT_RANGE, SIGNED_RANGE}:
         raise FramesError("depth", f"some videos seem to range from 0 to 1, and others from -1 to 1. {_RANGE_ADVICE}")
     return None
 
@@ -133,23 +178,50 @@ class PixelConverter:
     def __init__(
         self, value_range: ValueRange | None = None, advice: str = _RANGE_ADVICE, *, allow_nonfinite: bool = False
     ) -> None:
+        if value_range is not None and not _is_range(value_range):
+            message = f"value_range must be two increasing numbers, such as (-1, 1), not {value_range!r}"
+            raise FramesError("depth", message)
         self.value_range = value_range
         self.has_nonfinite = False
         self._allow_nonfinite = allow_nonfinite
         self._is_detected = value_range is None
+        self._is_settled = False
         self._advice = advice
 
-    def detect_range(self, arrays: Iterable[Any]) -> ValueRange | None:
-        """Set `value_range` from the extreme values of the float arrays, if there are any, and return it."""
-        extremes = [self._find_extremes(array) for array in arrays if _is_float(array) and math.prod(array.shape)]
-        if extremes:
-            low, high = min(low for low, _ in extremes), max(high for _, high in extremes)
-            self.value_range = (-1.0, 1.0) if low < SURELY_SIGNED else (0.0, 1.0)
-            if not self._tolerates(low, high):
-                raise FramesError(
-                    "depth", f"the values run from {low:g} to {high:g}, so their range is unclear. {self._advice}"
-                )
+    def detect_range(self, arrays: Iterable[Any], *, is_whole_video: bool = False) -> ValueRange | None:
+        """Set `value_range` from the values of the float arrays, if there are any, and return it."""
+        floats = [array for array in arrays if _is_float(array) and math.prod(array.shape)]
+        if not floats:
+            return self.value_range
+        self._is_settled = is_whole_video
+        values = self._measure(floats)
+        if values.suggests(SIGNED_RANGE):
+            self.value_range = SIGNED_RANGE
+        elif values.suggests(UNIT_RANGE):
+            self.value_range = UNIT_RANGE
+        elif self.has_nonfinite:
+            self.value_range = SIGNED_RANGE if values.negative >= MIN_NEGATIVE_FRACTION else UNIT_RANGE
+        else:
+            raise FramesError(
+                "depth",
+                f"{values.describe()}, so their range is unclear. Expected uint8, or floats from 0 to 1 or from -1 to "
+                f"1. {self._advice}",
+            )
         return self.value_range
+
+    def match_range(self, arrays: Sequence[NDArray[Any]], known_frame: NDArray[np.uint8]) -> None:
+        """Set `value_range` if only one range makes the first frame of these float arrays resemble a known frame."""
+        if not all(map(_is_float, arrays)) or arrays[0].shape[1:3] != known_frame.shape[:2]:
+            return
+        values = self._measure(arrays)
+        errors = {
+            value_range: np.abs(_rescale(arrays[0][0], value_range).astype(np.int16) - known_frame).mean()
+            for value_range in (UNIT_RANGE, SIGNED_RANGE)
+        }
+        best, other = sorted(errors, key=errors.__getitem__)
+        if MATCH_RATIO * errors[best] < errors[other] and values.fits(best):
+            self.value_range = best
+            self._is_settled = True
 
     def convert(self, frames: NDArray[Any]) -> NDArray[np.uint8]:
         """Return RGB or gray frames [..., H, W, C] as uint8 RGB."""
@@ -157,9 +229,8 @@ class PixelConverter:
             black, white = self._check_range(frames)
             if self.has_nonfinite:
                 frames = np.nan_to_num(frames, nan=black).clip(black, white)
-            scaled = (frames.astype(np.float32) - np.float32(black)) * np.float32(255 / (white - black))
-            frames = np.rint(scaled, out=scaled).clip(0, 255, out=scaled).astype(np.uint8)
-        return frames if frames.shape[-1] == 3 else frames.repeat(3, axis=-1)
+            frames = _rescale(frames, (black, white))
+        return _to_rgb(frames)
 
     def _check_range(self, frames: NDArray[Any]) -> ValueRange:
         """Return the range of some frames. A detected range must also fit the frames that were not seen before."""
@@ -168,32 +239,136 @@ class PixelConverter:
         if self.value_range is None:
             self.detect_range([frames])
         assert self.value_range is not None
-        low, high = self._find_extremes(frames)
-        if self._is_detected and not self._tolerates(low, high):
+        values = self._measure([frames])
+        # Later frames from -1 to 1 may be bright, but a guess of 0 to 1 is refuted by many negative values.
+        is_guess = self.value_range == UNIT_RANGE and not self._is_settled
+        agrees = values.suggests(self.value_range) if is_guess else values.fits(self.value_range)
+        if self._is_detected and not self.has_nonfinite and not agrees:
             black, white = self.value_range
             raise FramesError(
                 "depth",
-                f"the first frames seemed to range from {black:g} to {white:g}, but later values run from {low:g} to "
-                f"{high:g}. {self._advice}",
+                f"the frames seemed to range from {black:g} to {white:g}, but in some of them {values.describe()}. "
+                f"{self._advice}",
             )
         return self.value_range
 
-    def _tolerates(self, low: float, high: float) -> bool:
-        assert self.value_range is not None
-        lowest, highest = RANGE_BOUNDS[self.value_range]
-        return self.has_nonfinite or (lowest <= low and high <= highest)
+    def _measure(self, arrays: Sequence[Any]) -> _ValueStatistics:
+        """Return the statistics of some arrays, and record or reject values that are not finite."""
+        values = _measure_values(arrays)
+        if not (math.isfinite(values.low) and math.isfinite(values.high)):
+            if not self._allow_nonfinite:
+                message = "the frames contain NaN or infinity. Replace them, for example with `nan_to_num`."
+                raise FramesError("depth", message)
+            self.has_nonfinite = True
+        return values
 
-    def _find_extremes(self, array: Any) -> tuple[float, float]:
-        """Return the smallest and the largest value. If some are not finite, return the range that seems to fit."""
-        low, high = _find_extremes(array)
-        if math.isfinite(low) and math.isfinite(high):
-            return low, high
-        if not self._allow_nonfinite:
-            message = "the frames contain NaN or infinity. Replace them, for example with `nan_to_num`."
-            raise FramesError("depth", message)
-        self.has_nonfinite = True
-        is_signed = bool((array < SURELY_SIGNED).any())
-        return (-1.0, 1.0) if is_signed else (0.0, 1.0)
+
+class _ValueStatistics(NamedTuple):
+    """The extreme values of some frames, and the fractions below `CLEARLY_NEGATIVE` and outside `UNIT_TOLERANCE`."""
+
+    low: float
+    high: float
+    negative: float
+    outliers: float
+
+    def fits(self, value_range: ValueRange) -> bool:
+        """Return whether no value exceeds a range by more than `MAX_OVERSHOOT`."""
+        black, white = value_range
+        return black - MAX_OVERSHOOT <= self.low and self.high <= white + MAX_OVERSHOOT
+
+    def suggests(self, value_range: ValueRange) -> bool:
+        """Return whether the values are typical of a range."""
+        if value_range == SIGNED_RANGE:
+            return self.fits(value_range) and self.negative >= MIN_NEGATIVE_FRACTION
+        return self.fits(value_range) and self.outliers <= MAX_OUTLIER_FRACTION
+
+    def describe(self) -> str:
+        """Return a clause for an error message."""
+        extremes = f"the values run from {self.low:.3g} to {self.high:.3g}"
+        return f"{extremes}, with {100 * self.outliers:.2g}% well outside 0 to 1" if self.low < 0 else extremes
+
+
+def _measure_values(arrays: Sequence[Any]) -> _ValueStatistics:
+    """Return the statistics of arrays or tensors. The extreme values are NaN if any value is."""
+    extremes = []
+    num_negative = 0
+    num_outliers = 0
+    lowest, highest = UNIT_TOLERANCE
+    for block in chain.from_iterable(map(_split_blocks, arrays)):
+        low, high = _find_extremes(block)
+        extremes += [low, high]
+        if not (lowest <= low and high <= highest):
+            num_negative += _count_true(block < CLEARLY_NEGATIVE)
+            num_outliers += _count_true(block < lowest) + _count_true(block > highest)
+    total = sum(math.prod(array.shape) for array in arrays)
+    return _ValueStatistics(
+        float(np.min(extremes)), float(np.max(extremes)), num_negative / total, num_outliers / total
+    )
+
+
+def _split_blocks(array: Any) -> Iterator[Any]:
+    """Yield views that cover an array, each with at most `MAX_BLOCK_VALUES` values."""
+    values_per_item = math.prod(array.shape[1:])
+    if math.prod(array.shape) <= MAX_BLOCK_VALUES:
+        yield array
+    elif values_per_item > MAX_BLOCK_VALUES:
+        for item in array:
+            yield from _split_blocks(item)
+    else:
+        step = MAX_BLOCK_VALUES // values_per_item
+        for start in range(0, len(array), step):
+            yield array[start : start + step]
+
+
+def _count_true(mask: Any) -> int:
+    return int(mask.count_nonzero() if hasattr(mask, "count_nonzero") else np.count_nonzero(mask))
+
+
+def _rescale(frames: NDArray[Any], value_range: ValueRange) -> NDArray[np.uint8]:
+    """Map a range to 0..255, round, and clip the values beyond it."""
+    black, white = value_range
+    scaled = (frames.astype(np.float32) - np.float32(black)) * np.float32(255 / (white - black))
+    pixels: NDArray[np.uint8] = np.rint(scaled, out=scaled).clip(0, 255, out=scaled).astype(np.uint8)
+    return pixels
+
+
+def _to_rgb(frames: NDArray[np.uint8]) -> NDArray[np.uint8]:
+    return frames if frames.shape[-1] == 3 else frames.repeat(3, axis=-1)
+
+
+class _AxisSorter:
+    """Brings the parts of one video into the layout THWC.
+
+    Args:
+        layout: The layout of all parts. If it is empty, each part's layout is detected from its shape.
+        advice: What the user can do if a shape fits several layouts.
+    """
+
+    def __init__(self, layout: str, advice: str) -> None:
+        self._stated_layout = layout
+        self._previous_layout = ""
+        self._advice = advice
+        self._position = 0
+
+    def sort(self, video: Any) -> Iterator[Any]:
+        """Yield a view [t, H, W, C] of each frame or chunk that is not empty."""
+        for part in _split_parts(video):
+            array = _to_array(part, self._position)
+            if math.prod(array.shape):
+                self._previous_layout = self._stated_layout or self._detect_layout(tuple(array.shape))
+                frames = _to_channels_last(array, self._previous_layout, self._position)
+                self._position += len(frames)
+                yield frames
+
+    def _detect_layout(self, shape: tuple[int, ...]) -> str:
+        """Return the layout of a frame or a chunk. Among several that fit, the previous part's layout is chosen."""
+        layouts = find_layouts((1, *shape) if len(shape) == 3 else shape) if len(shape) in (3, 4) else []
+        if self._previous_layout in layouts:
+            return self._previous_layout
+        if len(layouts) == 1:
+            return layouts[0]
+        problem = self._advice if layouts else f"expected RGB in the layout {', '.join(LAYOUTS)}"
+        raise FramesError("not-frames", f"frame {self._position} has shape {list(shape)}: {problem}")
 
 
 def _is_range(value: Any) -> bool:
@@ -247,17 +422,6 @@ def _to_array(part: Any, position: int) -> Any:
     if part.ndim == 5 and len(part) > 1:
         raise FramesError("not-frames", f"got a batch of {len(part)} videos where one video was expected")
     return part[0] if part.ndim == 5 and len(part) else part
-
-
-def _detect_layout(shape: tuple[int, ...], previous: str, position: int) -> str:
-    """Return the layout of a frame or a chunk. Among several that fit, the layout of the previous chunk is chosen."""
-    layouts = find_layouts((1, *shape) if len(shape) == 3 else shape) if len(shape) in (3, 4) else []
-    if previous in layouts:
-        return previous
-    if len(layouts) == 1:
-        return layouts[0]
-    problem = "pass layout='TCHW' or layout='CTHW'" if layouts else f"expected RGB in the layout {', '.join(LAYOUTS)}"
-    raise FramesError("not-frames", f"frame {position} has shape {list(shape)}: {problem}")
 
 
 def _to_channels_last(array: Any, layout: str, position: int) -> Any:

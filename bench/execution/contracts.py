@@ -1,7 +1,8 @@
 """Validate the frames and scores that plugins return against `generators.api` and `metrics.api`.
 
-Frames must be uint8 arrays with the requested resolution and number. Scores are converted to plain numbers, strings and
-lists: NumPy scalars and arrays become Python values, non-finite numbers become None, and any other type is an error.
+Frames are converted to uint8 arrays, and must have the requested resolution and number. Scores are converted to plain
+numbers, strings and lists: NumPy scalars and arrays become Python values, non-finite numbers become None, and any other
+type is an error.
 
 Example:
     >>> validate_score(Score(np.float32(1.5)), "mawe").value
@@ -16,6 +17,7 @@ from numbers import Real
 
 import numpy as np
 
+from baselines.model_output import InvalidFramesError, OutputConverter, split_chunks
 from bench.errors import MethodFailure, MetricFailure, sanitize
 from bench.store.records import MAX_STORED_INT, Number
 from generators.api import Frames, InitialChunk, Method, Request
@@ -40,11 +42,18 @@ def generate_checked_chunks(
     if not isinstance(chunks, Iterable):
         raise MethodFailure(f"{name}: `generate` returned {type(chunks).__name__}; it must yield arrays of frames")
     missing = expected = request.num_frames - shared
-    for chunk in chunks:
-        missing -= len(validate_frames(chunk, request, name))
-        if missing < 0:
-            break
-        yield chunk
+    converter = OutputConverter(name, getattr(method, "value_range", None))
+    previous = start.frames[:shared]
+    try:
+        for output in split_chunks(chunks):
+            chunk = validate_frames(converter.convert(output, previous), request, name)
+            missing -= len(chunk)
+            if missing < 0:
+                break
+            previous = chunk
+            yield chunk
+    except InvalidFramesError as error:  # A `ChunkModel` raises it too.
+        raise MethodFailure(str(error)) from None
     if missing:
         problem = f"stopped {missing} frames short" if missing > 0 else f"yielded at least {-missing} frames too many"
         breakdown = f" ({request.num_frames} minus the {shared} of the first chunk)" if shared else ""

@@ -113,10 +113,10 @@ def convert_videos(frames: object, layout: str, value_range: tuple[float, float]
     with _raising_video_errors():
         videos = conversion.split_batch(frames)
         shared_range = conversion.detect_batch_range(frames) if value_range is None else value_range
-    converted = []
-    for video in videos:
-        pixels = conversion.PixelConverter(shared_range, allow_nonfinite=True)
-        converted.append(ConvertedVideo(convert(video, pixels), pixels))
+        converted = []
+        for video in videos:
+            pixels = conversion.PixelConverter(shared_range, allow_nonfinite=True)
+            converted.append(ConvertedVideo(convert(video, pixels), pixels))
     return converted
 
 

@@ -3,6 +3,7 @@
 Frames are returned in display order, upright, as 8-bit RGB. See docs/background/video-decoding.md for the exact rules.
 """
 
+from metrics.conversion import ChunkConverter, FramesError
 from metrics.decoding.images import frame_files
 from metrics.decoding.reader import READER_VERSION, FrameFormat, Probe, VideoReader, probe, read_frames
 from metrics.decoding.sources import (
@@ -22,9 +23,11 @@ __all__ = [
     "PLAUSIBLE_FPS",
     "READER_VERSION",
     "UNEVEN_FPS_PREFIX",
+    "ChunkConverter",
     "ColorConversion",
     "Condition",
     "FrameFormat",
+    "FramesError",
     "Probe",
     "VideoError",
     "VideoReader",

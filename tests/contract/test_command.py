@@ -14,7 +14,7 @@ import numpy as np
 import pytest
 
 from baselines.adapters.program.command import Command, fill_placeholders
-from baselines.adapters.program.output import read_output_frames
+from baselines.model_output import read_output_frames
 from bench.config.catalog import find_plugins
 from generators.api import Frames, InitialChunk, Request, TextChange, TimedFrames
 from generators.video_files import write_clip
@@ -27,7 +27,7 @@ import argparse, sys
 sys.path.insert(0, {root!r})
 from pathlib import Path
 import numpy as np
-from baselines.adapters.program.output import read_output_frames
+from baselines.model_output import read_output_frames
 from generators.video_files import write_clip
 parser = argparse.ArgumentParser()
 for name in ("prompt", "video", "out"):

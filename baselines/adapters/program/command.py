@@ -31,10 +31,10 @@ from typing import IO, Any
 
 import numpy as np
 
-from baselines.adapters.program.output import ProgramOutput
 from baselines.adapters.program.process_group import ProcessGroup, build_environment, read_log_tail, redact_errors
 from baselines.adapters.program.served import ProgramTiming, ServedProgram, UnreadRequestError
 from baselines.autoregressive import continue_video
+from baselines.model_output import ProgramOutput
 from generators.api import (
     ChunkTiming,
     Frames,

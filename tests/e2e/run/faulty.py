@@ -37,7 +37,7 @@ class Faulty:
             if self.fault == "dies":
                 os._exit(9)
             frames = {
-                "float": frames.astype(float),
+                "float": frames + 200.0,
                 "few": frames[:-1],
                 "many": np.concatenate([frames, frames]),
                 "size": frames[:, :-1],

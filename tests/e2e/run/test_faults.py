@@ -16,13 +16,13 @@ from tests.support.tiny_grid import arguments, call, videos
     ("fault", "words"),
     [
         ("raises", "faulty raised ZeroDivisionError: half way"),
-        ("float", "faulty yielded float64 frames; yield uint8 [t, 16, 24, 3]"),
+        ("float", "faulty returned float64 [21, 16, 24, 3]: the values run from"),
         ("few", "faulty stopped 1 frames short: it must yield exactly 21 new frames"),
         ("many", "faulty yielded at least 21 frames too many"),
         ("size", "faulty yielded frames of shape [21, 15, 24, 3]"),
-        ("grey", "faulty yielded frames of shape [21, 16, 24]"),
+        ("grey", "faulty returned uint8 [21, 16, 24]: frame 0 has shape [21, 16, 24]: expected RGB"),
         ("empty", "faulty yielded frames of shape [0, 16, 24, 3]"),
-        ("list", "faulty yielded list; yield NumPy arrays"),
+        ("list", "faulty returned a list of 21 x a list of 16"),
     ],
 )
 def test_a_failing_method_loses_only_its_own_video(

@@ -59,6 +59,30 @@ def test_overshoot_is_clipped_and_does_not_wrap_around():
     assert convert(frames)[0, 0, 0].tolist() == [0, 128, 255]
 
 
+@pytest.mark.parametrize("wrap", [np.asarray, torch.from_numpy, list])
+@pytest.mark.parametrize(("outlier", "clipped"), [(-0.03, 0), (-0.3, 0), (-0.5, 0), (1.4, 255)])
+def test_a_few_outliers_are_clipped_and_do_not_change_the_range(wrap, outlier, clipped):
+    frames = VIDEO / 255
+    frames[5, 3, 6, :2] = outlier
+    expected = VIDEO.copy()
+    expected[5, 3, 6, :2] = clipped
+    np.testing.assert_array_equal(convert(wrap(frames)), expected)
+
+
+@pytest.mark.parametrize(("outlier", "count"), [(-0.9, 1), (-0.3, 48), (40.0, 1)])
+def test_outliers_that_are_too_large_or_too_many_are_an_error(outlier, count):
+    frames = VIDEO / 255
+    frames.flat[:count] = outlier
+    with pytest.raises(VideoError, match=rf"{outlier:g}.*floats from 0 to 1 or from -1 to 1.*`value_range`"):
+        convert(frames)
+
+
+def test_outliers_are_counted_in_every_block_of_a_large_video(monkeypatch):
+    monkeypatch.setattr("metrics.conversion.MAX_BLOCK_VALUES", 100)
+    video = np.concatenate([np.full_like(VIDEO, 200), VIDEO])
+    np.testing.assert_array_equal(convert(video / 127.5 - 1), video)
+
+
 def test_range_of_a_list_is_detected_from_all_its_frames():
     video = np.concatenate([np.full_like(VIDEO, 200), VIDEO])
     np.testing.assert_array_equal(convert(list(video / 127.5 - 1)), video)
