@@ -26,7 +26,8 @@ from metrics.registry import find_entry_points
 SHARED_MODULES = frozenset(
     {
         *("adapters", "animatediff", "networks"),
-        *("__init__.py", "autoregressive.py", "latent_video.py", "padding.py", "train.py", "video_transformer.py"),
+        *("__init__.py", "autoregressive.py", "latent_video.py", "model_output.py", "padding.py", "train.py"),
+        "video_transformer.py",
     }
 )
 """The built-in folders and files of `baselines` that register no method."""
