@@ -36,9 +36,14 @@ class FailedVideo:
     is_counted: bool = True
 
     @property
+    def seconds(self) -> float:
+        """The time at which the video fails, even if that is after the part that the table compares."""
+        return self.stability.onset or 0.0
+
+    @property
     def frame(self) -> int:
         """The frame at which the video fails."""
-        return min(round(self.stability.stable_seconds * self.record.fps), self.record.num_frames - 1)
+        return min(round(self.seconds * self.record.fps), self.record.num_frames - 1)
 
     @property
     def clip(self) -> range:
@@ -65,7 +70,7 @@ def list_failed_videos(report: Report) -> list[FailedVideo]:
         elif stability.degradation_onset is not None:
             brief = replace(stability, onset=stability.degradation_onset, cause=DEGRADATION)
             failed.append(FailedVideo(whole_records[record.key], brief, is_counted=False))
-    failed.sort(key=lambda video: (not video.stability.is_borderline, video.stability.stable_seconds))
+    failed.sort(key=lambda video: (not video.stability.is_borderline, video.seconds))
     return sorted(failed, key=lambda video: not video.is_counted)
 
 

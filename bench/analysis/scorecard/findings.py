@@ -62,7 +62,7 @@ def _is_main_cause(event: ModelEvent | None, model: ModelStability) -> bool:
         return False
     if RECURRING_FAULTS.get(event.fault.name, event.fault.name) != model.main_cause:
         return False
-    onsets = [video.stable_seconds for video in model.failed if video.cause == model.main_cause]
+    onsets = [video.onset or 0.0 for video in model.failed if video.cause == model.main_cause]
     return any(abs(frame / event.fps - onset) < SAME_EVENT_SECONDS for frame in event.frames for onset in onsets)
 
 

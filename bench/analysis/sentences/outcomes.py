@@ -37,7 +37,9 @@ def describe_video(video: VideoStability, model: str = "") -> str:
         finding = f"No failure found in {length} of {model or 'video'}{_parenthesize(details)}"
         conjunction = "though it"
     else:
-        moment = f"after {video.onset:.1f} s of {length}" if video.onset else "from the start"
+        moment = f"after {video.onset:.1f} s" if video.onset else "from the start"
+        if 0 < video.onset <= video.length:
+            moment += f" of {length}"
         finding = f"{subject} {FAILURE_KINDS[video.cause].verb} {moment}{_parenthesize(details)}"
         if video.cause != DEGRADATION and video.degradation_onset is not None:
             finding += f" and degrades after {video.degradation_onset:.1f} s{_parenthesize([name_kinds(video.kinds)])}"

@@ -35,8 +35,8 @@ class VideoStability:
 
     Attributes:
         length: Duration in seconds.
-        onset: Second of the first failure, or None if the video never fails. A later failure than `length`, in a part
-            of the video that the table does not compare, counts at `length`.
+        onset: Second of the first failure, or None if none was found. It exceeds `length` if the video fails in a part
+            that the table does not compare. Statistics use `stable_seconds`.
         kinds: Kinds of degradation, strongest first. Keys of `metrics.stability.kinds.KINDS`.
         severity: The `degradation` score, or None if only `stable_time` was scored.
         stagnation_onset: Second from which the video shows no progress until its end, or None.
@@ -77,8 +77,8 @@ class VideoStability:
 
     @property
     def stable_seconds(self) -> float:
-        """The onset, or the whole length if there is none."""
-        return self.length if self.onset is None else self.onset
+        """The time to failure as statistics count it: the onset, but at most the length."""
+        return self.length if self.onset is None else min(self.onset, self.length)
 
     @property
     def is_borderline(self) -> bool:
@@ -110,7 +110,7 @@ def read_stability(
     severity = failure.parts.get("severity", with_onset[DEGRADATION].value if DEGRADATION in with_onset else None)
     return VideoStability(
         length=length,
-        onset=None if onset is None else min(onset, length),
+        onset=onset,
         cause="" if onset is None else str(failure.parts.get("cause", DEGRADATION)),
         degradation_onset=_read_onset(degradation, fps),
         kinds=parse_kinds(str(kinds or "")),
