@@ -385,7 +385,7 @@ def test_incomparable_scores_are_marked_in_every_format_and_never_win(changes: d
     data = with_other_settings(**changes)
     assert [r.method for r in data.rows] == ["svd", "opensora", "seine", "pan"]
     assert [flag.word for flag in row(data, "seine").flags] == ([word] if word else [])
-    assert data.scorecard.verdict.startswith("Svd is significantly best among the comparable models")
+    assert data.scorecard.verdict.startswith("Svd is significantly best among the ranked models")
     apart = " ".join(data.scorecard.notes)
     assert "Pan" not in apart
     reason = {"other size": "resolution", "other rate": "frame rate", "other coding": "compression"}.get(word)

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from itertools import product
+from itertools import combinations, product
 
 import pandas as pd
 
@@ -31,18 +31,18 @@ class Ranking:
     Attributes:
         order: (method, mean) pairs, best first.
         best: The methods that share the best mean. Empty if that mean could be due to easier prompts: the best model
-            must share prompts with every other model, and be at least as good on them.
+            must share enough prompts with every other model, and be at least as good on them.
         beats: For each method, the methods that it beats significantly on their shared prompts.
-        is_outscored: Whether a model that cannot be compared has a better mean than all of these methods. No
-            sentence may then call one of them the best.
-        untested: The methods that share too few prompts with any other for a difference to be significant.
+        left_out: The models that have videos, but are not in `order`. No sentence may claim a win over them.
+        untested: Those of `left_out` that share too few prompts with every other model for a test. If that is true of
+            all models, they stay in `order`, and none beats another.
     """
 
     order: Sequence[tuple[str, float]]
     best: Sequence[str]
     beats: Mapping[str, Sequence[str]]
-    is_outscored: bool = False
-    untested: Collection[str] = ()
+    left_out: Sequence[str] = ()
+    untested: Sequence[str] = ()
 
     @property
     def methods(self) -> list[str]:
@@ -57,19 +57,8 @@ class Ranking:
     @property
     def top(self) -> list[str]:
         """The methods that cannot be told apart from the best one. Without a best one, those that no other beats."""
-        top = []
-        has_beaten_method = False
-        for method in self.methods:
-            if self._is_beaten(method):
-                has_beaten_method = True
-            elif not (has_beaten_method and method in self.untested):  # Too few videos must not earn the lead.
-                top.append(method)
-        return top
-
-    def _is_beaten(self, method: str) -> bool:
-        """Return whether a method loses to every best method that can be tested or, without one, to any method."""
-        winners = self._loses_to(method)
-        return bool(winners) and winners >= {*self.best}.difference(self.untested)
+        rivals = self.best or self.methods
+        return [method for method in self.methods if self._loses_to(method).isdisjoint(rivals)]
 
     @property
     def leaders(self) -> list[str]:
@@ -96,24 +85,20 @@ def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.Da
     order.sort(key=lambda pair: pair[1], reverse=column.better == "higher")
 
     tests = comparisons[comparisons["metric"] == column.name]
+    conclusive = tests[tests["prompts"] >= count_fewest_prompts(tests)]
+    untested = []
+    if len(conclusive):  # A model must not lead because it has too few videos to lose.
+        tests = conclusive
+        tested = {*tests["first"], *tests["second"]}
+        untested = [method for method, _ in order if method not in tested]
+        order = [(method, mean) for method, mean in order if method in tested]
+
     best = [method for method, mean in order if is_same_mean(mean, order[0][1])]
     others = [method for method, _ in order[len(best) :]]
     if len(order) < 2 or not _leads_on_shared_prompts(best, others, column, tests):
         best = []
-    is_outscored = bool(order) and _is_outscored(order[0][1], rows, column)
-    return Ranking(order, best, _list_wins(column, tests), is_outscored, _list_untested(order, tests))
-
-
-def _list_untested(order: Sequence[tuple[str, float]], tests: pd.DataFrame) -> list[str]:
-    conclusive = tests[tests["prompts"] >= count_fewest_prompts(tests)]
-    tested = {*conclusive["first"], *conclusive["second"]}
-    return [method for method, _ in order if method not in tested]
-
-
-def _is_outscored(best_mean: float, rows: Sequence[TableRow], column: MetricInfo) -> bool:
-    left_out = [row for row in rows if row.block == "systems" and not row.is_compared_on(column.name)]
-    means = [row.scores[column.name].mean for row in left_out]
-    return any(mean is not None and is_better_mean(column, mean, best_mean) for mean in means)
+    left_out = [row.method for row in rows if row.block == "systems" and row.ok and row.method not in dict(order)]
+    return Ranking(order, best, _list_wins(column, tests), left_out, untested)
 
 
 def is_better_mean(column: MetricInfo, mean: float, other: float) -> bool:
@@ -144,11 +129,13 @@ def _list_leads(column: MetricInfo, tests: pd.DataFrame) -> Iterator[tuple[str, 
 def _leads_on_shared_prompts(
     best: Sequence[str], others: Sequence[str], column: MetricInfo, tests: pd.DataFrame
 ) -> bool:
-    """Return whether the models with the best mean share prompts with all others, and are no worse on them."""
+    """Return whether the models with the best mean have a test against all others, and are no worse in any."""
     leads = {}
     for first, second, lead in _list_leads(column, tests):
         leads[first, second] = lead
         leads[second, first] = -lead
+    if any(pair not in leads for pair in combinations(best, 2)):
+        return False
     margins = [leads.get(pair, math.nan) for pair in product(best, others)]
     if is_survival_time(column):  # A higher mean may only reflect longer videos, so a tie is not enough.
         return all(margin > 0 for margin in margins)

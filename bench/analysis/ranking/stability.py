@@ -26,7 +26,7 @@ class ModelStability(StabilityStatistics):
     Attributes:
         row: The model's row.
         moving_rivals: The titles of the models that move on prompts on which this one mostly stagnates. If there are
-            any, the model neither holds up nor wins, because a video in which nothing happens rarely fails.
+            any, the model cannot win, because a video in which nothing happens rarely fails.
     """
 
     row: TableRow
@@ -94,12 +94,12 @@ def _classify(model: ModelStability) -> _Standing:
     return _Standing.FAILS if model.row.ranked else _Standing.FAILS_AND_UNRANKED
 
 
-def _break_tie(model: ModelStability) -> tuple[bool, float, float, float]:
-    """Order models that last equally long: first the one that moves, follows prompt switches, and degrades least."""
+def _break_tie(model: ModelStability) -> tuple[bool, bool, float, float, float]:
+    """Order models that last equally long: first the one that is ranked, moves, follows switches, degrades least."""
     stagnates = bool(model.moving_rivals)
     requested_cuts = model.row.scores.get(CUTS_MADE.name, NO_SUMMARY).mean or 0.0
     switch_response = model.row.scores.get(RESPONSE.name, NO_SUMMARY).mean or 0.0
-    return stagnates, -requested_cuts, -switch_response, model.mean_severity
+    return not model.row.ranked, stagnates, -requested_cuts, -switch_response, model.mean_severity
 
 
 def withhold_unearned_leads(rows: Sequence[TableRow], models: Sequence[ModelStability]) -> list[TableRow]:

@@ -43,7 +43,7 @@ def qualify_failures(rows: Sequence[ScorecardRow], comparisons: pd.DataFrame, re
             yield f"No failure found for {format_model_list(alike)}. Use longer videos to tell them apart."
     elif len(top) > 1:
         yield _advise_on_prompts(top[0], top[1], tests)
-    if 0 < len(ranking.untested) < len(ranking.order):
+    if ranking.untested:
         names = format_model_list([by_method[method].model.title for method in ranking.untested])
         verb = pluralize(len(ranking.untested), "has", "have")
         yield f"{names} {verb} too few prompts for a test: this table needs {count_fewest_prompts(tests)}."
@@ -77,8 +77,6 @@ def _describe_ties(ranking: Ranking, rows: dict[str, ScorecardRow]) -> str:
     """Name the models from the second place on, as far as no two of them differ significantly."""
     tied: list[str] = []
     for method in ranking.methods[1:]:
-        if method in ranking.untested:
-            continue
         if any(ranking.differ(*pair) for pair in combinations([*tied, method], 2)):
             break
         tied.append(method)
@@ -109,14 +107,14 @@ def describe_baseline_wins(
     table = [row.model for row in rows]
     won_columns: dict[str, list[MetricInfo]] = {}
     for column in columns:
-        ranking = rank_models(table, column, comparisons)
-        if column.name in GUARD_METRICS or not ranking.order or ranking.is_outscored:
+        if column.name in GUARD_METRICS or not rank_models(table, column, comparisons).order:
             continue
-        _, best_mean = ranking.order[0]
+        means = [row.scores[column.name].mean for row in table if row.block == "systems"]
+        model_means = [mean for mean in means if mean is not None]
         for row in table:
             mean = row.scores[column.name].mean
             is_baseline = row.block == "floors" and row.is_compared_on(column.name)
-            if is_baseline and mean is not None and is_better_mean(column, mean, best_mean):
+            if is_baseline and mean is not None and all(is_better_mean(column, mean, other) for other in model_means):
                 won_columns.setdefault(row.title, []).append(column)
     if not won_columns:
         return ""

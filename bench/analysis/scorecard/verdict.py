@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 import pandas as pd
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.comparisons import has_too_few_prompts
 from bench.analysis.metric_names import GUARD_METRICS, TIME_TO_FAILURE
-from bench.analysis.ranking.marks import rank_models
+from bench.analysis.ranking.marks import Ranking, rank_models
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
 from bench.analysis.scorecard.card import ScorecardRow
@@ -21,6 +21,9 @@ from bench.store.external_videos import stated_rate
 from metrics.api import MetricInfo
 
 MAX_NAMED_LEADERS = 5
+
+AMONG_RANKED = " among the ranked models"
+"""Qualifies a lead if the table also shows models that were not tested against the leaders."""
 
 MAX_NAMED_WINNERS = 3
 """With more distinct winners than this, the verdict says that no model wins on every metric."""
@@ -65,15 +68,16 @@ def _judge_failures(models: Sequence[ScorecardRow], comparisons: pd.DataFrame, r
         return _describe_without_ranking(models)
     top = [row for row in models if row.model.method in ranking.top]
     names = format_model_list([row.model.title for row in top])
-    among = " among the comparable models" if ranking.is_outscored else ""
+    among = AMONG_RANKED if ranking.left_out else ""
 
     if len(top) == 1 and top[0].leads:
-        return f"{names} lasts significantly longest{among}"
+        return _describe_winner(ranking, {row.model.method: row.model.title for row in models})
     if len(top) == 1:
-        return f"No clear winner: {_explain_lost_lead(top[0])}"
-    tests = comparisons[comparisons["metric"] == TIME_TO_FAILURE.name]
+        return f"No clear winner: {_explain_lost_lead(top[0], among)}"
+    is_ranked_pair = comparisons["first"].isin(ranking.methods) & comparisons["second"].isin(ranking.methods)
+    tests = comparisons[is_ranked_pair & (comparisons["metric"] == TIME_TO_FAILURE.name)]
     if not _count_failed(models):
-        claim = "No failure found"
+        claim = _describe_no_failure(models)
     elif all(row.leads for row in top):
         claim = f"{join_words([row.model.title for row in top], most=MAX_NAMED_LEADERS)} tie for the lead{among}"
     elif not tests["prompts"].all():
@@ -85,6 +89,18 @@ def _judge_failures(models: Sequence[ScorecardRow], comparisons: pd.DataFrame, r
     return claim + _describe_motion(top, results)
 
 
+def _describe_winner(ranking: Ranking, titles: Mapping[str, str]) -> str:
+    """Name the sole leader. Beside a model that is left out, say which models it beats."""
+    winner, *beaten = (titles[method] for method in ranking.methods)
+    if not ranking.left_out:
+        return f"{winner} lasts significantly longest"
+    left_out = [titles[method] for method in ranking.left_out]
+    return (
+        f"{winner} lasts significantly longer than {format_model_list(beaten)}; "
+        f"{format_model_list(left_out)} {pluralize(len(left_out), 'is', 'are')} not ranked"
+    )
+
+
 def _describe_without_ranking(models: Sequence[ScorecardRow]) -> str:
     """Describe the only model that can be ranked, or else count the failures of all models."""
     usable = [row for row in models if row.model.ranked or row.model.is_incomparable] or models
@@ -92,7 +108,7 @@ def _describe_without_ranking(models: Sequence[ScorecardRow]) -> str:
         return f"{_describe_failed(models)}; the models cannot be ranked"
     (row,) = usable
     title = row.model.title
-    claim = _describe_failed(usable, f" of {title}")
+    claim = _describe_failed(usable, f" of {title}") if row.stability else f"{title} was not checked for failures"
     unranked = [other.model for other in models if other is not row]
     if len(unranked) == 1:
         return f"{claim}; {unranked[0].title} is not ranked, because {unranked[0].unranked}"
@@ -101,10 +117,10 @@ def _describe_without_ranking(models: Sequence[ScorecardRow]) -> str:
     return f"{claim}; main finding: {row.findings[0]}" if row.findings else claim
 
 
-def _explain_lost_lead(row: ScorecardRow) -> str:
+def _explain_lost_lead(row: ScorecardRow, among: str) -> str:
     """Say why a model is not the winner, although it is significantly better than the other models."""
     if row.stability is not None and row.stability.moving_rivals:
-        return f"{row.model.title} lasts longest, but hardly changes"
+        return f"{row.model.title} lasts longest{among}, but hardly changes"
     if row.stability is not None and not row.stability.can_win:
         return f"not all failures of {row.model.title} are counted"
     return "the models differ in their prompts or durations"
@@ -114,11 +130,16 @@ def _count_failed(models: Sequence[ScorecardRow]) -> int:
     return sum(len(row.stability.onsets) for row in models if row.stability is not None)
 
 
+def _describe_no_failure(models: Sequence[ScorecardRow]) -> str:
+    has_uncounted = any(row.stability.uncounted for row in models if row.stability is not None)
+    return "No counted failure found" if has_uncounted else "No failure found"
+
+
 def _describe_failed(models: Sequence[ScorecardRow], owner: str = "") -> str:
     """Return a clause such as "6 of 12 videos fail". `owner` follows the word "videos"."""
     num_failed = _count_failed(models)
     if not num_failed:
-        return f"No failure found in any video{owner}"
+        return f"{_describe_no_failure(models)} in any video{owner}"
     num_videos = sum(len(row.stability.videos) for row in models if row.stability is not None)
     return f"{num_failed} of {count_noun(num_videos, 'video')}{owner} {pluralize(num_failed, 'fails', 'fail')}"
 
@@ -151,13 +172,14 @@ def _judge_metrics(models: Sequence[TableRow], columns: Sequence[MetricInfo], co
         return "The models cannot be ranked"
 
     won_columns: dict[str, list[MetricInfo]] = {}
-    is_outscored = False
+    among = ""
     for column in contests:
         ranking = rank_models(models, column, comparisons)
         for row in models:
             if ranking.top == [row.method] and column.name in row.leads:
                 won_columns.setdefault(row.title, []).append(column)
-                is_outscored |= ranking.is_outscored
+                if ranking.left_out:
+                    among = AMONG_RANKED
     if has_too_few_prompts(tests):
         return "Too few prompts to name a winner"
     if not won_columns:
@@ -165,7 +187,6 @@ def _judge_metrics(models: Sequence[TableRow], columns: Sequence[MetricInfo], co
     if len(won_columns) > MAX_NAMED_WINNERS:
         return "No model wins on every metric"
     (winner, won), *others = won_columns.items()
-    among = " among the comparable models" if is_outscored else ""
     clauses = [f"{winner} is significantly best{among} on {format_metric_list(won)}"]
     clauses += [f"{title} on {format_metric_list(won)}" for title, won in others]
     return "; ".join(clauses)

@@ -21,6 +21,7 @@ from bench.analysis.hardware import UNKNOWN_HARDWARE
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.ranking.flags import Flag
+from bench.analysis.ranking.marks import rank_models
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.results_folder import STORED_LABELS
 from bench.analysis.sentences.caveats import write_caveats
@@ -319,8 +320,11 @@ def explain_bold(report: Report, columns: Sequence[MetricInfo]) -> str:
     has_leader = [report.has_winner(column.name) for column in columns]
     if not any(has_leader):
         return "No column has a significant leader." if len(report.comparisons) else ""
+    rankings = [rank_models(report.rows, column, report.comparisons) for column in columns]
     best = "the best model" if all(row.ranked for row in report.rows) else "the best ranked model"
     sentence = f"Bold: {best}, and those that are not significantly worse on the same prompts."
+    if any(ranking.untested for ranking in rankings):
+        sentence += " A model with too few prompts for a test is not considered."
     return sentence if all(has_leader) else f"{sentence} Columns without bold have no leader."
 
 

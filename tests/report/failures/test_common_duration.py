@@ -50,7 +50,7 @@ def test_all_models_are_ranked_on_all_columns_if_their_durations_are_close(seed)
 
 @pytest.mark.parametrize("metrics", [("quality",), ("stable_time", "degradation", "stagnation")])
 @pytest.mark.parametrize("seed", range(12))
-def test_no_model_is_called_best_while_a_model_that_is_left_out_is_better(seed, metrics):
+def test_no_model_is_called_best_beside_a_model_that_is_left_out(seed, metrics):
     rng = random.Random(seed)
     onsets = rng.sample(range(1, 10), k=rng.randint(3, 7))
     *ranked, left_out = onsets if seed % 2 else sorted(onsets)
@@ -63,7 +63,7 @@ def test_no_model_is_called_best_while_a_model_that_is_left_out_is_better(seed, 
     assert not report.rows[-1].ranked
     verdict = report.scorecard.verdict
     is_claimed = "significantly" in verdict
-    assert ("among the comparable models" in verdict) == (is_claimed and left_out > max(ranked))
+    assert not is_claimed or "among the ranked models" in verdict or f"{report.rows[-1].title} is not ranked" in verdict
     assert verdict.startswith(report.rows[ranked.index(max(ranked))].title) == is_claimed
 
 

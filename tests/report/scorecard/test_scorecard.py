@@ -85,15 +85,13 @@ def test_a_few_mild_failures_are_counted_and_not_excused(seconds):
     assert f"{seconds} s" in scorecard.verdict
 
 
-def test_a_model_does_not_share_the_lead_by_having_too_few_videos():
-    scorecard = stability_report({"good": [HOLDS] * 12, "bad": [LATE] * 12, "few": [EARLY] * 3}).scorecard
-    assert [row.leads for row in scorecard.rows] == [True, False, False]
+@pytest.mark.parametrize("few", [HOLDS, LATE, EARLY], ids=["best", "between", "worst"])
+def test_a_model_with_too_few_videos_neither_leads_nor_is_beaten(few):
+    videos = {"good": [HOLDS] * 11 + [LATE], "bad": [stability_scores(4.0)] * 12, "few": [few]}
+    scorecard = stability_report(videos).scorecard
+    assert scorecard.verdict.startswith("Good lasts significantly longer than Bad; Few is not ranked")
+    assert [row.model.title for row in scorecard.rows if row.leads] == ["Good"]
     assert "Few has too few prompts for a test: this table needs 7." in scorecard.notes
-
-
-def test_a_model_with_too_few_videos_is_not_beaten_without_a_test():
-    videos = {"good": [HOLDS] * 12, "bad": [EARLY] * 12, "few": [HOLDS] * 3}
-    assert stability_report(videos).scorecard.verdict.startswith("Good and Few tie for the lead")
 
 
 def test_tied_leaders_are_told_apart_by_motion_and_longer_videos_are_advised():
@@ -171,5 +169,5 @@ def test_a_metric_that_the_user_names_is_shown_without_details():
 def test_a_table_without_the_time_to_failure_has_a_verdict_that_hides_no_failure(models, options):
     run = stability_run({model: [stability_scores(4.0)] * 3 for model in models})
     report = build_full_report(make_sources(*run), ReportOptions(**options))
-    assert "No video" not in report.scorecard.verdict
+    assert "No failure" not in report.scorecard.verdict
     assert not any(row.holds_up for row in report.scorecard.rows)
