@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, ClassVar
 import msgspec
 import pandas as pd
 
+from bench._system.console import log_message
 from bench._system.garbage_collection import gc_disabled
 from bench.analysis.broken import fail_if_broken
 from bench.analysis.dataframes.costs import COSTS
@@ -30,6 +31,7 @@ from bench.analysis.records.plugins import load_report_catalog
 from bench.analysis.records.sources import Sources, gather
 from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.results import Results
+from bench.analysis.sentences.detector import describe_limiting_scores
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.temporal.windows import VIDEO
 from bench.config.environment import use_our_packages
@@ -213,7 +215,10 @@ def load_scores(folders: Sequence[str | Path], methods: str = "") -> Scores:
         StoreError: A folder contains no run, or a bundle is corrupt.
     """
     stores = tuple(open_records(str(folder)) for folder in folders)
-    table = build_tidy_scores(gather(stores, methods))
+    sources = with_time_to_failure(gather(stores, methods))
+    if note := describe_limiting_scores(sources.records):
+        log_message(f"warning: {note}")
+    table = build_tidy_scores(sources)
     table._stores = stores
     table._methods = methods
     return table

@@ -28,7 +28,7 @@ MIN_DURATION_RATIO = 0.9
 """Videos are cut only if the shortest one has at least this fraction of the longest one's duration."""
 
 MAX_TRUNCATED_FRACTION = 0.25
-"""Up to this fraction of pairs may differ more. Beyond it, two versions were generated with different lengths."""
+"""Up to this fraction of pairs may differ more, and are still compared. Beyond it, the versions differ in length."""
 
 
 @dataclass(frozen=True)
@@ -90,6 +90,18 @@ def keep_pair_durations(
     for pair in unequal:
         limits |= _find_limits(pair, min_ratio=0)
     return _cut_videos(sources, limits, classes, _describe_short_videos(unequal))
+
+
+def list_truncated_videos(pairs: Sequence[Sequence[Record]]) -> list[Record]:
+    """Return the second video of each pair if it lasts less than `MIN_DURATION_RATIO` of the first."""
+    truncated = []
+    for old, new in pairs:
+        if old.status != "ok" or new.status != "ok":
+            continue
+        (old_length, new_length), _ = _measure_lengths([old, new])
+        if new_length < old_length and not _are_close([old_length, new_length], MIN_DURATION_RATIO):
+            truncated.append(new)
+    return truncated
 
 
 def _list_finished(records: Sequence[Record]) -> list[Record]:

@@ -8,16 +8,25 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
+from typing import TypeVar
 
 from bench.analysis.records.comparison_scores import list_versions
 from bench.analysis.records.sources import Sources
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
-from metrics.api import MetricInfo
+from metrics.api import MetricInfo, Score
 from metrics.failures.rules import BROKEN, FAILURE_KINDS, Failures, ScoredVideo, find_degradation_metric, find_failures
 from metrics.failures.switches import Switches
 from metrics.failures.time_to_failure import MAIN_CHECKS, TIME_TO_FAILURE, read_checks, score_failures
 from metrics.stability import DEGRADATION, ONSET_METRICS
+
+T = TypeVar("T")
+
+LIMITS_CHECKS = "limits_checks"
+"""A part of the score of a video that lacks a check or a series which other videos of the table have."""
+
+DIFFERS_ALONE = "differs_alone"
+"""A part of the score of a video that has another time or cause by its own checks than by those of the table."""
 
 
 def with_time_to_failure(sources: Sources, *, paired: bool = False) -> Sources:
@@ -48,17 +57,15 @@ def add_time_to_failure(
     if any(metric.name == name for metric in metrics) or any(name in record.scores for record in records):
         return tuple(metrics), tuple(records)
     ignored_metrics = ONSET_METRICS if paired and not _share_one_detector(records) else ()
-    failures = _find_by_shared_rules(records, lambda record: _without_scores(load_series(record), ignored_metrics))
-    if not failures:
+    scores = _score_by_shared_rules(records, lambda record: _without_scores(load_series(record), ignored_metrics))
+    if not scores:
         return tuple(metrics), tuple(records)
 
-    intact = [found for found in failures.values() if BROKEN not in found.first_frames]
-    checks = [check for check in FAILURE_KINDS if all(check in found.checked for found in intact)]
     extended = list(records)
-    for index, found in failures.items():
+    for index, score in scores.items():
         record = records[index]
-        score = _select_template(_without_scores(record, ignored_metrics)).with_score(score_failures(found, checks))
-        extended[index] = replace(record, scores={**record.scores, name: score})
+        stored = _select_template(_without_scores(record, ignored_metrics)).with_score(score)
+        extended[index] = replace(record, scores={**record.scores, name: stored})
     return (*metrics, TIME_TO_FAILURE), tuple(extended)
 
 
@@ -97,21 +104,40 @@ def _share_one_detector(records: Sequence[Record]) -> bool:
     return all_are_scored and all(len(list_versions(finished, name)) <= 1 for name in ONSET_METRICS)
 
 
-def _find_by_shared_rules(records: Sequence[Record], load: Callable[[Record], Record]) -> dict[int, Failures]:
-    """Return the failures of the videos that get a value, by index, from the series that all of them have."""
+def _score_by_shared_rules(records: Sequence[Record], load: Callable[[Record], Record]) -> dict[int, Score]:
+    """Return the scores of the videos that get a value, by index, from the checks and series that all of them have."""
     failures = {}
     for index, record in enumerate(records):
         if record.status == "ok" and stated_rate(record):
             failures[index] = find_failures(_describe_video(load(record)))
-    failures = _select_by_main_check(failures)
+    own_failures = _select_by_main_check(failures)
 
-    used_series = {found.optional_series for found in failures.values()}
-    if len(used_series) > 1:
-        unshared = frozenset.union(*used_series) - frozenset.intersection(*used_series)
-        for index, found in failures.items():
-            if found.optional_series & unshared:
-                failures[index] = find_failures(_describe_video(load(records[index]), unshared))
-    return failures
+    intact = {index: found for index, found in own_failures.items() if BROKEN not in found.first_frames}
+    unshared_series = _list_unshared([found.optional_series for found in intact.values()])
+    unshared_checks = _list_unshared([found.checked for found in intact.values()])
+    shared_failures = dict(own_failures)
+    for index, found in intact.items():
+        if found.optional_series & unshared_series:
+            shared_failures[index] = find_failures(_describe_video(load(records[index]), unshared_series))
+    checks = [check for check in FAILURE_KINDS if all(check in shared_failures[index].checked for index in intact)]
+
+    scores = {}
+    for index, own in own_failures.items():
+        score = score_failures(shared_failures[index], checks)
+        alone = score_failures(own)
+        parts = dict(score.parts)
+        if (score.value, score.parts["cause"]) != (alone.value, alone.parts["cause"]):
+            parts[DIFFERS_ALONE] = True
+        if index in intact and (unshared_series - own.optional_series or unshared_checks - {*own.checked}):
+            parts[LIMITS_CHECKS] = True
+        scores[index] = replace(score, parts=parts)
+    return scores
+
+
+def _list_unshared(groups: Sequence[Collection[T]]) -> set[T]:
+    """Return the items that some of the groups have, but not all."""
+    items = {item for group in groups for item in group}
+    return {item for item in items if not all(item in group for group in groups)}
 
 
 def _select_by_main_check(failures: Mapping[int, Failures]) -> dict[int, Failures]:

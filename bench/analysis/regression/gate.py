@@ -15,11 +15,12 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from bench._system.console import split_commas
-from bench.analysis.broken import describe_broken_videos, describe_suspect_videos
+from bench._system.console import abbreviate, split_commas
+from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, name_video
 from bench.analysis.dataframes.comparisons import pair_scores, paired_durations, prompt_codes
 from bench.analysis.metric_names import TIME_TO_FAILURE, is_survival_time, is_time_to_failure
 from bench.analysis.ranking.flags import find_static_flag
+from bench.analysis.records.common_duration import list_truncated_videos
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
@@ -33,6 +34,7 @@ from bench.analysis.regression.overview import Overview, build_overview
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
+from bench.analysis.sentences.detector import describe_limiting_scores
 from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.errors import ConfigError
@@ -50,6 +52,8 @@ __all__ = [
     "compare_versions",
     "parse_margins",
 ]
+
+MAX_NAMED_VIDEOS = 3
 
 
 def parse_margins(text: str, option: str = "--margin") -> dict[str, Margin]:
@@ -115,6 +119,7 @@ class VersionComparison:
             frame-by-frame comparison, which needs none.
         overview: The failed videos and the motion of both versions.
         length_note: The note on videos that shortened their pairs, or "".
+        rules_note: The note on older scores that change the other version's time to failure, or "".
     """
 
     old: str
@@ -129,6 +134,7 @@ class VersionComparison:
     checks_prompt_following: bool | None = None
     overview: Overview = field(default_factory=Overview, repr=False)
     length_note: str = field(default="", repr=False)
+    rules_note: str = field(default="", repr=False)
 
     @property
     def rows(self) -> list[Any]:
@@ -165,7 +171,8 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     if not selected:
         raise ConfigError(" ".join(("The two versions have no ranking metric in common.", *notes)))
     no_gain_note = _explain_no_gain(results)
-    comparisons = _compare_metrics(results, selected, options, gains_count=not no_gain_note)
+    truncated = () if versions is whole_videos else _describe_truncated_videos(Results(whole_videos))
+    comparisons = _compare_metrics(results, selected, options, truncated, gains_count=not no_gain_note)
     if not options.metrics or TIME_TO_FAILURE.name in options.named:
         comparisons = [*_compare_failure_kinds(results, options), *comparisons]
         notes += describe_omitted_checks(results)
@@ -173,18 +180,42 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     notes += describe_suspect_videos(results.records)
     if no_gain_note:
         notes.append(no_gain_note)
+    rules_note = describe_limiting_scores(results.records)
+    if rules_note:
+        notes.append(rules_note)
     return replace(
         assemble_comparison(results, comparisons, notes),
         checks_prompt_following=_checks_prompt_following(comparisons, options),
         overview=build_overview(results),
         length_note="" if versions is whole_videos else versions.notes[0],
+        rules_note=rules_note,
     )
 
 
+def _describe_truncated_videos(whole_videos: Results) -> tuple[str, ...]:
+    """Return a clause on the new videos that end much earlier than their old ones, if there are any.
+
+    Their pairs are compared on the shorter length, on which the new video may look fine. The rest of it is missing.
+    """
+    names = [name_video(video) for video in list_truncated_videos(runs.pair_videos(whole_videos))]
+    if not names:
+        return ()
+    version = runs.version_title(whole_videos, NEW)
+    return (f"{version}: {len(names)} × truncated video ({abbreviate(names, MAX_NAMED_VIDEOS)})",)
+
+
 def _compare_metrics(
-    results: Results, metrics: Sequence[MetricInfo], options: CompareOptions, *, gains_count: bool
+    results: Results,
+    metrics: Sequence[MetricInfo],
+    options: CompareOptions,
+    truncated: Sequence[str],
+    *,
+    gains_count: bool,
 ) -> list[MetricComparison]:
-    """Compare the scores that both versions have, describe the others, and apply the user's options."""
+    """Compare the scores that both versions have, describe the others, and apply the user's options.
+
+    The clauses in `truncated` count as missing scores of every metric.
+    """
     old_videos, new_videos = zip(*runs.pair_videos(results), strict=True)
     obstacles = [runs.why_incomparable([*old_videos, *new_videos], metric.name) for metric in metrics]
     scores = []
@@ -198,7 +229,7 @@ def _compare_metrics(
     comparisons = []
     for comparison, paired, obstacle in zip(judged, scores, obstacles, strict=True):
         name = paired.metric.name
-        missing = () if obstacle else runs.describe_missing_scores(results, name)
+        missing = () if obstacle else (*runs.describe_missing_scores(results, name), *truncated)
         described = replace(
             comparison,
             obstacle=obstacle,

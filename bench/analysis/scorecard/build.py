@@ -20,6 +20,7 @@ from bench.analysis.sentences.detector import (
     describe_accuracy_by_length,
     describe_checks,
     describe_detector,
+    describe_limiting_scores,
 )
 from bench.analysis.sentences.model_events import describe_model_events, name_event
 from bench.analysis.sentences.scope import describe_toys
@@ -70,6 +71,7 @@ def build_scorecard(
         describe_toys(table, shown, records),
         *warn_about_scores(table, shown, records),
         *warnings,
+        describe_limiting_scores(records),
         # How far the verdict can be trusted.
         *qualifications,
         describe_checks(records),

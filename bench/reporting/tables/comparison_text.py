@@ -103,6 +103,7 @@ def list_comparison_notes(comparison: VersionComparison, gate: bool = False, *, 
     prompts_needed = _describe_prompts_needed(comparison)
     notes = [
         comparison.length_note,
+        comparison.rules_note,
         *_describe_problems(others, gate, brief=brief),
         _describe_unpaired(comparison),
         prompts_needed if comparison.inconclusive else "",

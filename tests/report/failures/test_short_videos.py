@@ -40,9 +40,9 @@ def make_run(cause, frame, lengths, videos=8):
     return make_sources(info, sized)
 
 
-def run_gate(sources):
+def run_gate(sources, **options):
     versions = combine_versions((sources, "old", "Old"), (sources, "new", "New"))
-    return compare_versions(versions, CompareOptions(fail_if_worse=True))
+    return compare_versions(versions, CompareOptions(fail_if_worse=True, **options))
 
 
 def draw_case(seed, shortest):
@@ -59,20 +59,26 @@ def test_shortening_one_video_never_hides_the_other_failures_from_the_gate(seed)
     (((model, index), num_frames),) = lengths.items()
     assert not run_gate(make_run(cause, frame, {})).passed
 
-    comparison = run_gate(make_run(cause, frame, lengths))
+    comparison = run_gate(make_run(cause, frame, lengths), allow_missing=True)
     assert not comparison.passed
     assert "not compared" not in {row.verdict for row in comparison.rows}
     assert comparison.notes[0].startswith(f"{index}.mp4 of {model.title()} ends after {num_frames / FPS:g} of 30 s")
 
 
-def test_a_short_video_does_not_fail_equal_versions_but_a_shorter_version_is_not_compared():
-    assert run_gate(make_run("", 0, {("new", 3): 120})).passed
-    shorter = run_gate(make_run("", 0, {("new", index): 120 for index in range(8)}))
+def test_a_truncated_new_video_is_missing():
+    run = make_run("", 0, {("new", 3): 269, ("new", 4): 270, ("old", 5): 120})
+    assert run_gate(run).failures["time_to_failure"] == ("scores are missing: New: 1 × truncated video (3.mp4)",)
+    assert run_gate(run, allow_missing=True).passed
+
+
+@pytest.mark.parametrize("model", ["old", "new"])
+def test_versions_are_not_compared_if_more_than_a_quarter_of_their_pairs_differ_much_in_length(model):
+    shorter = run_gate(make_run("", 0, {(model, index): 120 for index in range(3)}), allow_missing=True)
     assert "different lengths" in shorter.failures["time_to_failure"][0]
 
 
 @pytest.mark.parametrize("seed", range(9))
-def test_no_model_holds_up_beside_a_failure_that_the_report_lists(seed):
+def test_no_model_is_green_beside_a_failure_that_the_report_lists(seed):
     cause, frame, lengths = draw_case(seed, shortest=270)
     report = build_full_report(make_run(cause, frame, lengths), ReportOptions())
     assert report.duration_note
