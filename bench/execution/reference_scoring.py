@@ -12,6 +12,7 @@ from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import CancelledError
 from contextlib import closing
 from dataclasses import replace
+from typing import NamedTuple
 
 from bench.config.catalog import Catalog
 from bench.config.settings import construct, score_settings, with_local_weights
@@ -34,6 +35,13 @@ NO_PARTNER = "none"
 """The value of `StoredScore.reference` if the reference model has no finished video to compare with."""
 
 
+class DecodedVideo(NamedTuple):
+    """A video's record, and its frames in chunks."""
+
+    record: Record
+    chunks: Generator[Frames, None, None]
+
+
 class PairScorer:
     """Compares pairs of videos, and keeps the metrics loaded from one pair to the next."""
 
@@ -51,7 +59,7 @@ class PairScorer:
                 settings = with_local_weights(name, self._grid.metrics[name], self._grid.profile.run.weights_dir)
                 metric: Fidelity = construct(self._catalog.metrics[name].cls, settings, name)
                 with explain_missing_packages(name):
-                    metric.beside(None, 1.0)
+                    metric.beside(None, 1.0)  # Starting a comparison loads the network.
                 self._metrics[name] = metric
             except MISSING_WEIGHTS_ERRORS as missing:
                 self._skip_reasons[name] = str(missing)
@@ -82,11 +90,11 @@ class PairScorer:
             if name in self._skip_reasons:
                 scores[name] = replace(empty, status="skipped", reason=self._skip_reasons[name])
                 continue
-            frames = _until_stopped(self._store.frames(record, conversion), stop)
-            reference_frames = self._store.frames(reference, conversion)
+            video = DecodedVideo(record, _until_stopped(self._store.frames(record, conversion), stop))
+            reference_video = DecodedVideo(reference, self._store.frames(reference, conversion))
             try:
                 with wrap_errors(MetricFailure, name, passing=(CancelledError,)):
-                    score = compare(self._metrics[name], (record, frames), (reference, reference_frames))
+                    score = compare(self._metrics[name], video, reference_video)
                     scores[name] = empty.with_score(validate_score(score, name))
             except CancelledError:
                 break
@@ -130,23 +138,19 @@ def reference_identity(reference: Record) -> str:
     return f"{reference.key} {reference.video_sha256}{revision}"
 
 
-def compare(
-    metric: Fidelity,
-    video: tuple[Record, Generator[Frames, None, None]],
-    reference: tuple[Record, Generator[Frames, None, None]],
-) -> Score:
-    """Score a video against its reference. Each is given as its record and its chunks of frames.
-
-    Reading stops early if the videos turn out not to be comparable.
-    """
-    with closing(video[1]) as frames, closing(reference[1]) as reference_frames:
-        fps = stated_rate(video[0]) or AssumedFps(video[0].fps)
-        comparison = metric.beside(Reference(reference_frames, stated_rate(reference[0]) or None), fps)
-        for chunk in frames:
-            comparison.update(chunk)
-            if comparison.refused:
+def compare(metric: Fidelity, video: DecodedVideo, reference: DecodedVideo) -> Score:
+    """Score a video against its reference. Reading stops early if the videos turn out not to be comparable."""
+    record, chunks = video
+    reference_record, reference_chunks = reference
+    fps = stated_rate(record) or AssumedFps(record.fps)
+    reference_fps = stated_rate(reference_record) or None
+    with closing(chunks), closing(reference_chunks):
+        accumulator = metric.beside(Reference(reference_chunks, reference_fps), fps)  # `begin`, with a given reference
+        for chunk in chunks:
+            accumulator.update(chunk)
+            if accumulator.refused:
                 break
-        return comparison.compute()
+        return accumulator.compute()
 
 
 def describe_uncompared(records: Iterable[Record], reference: str) -> Iterator[str]:

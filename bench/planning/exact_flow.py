@@ -54,19 +54,11 @@ def without_unrequested_flow(
     metrics: Mapping[str, Settings], profile: Profile, options: ScoreOptions, store: Store
 ) -> tuple[Mapping[str, Settings], str]:
     """Return the metrics of a `score` command without those that only `fetch mawe_fast` made possible, and a note."""
-    candidates = [name for name in EXACT_METRICS if list_named_weights(name, metrics.get(name, {}))]
-    marker = find_marker(profile.run.weights_dir) if candidates else None
-    if marker is None or not marker.exists():
-        return metrics, ""
-    if options.metrics or options.profile or options.flow or is_set_by_user("run.metrics", None, options.overrides):
-        return metrics, ""
-    run = store.info_or_none()
-    if run is not None and (run.profile_named or generated_methods(run)):
-        return metrics, ""
-    in_use = set(() if run is None else run.named_metrics)
-    for record in store.records_without_series():
-        in_use.update(name for name, score in record.scores.items() if score.status == "ok")
-    omitted = [name for name in candidates if name not in in_use]
+    raft_metrics = [name for name in EXACT_METRICS if list_named_weights(name, metrics.get(name, {}))]
+    omitted = []
+    if raft_metrics and _is_fetched_only_for_estimate(profile.run.weights_dir) and _uses_defaults(options, store):
+        in_use = _list_metrics_in_use(store)  # New videos get the metrics of the videos beside them.
+        omitted = [name for name in raft_metrics if name not in in_use]
     if not omitted:
         return metrics, ""
     note = (
@@ -74,3 +66,25 @@ def without_unrequested_flow(
         f"`{fetch_command(['mawe'], profile.run.weights_dir)}` for the exact metrics, which are slow without a GPU"
     )
     return {name: settings for name, settings in metrics.items() if name not in omitted}, note
+
+
+def _is_fetched_only_for_estimate(weights_dir: str) -> bool:
+    marker = find_marker(weights_dir)
+    return marker is not None and marker.exists()
+
+
+def _uses_defaults(options: ScoreOptions, store: Store) -> bool:
+    """Return whether the metrics are the defaults of `score`: neither this command nor the folder's run chose them."""
+    if options.metrics or options.profile or options.flow or is_set_by_user("run.metrics", None, options.overrides):
+        return False
+    run = store.info_or_none()
+    return run is None or not (run.profile_named or generated_methods(run))
+
+
+def _list_metrics_in_use(store: Store) -> set[str]:
+    """Return the metrics that earlier commands named or scored in a results folder."""
+    run = store.info_or_none()
+    names = set() if run is None else set(run.named_metrics)
+    for record in store.records_without_series():
+        names.update(name for name, score in record.scores.items() if score.status == "ok")
+    return names

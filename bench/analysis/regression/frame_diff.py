@@ -18,7 +18,7 @@ from bench.analysis.results import Results
 from bench.analysis.stats.significance import PairedTest
 from bench.config.settings import construct, with_local_weights
 from bench.errors import ConfigError
-from bench.execution.reference_scoring import compare
+from bench.execution.reference_scoring import DecodedVideo, compare
 from bench.inputs.references import VideoIdentity, match_all_models
 from bench.store.records import Record
 from metrics.api import MetricInfo, Score
@@ -70,8 +70,9 @@ def compare_videos(old: str, new: str, options: CompareOptions) -> VersionCompar
     for metric, margin in zip(metrics, margins.values(), strict=True):
         scores = []
         for old_video, new_video in pairs:
-            score = compare(metric, (new_video, versions.frames(new_video)), (old_video, versions.frames(old_video)))
-            scores.append((new_video, score))
+            video = DecodedVideo(new_video, versions.frames(new_video))
+            reference = DecodedVideo(old_video, versions.frames(old_video))
+            scores.append((new_video, compare(metric, video, reference)))
         comparison = _compare_pooled_scores(metric, scores, margin)
         with_gaps = replace(comparison, missing=gaps)
         lacks = comparison.lacks if options.allow_missing and pairs else with_gaps.lacks

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -63,15 +64,21 @@ def fit_calibration(videos: Sequence[MeasuredVideo], variant: str) -> tuple[Cali
         models = {name: fit_damage_model(training, name) for name in variants if name in (TEXTURE, DINOV2)}
         return replace(shipped, damage_models={**shipped.damage_models, **models})
 
-    folds = {source: fit_models([video for video in videos if video.label.source != source]) for source in sources}
-    knots = {**shipped.knots, **{name: _fit_knots(videos, name, folds) for name in variants}}
+    folds = {}  # For each source, the damage models of all other sources.
+    for source in sources:
+        folds[source] = fit_models([video for video in videos if video.label.source != source])
+    knots = dict(shipped.knots)
+    for name in variants:
+        knots[name] = _fit_knots(videos, name, folds)
     fitted = replace(fit_models(videos), knots=knots, stagnant_similarity=_fit_stagnant_similarity(videos))
     if variant == DINOV2 and any(video.label.subject_changes == 0 for video in videos):
         fitted = replace(fitted, changed_subject_distance=_fit_changed_subject_distance(videos))
-    folds = {source: replace(fitted, damage_models=fold.damage_models) for source, fold in folds.items()}
-    tables = {
-        name: pd.concat([predict([video], name, folds[video.label.source]) for video in videos]) for name in variants
-    }
+
+    held_out = {source: replace(fitted, damage_models=fold.damage_models) for source, fold in folds.items()}
+    tables = {}
+    for name in variants:
+        predictions = [predict([video], name, held_out[video.label.source]) for video in videos]
+        tables[name] = pd.concat(predictions)
     return fitted, tables
 
 
@@ -79,7 +86,10 @@ def fit_damage_model(videos: Sequence[MeasuredVideo], variant: str) -> DamageMod
     """Fit a ridge regression from the features of a variant to the labelled severity over time."""
     if variant == TEXTURE:  # Camera moves do not improve this model, and make it more sensitive to compression.
         videos = [video for video in videos if not video.is_camera_move]
-    frames, differences, targets = map(np.concatenate, zip(*(_select_rows(v, variant) for v in videos), strict=True))
+    samples = [_select_samples(video, variant) for video in videos]
+    frames = np.concatenate([sample.features for sample in samples])
+    differences = np.concatenate([sample.differences for sample in samples])
+    targets = np.concatenate([sample.severities for sample in samples])
     scale = np.sqrt(np.mean(differences**2, axis=0)) + 1e-4
     center = frames[targets == 0].mean(axis=0)
     rows = np.vstack([differences, frames - center]) / scale  # The frames themselves make scenes comparable.
@@ -91,8 +101,16 @@ def fit_damage_model(videos: Sequence[MeasuredVideo], variant: str) -> DamageMod
     return DamageModel([_round(weight) for weight in weights], -_round(np.quantile(levels, ORDINARY_QUANTILE)))
 
 
-def _select_rows(video: MeasuredVideo, variant: str) -> tuple[NDArray[np.float64], NDArray[np.float64], Curve]:
-    """Return the features of evenly spaced samples, their differences from the beginning, and their severities."""
+class _Samples(NamedTuple):
+    """The training rows of one video, one per sampled frame. `differences` are from the video's beginning."""
+
+    features: NDArray[np.float64]
+    differences: NDArray[np.float64]
+    severities: Curve
+
+
+def _select_samples(video: MeasuredVideo, variant: str) -> _Samples:
+    """Return the training rows for evenly spaced frames of a video."""
     features = video.changes.features(variant)
     values = features.values.astype(np.float64)
     rows = np.linspace(0, len(values) - 1, SAMPLES_PER_VIDEO + 1)[1:].round().astype(int)
@@ -103,7 +121,7 @@ def _select_rows(video: MeasuredVideo, variant: str) -> tuple[NDArray[np.float64
     onset = length / 2 if np.isnan(video.label.onset_seconds) else min(video.label.onset_seconds, length)
     times = [max(0, onset - max(length / 8, onset / 2)), onset, onset + 0.6 * (length - onset)]
     targets = np.interp(seconds[rows], times, [0, min(1, 0.7 * severity), severity])
-    return values[rows], values[rows] - beginning, targets
+    return _Samples(values[rows], values[rows] - beginning, targets)
 
 
 def _fit_knots(videos: Sequence[MeasuredVideo], variant: str, folds: dict[str, Calibration]) -> list[float]:
