@@ -22,6 +22,9 @@ MAX_SHOWN_FINDINGS = 2
 
 NO_VALUE = "–"
 
+AVERAGE_MODEL = "the average model"
+"""The reference of the motion in a table of several models."""
+
 
 @dataclass(frozen=True)
 class ScorecardRow:
@@ -120,7 +123,7 @@ class Scorecard:
     def legend(self) -> str:
         """One line on the signs in the table. Empty if it has none."""
         has_bound = not self.columns and any(LOWER_BOUND in row.time_text for row in self.rows)
-        return write_legend(has_bound=has_bound, motion_reference="the average model" if self.shows_motion else "")
+        return write_legend(has_bound=has_bound, motion_reference=AVERAGE_MODEL if self.shows_motion else "")
 
 
 def write_legend(*, has_bound: bool, motion_reference: str) -> str:

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.leaderboard.main_columns import find_table_1_columns
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.rows import TableRow
+from bench.analysis.scorecard.card import AVERAGE_MODEL, NO_VALUE, write_legend
 from bench.analysis.sentences.detector import find_detector_accuracies
 from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
@@ -38,33 +40,45 @@ UNRANKED = "Not ranked"
 
 
 def format_paper_table(report: Report) -> str:
-    """Return `paper-table.tex`. It has the ranking metrics, or the metrics that the user chose."""
+    """Return `paper-table.tex`. It has the ranking metrics or those that the user chose, and the scorecard's motion."""
+    motion = {}
+    if report.scorecard.shows_motion:
+        motion = {row.model.method: row.motion_text for row in report.scorecard.rows}
     report = arrange_for_display(report)
-    return _format_table(report, _select_columns(report), PAPER_TABLE_FILE)
+    return _format_table(report, _select_columns(report), PAPER_TABLE_FILE, motion)
 
 
 def format_table_1(report: Report) -> str:
     """Return `mawe-scuts-clip.tex`: the three columns of StreamingT2V's Table 1, for a report that opens with them."""
     report = arrange_for_display(report)
-    return _format_table(report, find_table_1_columns(report.results, report.columns), TABLE_1_FILE)
+    return _format_table(report, find_table_1_columns(report.results, report.columns), TABLE_1_FILE, motion={})
 
 
-def _format_table(report: Report, columns: Sequence[MetricInfo], file_name: str) -> str:
+class _TextColumn(NamedTuple):
+    """A column after the scores. `cells` is by method, and a model without an entry gets a dash."""
+
+    header: str
+    unit: str
+    cells: Mapping[str, str]
+
+
+def _format_table(report: Report, columns: Sequence[MetricInfo], file_name: str, motion: Mapping[str, str]) -> str:
     cells = [_format_cell(row, column) for row in report.rows for column in columns]
-    causes = _name_main_causes(report, columns)
-    headers = [column.title for column in columns]
-    units = [_format_unit(column) for column in columns]
-    if causes:
-        headers.append("Main failure")
-        units.append("(videos)")
+    candidates = [
+        _TextColumn("Motion", "(relative)", motion),
+        _TextColumn("Main failure", "(videos)", _name_main_causes(report, columns)),
+    ]
+    text_columns = [column for column in candidates if column.cells]
+    headers = [column.title for column in columns] + [column.header for column in text_columns]
+    units = [_format_unit(column) for column in columns] + [column.unit for column in text_columns]
     if {*units} <= {*ARROWS.values()}:  # Arrows alone need no second line.
         headers = [format_header(column) for column in columns]
         units = []
     table = TexTable(
-        caption=_write_caption(report, columns, cells),
+        caption=_write_caption(report, columns, cells, has_motion=bool(motion)),
         headers=headers,
         units=units,
-        groups=_group_rows(report.rows, columns, causes),
+        groups=_group_rows(report.rows, columns, text_columns),
         notes=[*list_comments(report, cells), *_list_partial_means(report.rows, columns)],
         label=file_name.removesuffix(".tex"),
         is_plain=True,
@@ -89,7 +103,7 @@ def _name_main_causes(report: Report, columns: Sequence[MetricInfo]) -> dict[str
 
 
 def _group_rows(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], causes: Mapping[str, str]
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], text_columns: Sequence[_TextColumn]
 ) -> list[tuple[str, list[TexRow]]]:
     """Return the title and the rows of each group: ranked models, unranked models, and then the other blocks."""
     has_ranking = any(row.ranked for row in rows)
@@ -101,7 +115,7 @@ def _group_rows(
             title = UNRANKED
         else:
             title = ""
-        groups.setdefault(title, []).append(_format_row(row, columns, causes))
+        groups.setdefault(title, []).append(_format_row(row, columns, text_columns))
     return [(title, lines) for title, lines in groups.items() if lines]
 
 
@@ -114,10 +128,9 @@ def _format_unit(column: MetricInfo) -> str:
     return f"({unit}) {arrow}".strip()
 
 
-def _format_row(row: TableRow, columns: Sequence[MetricInfo], causes: Mapping[str, str]) -> TexRow:
+def _format_row(row: TableRow, columns: Sequence[MetricInfo], text_columns: Sequence[_TextColumn]) -> TexRow:
     cells = [_format_mean(_format_cell(row, column)) for column in columns]
-    if causes:
-        cells.append(escape_latex(causes.get(row.method, "–")))
+    cells += [escape_latex(column.cells.get(row.method, NO_VALUE)) for column in text_columns]
     return [escape_latex(format_model_name(row)), *cells]
 
 
@@ -147,7 +160,9 @@ def _list_partial_means(rows: Sequence[TableRow], columns: Sequence[MetricInfo])
     return comments
 
 
-def _write_caption(report: Report, columns: Sequence[MetricInfo], cells: Sequence[FormattedScore]) -> str:
+def _write_caption(
+    report: Report, columns: Sequence[MetricInfo], cells: Sequence[FormattedScore], *, has_motion: bool
+) -> str:
     """Return a caption on the videos, on any toy networks, and on the marks and signs that the table contains."""
     details = [describe_prompt_count(report.results)]
     detectors = list(find_detector_accuracies(report.results.records))
@@ -161,6 +176,7 @@ def _write_caption(report: Report, columns: Sequence[MetricInfo], cells: Sequenc
         "Broken videos count as failed." if any(row.broken for row in report.rows) else "",
         explain_bold(report, columns),
         f"{'; '.join(legend)}." if legend else "",
+        write_legend(has_bound=False, motion_reference=AVERAGE_MODEL if has_motion else ""),
     ]
     return escape_latex(" ".join(filter(None, sentences)))
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 
 import pytest
 
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.reporting.tables.paper_table import format_paper_table
 from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.summary import format_summary
@@ -104,6 +106,16 @@ def test_tied_leaders_are_told_apart_by_motion_and_longer_videos_are_advised():
     assert scorecard.verdict.startswith("Calm and Lively tie for the lead, but Lively moves 4.0 times as much as Calm")
     assert [row.motion_text for row in scorecard.rows] == ["0.5×", "2.0×", "1.0×"]
     assert scorecard.notes[0] == "No failure found for Calm and Lively. Use longer videos to tell them apart."
+
+
+def test_the_paper_table_has_the_motion_of_the_scorecard_which_ignores_broken_videos():
+    info, records = stability_run({"calm": [with_motion(HOLDS, 2.0)] * 3, "lively": [with_motion(HOLDS, 8.0)] * 3})
+    records[0] = replace(records[0], broken="noise", scores=with_motion(HOLDS, 80.0))
+    report = make_report(info, records)
+    assert {row.model.title: row.motion_text for row in report.scorecard.rows} == {"Calm": "0.5×", "Lively": "2.0×"}
+    source = format_paper_table(report)
+    assert re.findall(r"^(\w+) & .* & ([\d.]+)\$\\times", source, re.MULTILINE) == [("Lively", "2.0"), ("Calm", "0.5")]
+    assert r"Motion: 1$\times$ is the average model." in source
 
 
 def test_a_note_says_what_a_leader_lacks():
