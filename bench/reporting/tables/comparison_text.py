@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
 from bench._system.console import abbreviate, count_noun, join_words
@@ -93,14 +93,25 @@ def describe_new_failures(comparison: VersionComparison, most: int) -> str:
     return f"Newly failing: {abbreviate(videos, most)}" if videos else ""
 
 
-def list_comparison_notes(comparison: VersionComparison, gate: bool = False, *, brief: bool = False) -> list[str]:
-    """Return the notes, the most important first. `brief` shortens long lists of metrics."""
+def list_comparison_notes(
+    comparison: VersionComparison, gate: bool = False, *, shown: Collection[str] | None = None
+) -> list[str]:
+    """Return the notes, the most important first.
+
+    Args:
+        comparison: The comparison of the two versions.
+        gate: If true, also state why the regression gate fails.
+        shown: The metrics of a short table beside the notes, or None for the full table. Other metrics are then named
+            only if they fail or lack scores, and long lists of them are shortened.
+    """
     rows = comparison.rows
+    brief = shown is not None
+    shown_rows = [row for row in rows if shown is None or row.metric in shown]
     # The table explains a significant loss. Any other problem needs its note.
     significant = [row for row in rows if _is_significant_loss(row) and row.margin is None and not row.lacks]
     others = [row for row in rows if row not in significant]
     times = [row for row in rows if row.metric == TIME_TO_FAILURE.name]
-    prompts_needed = _describe_prompts_needed(comparison)
+    prompts_needed = _describe_prompts_needed(comparison, shown_rows)
     notes = [
         comparison.length_note,
         comparison.rules_note,
@@ -109,7 +120,7 @@ def list_comparison_notes(comparison: VersionComparison, gate: bool = False, *, 
         prompts_needed if comparison.inconclusive else "",
         *_describe_blind_spots(comparison, gate),
         *comparison.notes,
-        *_describe_uncounted_changes(rows),
+        *_describe_uncounted_changes(shown_rows),
         *(f"Fails earlier than before: {row.cause}." for row in times if row.cause),
         prompts_needed,
         *_describe_problems(significant if gate else [], gate, brief=brief),
@@ -141,15 +152,17 @@ def _describe_unpaired(comparison: VersionComparison) -> str:
     return f"Unpaired videos: {comparison.only_old} of {old}, {comparison.only_new} of {new}."
 
 
-def _describe_prompts_needed(comparison: VersionComparison) -> str:
-    """Return the number of prompts for one undecided metric: degradation, or else the one that needs the fewest.
+def _describe_prompts_needed(comparison: VersionComparison, rows: Sequence[Any]) -> str:
+    """Return the number of prompts for one undecided row: degradation, or else the one that needs the fewest.
 
     If the result is inconclusive, only the large losses count. A missed margin states its own number.
     """
     is_inconclusive = comparison.inconclusive
-    titles = {row.metric: row.title for row in comparison.rows}
+    titles = {row.metric: row.title for row in rows}
     estimates = {}
     for compared in comparison.metrics:
+        if compared.metric.name not in titles:
+            continue
         if compared.prompts_needed and not compared.margin and (compared.inconclusive or not is_inconclusive):
             estimates[compared.metric.name] = compared.prompts_needed
     if not estimates:

@@ -54,11 +54,11 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False, sc
     """
     comparison = _apply_display_titles(comparison)
     verdict = summarize_comparison(comparison, gate)
-    table = _tabulate(comparison)
+    table, shown_metrics = _tabulate(comparison)
     has_bound = any(LOWER_BOUND in cell for row in table[1:] for cell in row)
     has_motion = any(name == MOTION_ROW for name, *_ in table)
     legend = write_legend(has_bound=has_bound, motion_reference="the old version" if has_motion else "")
-    notes = list_comparison_notes(comparison, gate, brief=not screen.details)
+    notes = list_comparison_notes(comparison, gate, shown=None if screen.details else shown_metrics)
     new_failures = describe_new_failures(comparison, MAX_LISTED_FAILURES if screen.details else MAX_SHOWN_FAILURES)
 
     def format_scorecard(lines: list[str]) -> str:
@@ -77,8 +77,11 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False, sc
     return next((card for card in cards if screen.has_room(card, reserved_lines=1)), cards[-1])
 
 
-def _tabulate(comparison: VersionComparison) -> Table:
-    """Return the failed videos, the time to failure and the motion, and then the metrics that decide the verdict."""
+def _tabulate(comparison: VersionComparison) -> tuple[Table, set[str]]:
+    """Return the table and the names of its metrics.
+
+    It has the failed videos, the time to failure and the motion, and then the metrics that decide the verdict.
+    """
     overview = comparison.overview
     metrics = {row.metric: row for row in comparison.rows}
     rows = []
@@ -97,10 +100,12 @@ def _tabulate(comparison: VersionComparison) -> Table:
         others = [row for row in others if _format_verdict(row)]
     for row in others[: MAX_ROWS - len(rows)]:
         rows.append((*_format_values(row), _format_verdict(row)))
+        del metrics[row.metric]
+    shown_metrics = {row.metric for row in comparison.rows if row.metric not in metrics}
 
     table = [("", *(shorten(name, MAX_NAME_WIDTH) for name in name_versions(comparison)), ""), *rows]
     numbers = align_right([cells[:-1] for cells in table])
-    return [(*cells, verdict) for cells, (*_, verdict) in zip(numbers, table, strict=True)]
+    return [(*cells, verdict) for cells, (*_, verdict) in zip(numbers, table, strict=True)], shown_metrics
 
 
 def _rank_by_importance(row: Any) -> tuple[bool, ...]:

@@ -110,6 +110,17 @@ def test_a_metric_without_a_test_does_not_lead_to_two_counts_of_metrics():
     assert "p is corrected for 2 tests" in format_comparison_text(comparison)
 
 
+def test_a_note_on_a_small_loss_appears_only_beside_its_row():
+    losses = [
+        Change(name, "worse", 1, 2, 1, videos=12, p_adjusted=0.01, title=name, better="lower") for name in "abcdefg"
+    ]
+    small_loss = losses[0]._replace(metric="noise", title="Noise", verdict="not worse")
+    comparison = VersionComparison("old", "new", pd.DataFrame([*losses, small_loss]), 12, 12, 0, 0)
+    assert "Noise" not in " ".join(show(comparison))
+    assert "The loss on Noise is significant" in " ".join(show(replace(comparison, table=comparison.table[1:])))
+    assert "The loss on Noise is significant" in format_comparison_text(comparison)
+
+
 def test_a_gate_that_fails_on_a_margin_does_not_blame_another_metric():
     loss = Change("blur", "worse", 1, 2, 1, videos=12, p_adjusted=0.01, title="Blur", better="lower")
     missed = loss._replace(metric="noise", title="Noise", verdict="not worse", margin=0.1, margin_kept=False)
