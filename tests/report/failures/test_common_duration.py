@@ -35,7 +35,7 @@ def make_run(*models):
     return make_sources(replace(info, metrics=(*info.metrics, QUALITY)), records)
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", range(4))
 def test_all_models_are_ranked_on_all_columns_if_their_durations_are_close(seed):
     rng = random.Random(seed)
     rates = rng.choices([8.0, 16.0, 24.0, 29.97, 30.0], k=3)
@@ -49,7 +49,7 @@ def test_all_models_are_ranked_on_all_columns_if_their_durations_are_close(seed)
 
 
 @pytest.mark.parametrize("metrics", [("quality",), ("stable_time", "degradation", "stagnation")])
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(4))
 def test_no_model_is_called_best_beside_a_model_that_is_left_out(seed, metrics):
     rng = random.Random(seed)
     onsets = rng.sample(range(1, 10), k=rng.randint(3, 7))

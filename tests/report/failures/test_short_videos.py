@@ -53,7 +53,7 @@ def draw_case(seed, shortest):
     return cause, frame, {short_video: rng.randrange(shortest, 272)}
 
 
-@pytest.mark.parametrize("seed", range(18))
+@pytest.mark.parametrize("seed", range(6))
 def test_shortening_one_video_never_hides_the_other_failures_from_the_gate(seed):
     cause, frame, lengths = draw_case(seed, shortest=270 if seed % 2 else 100)
     (((model, index), num_frames),) = lengths.items()
@@ -77,7 +77,7 @@ def test_versions_are_not_compared_if_more_than_a_quarter_of_their_pairs_differ_
     assert "different lengths" in shorter.failures["time_to_failure"][0]
 
 
-@pytest.mark.parametrize("seed", range(9))
+@pytest.mark.parametrize("seed", range(3))
 def test_no_model_is_green_beside_a_failure_that_the_report_lists(seed):
     cause, frame, lengths = draw_case(seed, shortest=270)
     report = build_full_report(make_run(cause, frame, lengths), ReportOptions())

@@ -138,6 +138,13 @@ def test_a_jump_is_called_a_cut_only_if_the_scene_changes(correlation, labels):
     assert [jump.label for jump in find_jumps(make_jumps([50], correlation), 10.0, ())] == labels
 
 
+@pytest.mark.parametrize(("still_pairs", "is_conversion"), [(range(1, 96, 3), True), ([47, 48], False)])
+def test_frames_count_as_repeated_only_if_they_recur_regularly(still_pairs, is_conversion):
+    is_still = np.isin(np.arange(96), still_pairs)
+    repeated = encoding.mark_repeated_frames({"difference": np.where(is_still, 0.1, 6.0).tolist()}, fps=24.0)
+    assert repeated.tolist() == (is_still & is_conversion).tolist()
+
+
 def test_rapid_changes_of_scene_need_no_cut_detector():
     assert time_failures(make_jumps(range(50, 200, 5), 0.1), 10.0) == {"cuts": 7}
 
