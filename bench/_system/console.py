@@ -143,6 +143,18 @@ def log_message(line: str) -> None:
         print_stderr(line)
 
 
+@contextlib.contextmanager
+def muted_messages() -> Iterator[None]:
+    """Drop the notes and warnings that are logged inside the block, for example during a trial."""
+    logger = logging.getLogger(LOGGER_NAME)
+    was_disabled = logger.disabled
+    logger.disabled = True
+    try:
+        yield
+    finally:
+        logger.disabled = was_disabled
+
+
 def print_stderr(text: str) -> None:
     """Print to standard error. A closed stream is ignored, so that a lost terminal does not end a run."""
     with contextlib.suppress(OSError, ValueError):

@@ -45,6 +45,8 @@ from bench.inputs.pairing import (
     numbers_cover_list,
     pair_videos,
 )
+from bench.inputs.pairing.advice import Advisor, warn_of_strays
+from bench.inputs.pairing.ambiguity import AmbiguityError
 from bench.inputs.pairing.by_pattern import identifies_prompts
 from bench.inputs.prompt_lists import (
     ListedPrompt,
@@ -108,9 +110,13 @@ def collect(
         ConfigError: there are no videos, a glob matches nothing, or the prompts cannot be paired with the videos.
     """
     options = ListOptions(score_prompt, names, bool(switch_every), requirements or VideoRequirements())
-    videos = attach_named_models(_collect_videos(paths, prompts, manifest, options), names)
+
+    def collect_by(pattern: str) -> list[VideoEntry]:
+        return attach_named_models(_collect_videos(paths, prompts, manifest, replace(options, names=pattern)), pattern)
+
+    videos = collect_by(names)
     if not manifest:
-        warn_of_pooled_checkpoints(videos, names)
+        warn_of_pooled_checkpoints(videos, names, collect_by)
     schedules = split_at_bars([video.texts or (TimedText("", video.prompt),) for video in videos], switch_every)
     check_schedules(schedules, switch_every)
     return [
@@ -401,12 +407,29 @@ def _pair_with_selection(
 def _pair_with_list(
     videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str, name_pattern: str
 ) -> list[VideoEntry]:
-    """Pair the videos of one or more models with a prompt list. Each model's videos are returned in list order."""
+    """Pair the videos of one or more models with a prompt list. If that fails, the error has advice that was tried."""
+
+    def attempt(selection: Sequence[VideoEntry], pattern: str) -> list[VideoEntry]:
+        return attach_named_models(_pair_models(selection, prompts, label, pattern), pattern)
+
+    try:
+        return _pair_models(videos, prompts, label, name_pattern)
+    except AmbiguityError as error:
+        if name_pattern:
+            raise
+        raise Advisor(videos, len(prompts), attempt).explain(error) from None
+
+
+def _pair_models(
+    videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str, name_pattern: str
+) -> list[VideoEntry]:
+    """Pair videos with a prompt list. Each model's videos are returned in list order."""
     if "{model}" in name_pattern and not identifies_prompts(name_pattern):
         return _pair_each_named_model(videos, prompts, label, name_pattern)
     if len(prompts) == 1:
         paired = [_apply_listed_prompt(video, prompts[0], "one prompt for all", 1) for video in videos]
         check_embedded_prompts(paired, inferred=True)
+        warn_of_strays(videos, prompts[0].text)
         return [apply_pattern_seed(video, name_pattern) for video in paired]
     texts = _choose_texts_to_match(prompts, [Path(video.path).stem for video in videos])
     first_line_by_text = {text: line for line, text in reversed(list(enumerate(texts)))}
@@ -440,7 +463,7 @@ def _pair_each_named_model(
     videos_by_model: dict[str, list[VideoEntry]] = {}
     for video in attach_named_models(videos, name_pattern):
         videos_by_model.setdefault(video.model_in_name, []).append(video)
-    paired = [video for own in videos_by_model.values() for video in _pair_with_list(own, prompts, label, "")]
+    paired = [video for own in videos_by_model.values() for video in _pair_models(own, prompts, label, "")]
     if "{seed}" in name_pattern:  # The pattern overrides inferred seeds.
         return [apply_pattern_seed(replace(video, seed=""), name_pattern) for video in paired]
     return paired
@@ -482,9 +505,9 @@ def _infer_pairing(videos: VideoNames, listing: PromptList, prompts: Sequence[Li
     """Pair one folder's videos. If that fails, the error also names any prompt that seems to run over two lines."""
     try:
         return _pair_within_category(videos, listing)
-    except ConfigError as error:
-        if len(videos.names) % len(prompts) and (hint := describe_wrapped_prompt(prompts)):
-            raise ConfigError(f"{hint}. Otherwise: {error}") from error
+    except AmbiguityError as error:
+        if len(videos.names) % len(prompts):
+            error.hint = describe_wrapped_prompt(prompts)
         raise
 
 

@@ -4,17 +4,20 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from bench._system.console import abbreviate, escape_text, log_message
+from bench._system.console import abbreviate, escape_text, log_message, muted_messages
 from bench._system.portability import quote_argument
 from bench.errors import ConfigError
 from bench.inputs.embedded import get_relative_name
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.pairing.by_pattern import split_off_model
 from bench.inputs.pairing.numbers import MODEL_LABELS
+
+Collector = Callable[[str], Sequence[VideoEntry]]
+"""Collects the command's videos again, with another value of `--names`. Raises `ConfigError`."""
 
 _LABELED_NUMBER = re.compile(
     rf"(?<![a-z])(?P<label>(?:{'|'.join(sorted(MODEL_LABELS))})[-_ =]?)(?P<number>\d+(?:\.\d+)?)", re.IGNORECASE
@@ -39,7 +42,7 @@ def attach_named_models(videos: Sequence[VideoEntry], pattern: str) -> list[Vide
     return named
 
 
-def warn_of_pooled_checkpoints(videos: Sequence[VideoEntry], pattern: str) -> None:
+def warn_of_pooled_checkpoints(videos: Sequence[VideoEntry], pattern: str, collect_by: Collector) -> None:
     """Warn if a model has videos of one prompt whose names state different checkpoints or settings."""
     matches: dict[tuple[Path, str, str, str], dict[str, re.Match[str]]] = defaultdict(dict)
     for video in videos:
@@ -48,22 +51,47 @@ def warn_of_pooled_checkpoints(videos: Sequence[VideoEntry], pattern: str) -> No
         for match in _LABELED_NUMBER.finditer(name):
             if not video.method and match["label"] + "{seed}" not in pattern:
                 matches[video.model_folder, video.model_in_name, subject, match["label"]].setdefault(match[0], match)
-    warnings = {}
-    for (folder, *_), by_text in matches.items():
-        if len(by_text) > 1:
-            advice = _suggest_model_pattern(next(iter(by_text.values())))
-            warnings[folder] = (
-                f"{folder.name}: the videos of {abbreviate(list(by_text), 3)} are averaged as one model. If they come "
-                f"from different checkpoints or settings, mark that number with {{model}}, as in "
-                f"--names {quote_argument(advice)}"
-            )
-    for warning in warnings.values():
+    pooled = {folder: by_text for (folder, *_), by_text in matches.items() if len(by_text) > 1}
+    tried: dict[str, bool] = {}
+    for folder, by_text in pooled.items():
+        remedy = "put each in its own folder, or name the models in a --manifest"
+        match = next(iter(by_text.values()))
+        for candidate in _list_model_patterns(match, pattern):
+            if candidate not in tried:
+                tried[candidate] = _separates_checkpoints(candidate, match["label"], videos, collect_by)
+            if tried[candidate]:
+                remedy = f"mark that number with {{model}}, as in --names {quote_argument(candidate)}"
+                break
+        warning = (
+            f"{folder.name}: the videos of {abbreviate(list(by_text), 3)} are averaged as one model. If they come "
+            f"from different checkpoints or settings, {remedy}"
+        )
         log_message(f"warning: {escape_text(warning)}")
 
 
-def _suggest_model_pattern(match: re.Match[str]) -> str:
-    """Return a pattern in which `{model}` stands for a labeled number, and `{_}` for the text around it."""
+def _list_model_patterns(match: re.Match[str], pattern: str) -> list[str]:
+    """Return patterns in which `{model}` stands for a labeled number: the user's own, and a general one."""
+    label = match["label"]
     before = "{_}" if match.start() else ""
     next_char = match.string[match.end() :][:1]
     after = next_char + "{_}" if next_char else ""
-    return before + match["label"] + "{model}" + after
+    candidates = [pattern.replace(label + "{_}", label + "{model}"), before + label + "{model}" + after]
+    return [candidate for candidate in candidates if candidate != pattern]
+
+
+def _separates_checkpoints(pattern: str, label: str, videos: Sequence[VideoEntry], collect_by: Collector) -> bool:
+    """Return whether a pattern keeps every video's prompt, and gives one model per number that follows `label`."""
+    try:
+        with muted_messages():
+            named = collect_by(pattern)
+    except ConfigError:
+        return False
+    if {video.path: video.prompt for video in named} != {video.path: video.prompt for video in videos}:
+        return False
+    earlier_models = {video.path: video.model_in_name for video in videos}
+    groupings = set()
+    for video in named:
+        numbers = [found[0] for found in _LABELED_NUMBER.finditer(get_relative_name(video)) if found["label"] == label]
+        groupings.add((video.model_in_name, (earlier_models[video.path], *numbers[:1])))
+    models, checkpoints = zip(*groupings, strict=True)
+    return len(set(models)) == len(set(checkpoints)) == len(groupings)

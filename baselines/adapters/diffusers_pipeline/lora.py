@@ -127,14 +127,14 @@ def _load_lora(pipeline: Any, lora: Lora, file: Path, name: str) -> None:
     if lora.part and getattr(pipeline, lora.part, None) is None:
         raise ValueError(f"lora_part: {pipeline_name} has no {lora.part} in these weights. Remove lora_part")
     options = {"weight_name": file.name, "use_safetensors": True, "local_files_only": True}
-    with _explaining_load_errors(file):
+    with _explaining_load_errors(file, example_key):
         converted = pipeline.lora_state_dict(str(file.parent), **options)
     tensors = converted[0] if isinstance(converted, tuple) else converted  # Some pipelines also return the alphas.
     _check_layers_exist(pipeline, lora, file, tensors)
 
     if lora.part == SECOND_TRANSFORMER:
         options["load_into_transformer_2"] = True
-    with _explaining_load_errors(file):
+    with _explaining_load_errors(file, example_key):
         pipeline.load_lora_weights(str(file.parent), adapter_name=name, **options)
     adapted_parts = [part for part, names in pipeline.get_list_adapters().items() if name in names]
     if not adapted_parts:
@@ -151,13 +151,16 @@ def _load_lora(pipeline: Any, lora: Lora, file: Path, name: str) -> None:
 
 
 @contextmanager
-def _explaining_load_errors(file: Path) -> Iterator[None]:
+def _explaining_load_errors(file: Path, example_key: str) -> Iterator[None]:
     """Add the file and a remedy to the errors that diffusers, peft and torch raise for another model's LoRA."""
     try:
         yield
     except (ValueError, RuntimeError, LookupError) as error:
         cause = " ".join(str(error).split("\n\t")[:2])  # torch lists every tensor of the wrong shape.
-        raise ValueError(f"lora: cannot load {file}: {cause.rstrip('.'):.400}. {_WRONG_MODEL_ADVICE}") from error
+        raise ValueError(
+            f"lora: cannot load {file}: {cause.rstrip('.'):.400}. Its tensors have names such as {example_key!r}. "
+            f"{_WRONG_MODEL_ADVICE}"
+        ) from error
 
 
 def _read_keys(file: Path) -> list[str]:

@@ -8,7 +8,8 @@ The first rule that covers all videos decides. File names that can be read in tw
    (`by_text`).
 4. There is one video per prompt, and the names define an order (`by_order`).
 
-A pattern such as `--names 'rank{_}-{n}-{seed}_ema'` replaces these rules (`by_pattern`).
+A pattern such as `--names 'rank{_}-{n}-{seed}_ema'` replaces these rules (`by_pattern`). If no rule fits, `advice`
+tries possible remedies on the files.
 
 Example:
     >>> names = ("rank1-2-0", "rank0-0-0", "rank1-1-0")

@@ -1,47 +1,82 @@
-"""Reject pairings that the file names contradict, and tell the user how to specify the pairing instead."""
+"""Reject pairings that the file names contradict, with an error that keeps the names for `advice`."""
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
 from collections.abc import Sequence
 from pathlib import PurePath
 
 from bench._system.console import escape_text
-from bench._system.portability import quote_argument
 from bench.errors import ConfigError
-from bench.inputs.file_names import extract_keywords, split_around_prompt, tokenize_name
+from bench.inputs.file_names import extract_keywords, split_around_prompt
 from bench.inputs.folders import check_video_path
-from bench.inputs.pairing.numbers import GENERIC_WORDS, MODEL_LABELS, NON_PROMPT_LABELS, SAMPLE_LABELS, SMALL_SET_SIZE
+from bench.inputs.pairing.numbers import GENERIC_WORDS, SMALL_SET_SIZE
 from bench.inputs.pairing.types import BY_LIST, Pairing, PromptList, VideoNames
 
 MAX_QUOTED_LENGTH = 40
 """Maximum number of characters of a prompt in a message."""
 
 
-def make_ambiguity_error(videos: VideoNames, listing: PromptList, problem: str) -> ConfigError:
-    """Return an error that shows the explicit alternatives: a pattern, list order, or file names in the list."""
+class AmbiguityError(ConfigError):
+    """The names of a model's videos do not determine their prompts. `advice` adds remedies that fit these names.
+
+    Attributes:
+        videos: The videos.
+        listing: The prompts.
+        problem: A clause that says what is unclear.
+        hint: A sentence about a likelier cause, which precedes the message; empty if there is none.
+    """
+
+    def __init__(self, videos: VideoNames, listing: PromptList, problem: str) -> None:
+        super().__init__(videos, listing, problem)
+        self.videos = videos
+        self.listing = listing
+        self.problem = problem
+        self.hint = ""
+
+    def __str__(self) -> str:
+        return self.describe(self.problem)
+
+    def describe(self, problem: str, remedy: str = "", example: int = 0) -> str:
+        """Return a message with a problem, an optional remedy, and the remedies that always work.
+
+        Args:
+            problem: A clause that replaces `self.problem`.
+            remedy: An imperative clause. It ends with a line break if it lists commands.
+            example: The index of the video that serves as an example.
+        """
+        alternatives = f"{self._describe_alternative(example)}; or list the videos with their prompts in a --manifest"
+        if remedy:
+            alternatives = f"{remedy}Or {alternatives}" if remedy.endswith("\n") else f"{remedy}; or {alternatives}"
+        message = f"{escape_text(self.videos.folder)}: {problem}. To fix this, {alternatives}"
+        return f"{self.hint}. Otherwise: {message}" if self.hint else message
+
+    def _describe_alternative(self, example: int) -> str:
+        name = PurePath(self.videos.names[example]).name
+        extension = PurePath(self.videos.paths[example]).suffix if self.videos.paths else ".mp4"
+        likeliest = max(self.listing.texts, key=lambda text: len(extract_keywords(name) & extract_keywords(text)))
+        line = f"{name}{extension}|{_shorten_prompt(likeliest)}"
+        return f"add the file names to the list, as in {escape_text(line)}"
+
+
+class MixedModelsError(AmbiguityError):
+    """The prompts occur with several sets of extra words in the names, as in `fox_wan` and `fox_ours`.
+
+    Attributes:
+        words: The extra words of each video, separated by spaces.
+    """
+
+    words: Sequence[str] = ()
+
+    def _describe_alternative(self, example: int) -> str:
+        return "put each model in its own folder"
+
+
+def make_ambiguity_error(videos: VideoNames, listing: PromptList, problem: str) -> AmbiguityError:
+    """Return the error for names that do not determine the prompts. Raise ConfigError if a path does not exist."""
     for path in videos.paths:  # A mistyped path is the more likely cause.
         check_video_path(path)
-    name = PurePath(videos.names[0]).name
-    extension = PurePath(videos.paths[0]).suffix if videos.paths else ".mp4"
-    likeliest = max(listing.texts, key=lambda text: len(extract_keywords(name) & extract_keywords(text)))
-    remedies = []
-    if pattern := _suggest_pattern(videos.names):
-        legend = "{n} counts the prompts from 1, {n0} counts from 0, and {_} matches anything"
-        if "{model}" in pattern:
-            legend = "{model} makes each checkpoint or setting a model, " + legend
-        options = f"--names {quote_argument(escape_text(pattern))}"
-        if "{n}" in pattern and len(videos.names) % len(listing.texts):
-            from_zero = escape_text(pattern.replace("{n}", "{n0}"))
-            options = f"--names {quote_argument(from_zero)} if video 0 is missing and {options} otherwise"
-        remedies.append(f"describe the file names with {options}, where {legend}")
-    if len(videos.names) == len(listing.texts):
-        remedies.append(f"pair them in list order with --names {quote_argument('*')}")
-    example = f"{name}{extension}|{_shorten_prompt(likeliest)}"
-    remedies.append(f"add the file names to the list, as in {escape_text(example)}")
-    remedies.append("list the videos with their prompts in a --manifest")
-    return ConfigError(f"{escape_text(videos.folder)}: {problem}. To fix this, {'; or '.join(remedies)}")
+    return AmbiguityError(videos, listing, problem)
 
 
 def quote_prompt(prompt: str) -> str:
@@ -62,7 +97,7 @@ def check_pairing(videos: VideoNames, listing: PromptList, pairing: Pairing, alt
                 raise make_ambiguity_error(videos, listing, f"{escape_text(name)!r} could have the prompt {both}")
     if pairing.rule != BY_LIST:
         _check_keywords(videos, listing, pairing)
-        _check_single_model(videos, pairing)
+        _check_single_model(videos, listing, pairing)
 
 
 def check_batches(pairings: Sequence[tuple[VideoNames, Pairing]], listing: PromptList) -> None:
@@ -88,6 +123,17 @@ def check_batches(pairings: Sequence[tuple[VideoNames, Pairing]], listing: Promp
 
 def _check_keywords(videos: VideoNames, listing: PromptList, pairing: Pairing) -> None:
     """Raise ConfigError if a name has words of the list, but none of the prompt that it would get."""
+    index = find_contradicting_name(videos, listing, pairing.texts)
+    if index is not None:
+        problem = (
+            f"{escape_text(videos.names[index])!r} would get the prompt {quote_prompt(pairing.texts[index])} by "
+            f"{pairing.rule}, but its words belong to another prompt"
+        )
+        raise make_ambiguity_error(videos, listing, problem)
+
+
+def find_contradicting_name(videos: VideoNames, listing: PromptList, texts: Sequence[str]) -> int | None:
+    """Return the index of the first name that has words of the list, but none of its prompt in `texts`."""
     keywords_by_prompt = {text: extract_keywords(text) for text in listing.texts}
     vocabulary = set[str]().union(*keywords_by_prompt.values())
     shared = set[str].intersection(*map(extract_keywords, videos.names))
@@ -95,56 +141,33 @@ def _check_keywords(videos: VideoNames, listing: PromptList, pairing: Pairing) -
     # may all belong to the prompt that contains these words.
     names_the_model = len(videos.names) > SMALL_SET_SIZE or bool(shared - vocabulary - GENERIC_WORDS)
     ignored = shared if names_the_model else GENERIC_WORDS
-    for name, text in zip(videos.names, pairing.texts, strict=True):
+    for index, (name, text) in enumerate(zip(videos.names, texts, strict=True)):
         keywords = (extract_keywords(name) - ignored) & vocabulary
         if keywords and not keywords & keywords_by_prompt[text]:
-            problem = (
-                f"{escape_text(name)!r} would get the prompt {quote_prompt(text)} by {pairing.rule}, but its words "
-                "belong to another prompt"
-            )
-            raise make_ambiguity_error(videos, listing, problem)
+            return index
+    return None
 
 
-def _check_single_model(videos: VideoNames, pairing: Pairing) -> None:
-    """Raise ConfigError if every prompt occurs with several sets of extra words, as in `fox_wan` and `fox_ours`."""
-    prompts_by_extra_words: dict[str, set[str]] = defaultdict(set)
+def _check_single_model(videos: VideoNames, listing: PromptList, pairing: Pairing) -> None:
+    """Raise MixedModelsError if the prompts occur with several sets of extra words."""
+    extra_words = []
+    prompts_by_words: dict[str, set[str]] = defaultdict(set)
     for name, text in zip(videos.names, pairing.texts, strict=True):
-        extra_words = [
-            word for part in split_around_prompt(name, text) for word in part if len(word) > 1 and word.isalpha()
-        ]
-        prompts_by_extra_words[" ".join(extra_words)].add(text)
-    prompts = set(pairing.texts)
-    if (
-        len(prompts_by_extra_words) > 1
-        and len(prompts) > 1
-        and all(texts == prompts for texts in prompts_by_extra_words.values())
-    ):
-        first, second = sorted(prompts_by_extra_words, reverse=True)[:2]
-        raise ConfigError(
-            f"{escape_text(videos.folder)}: the file names contain {escape_text(first)!r} and "
-            f"{escape_text(second) or 'nothing'!r} for the same prompts. If these are different models, put each in "
-            "its own folder, or mark their names with {model} in --names, as in '{prompt}_{model}'"
+        before, after = split_around_prompt(name, text)
+        extra_words.append(join_model_words([*before, *after]))
+        prompts_by_words[extra_words[-1]].add(text)
+    # An unfinished run lacks some videos, so more than half of the prompts suffice.
+    min_prompts = max(2, len(set(pairing.texts)) // 2 + 1)
+    if len(prompts_by_words) > 1 and all(len(texts) >= min_prompts for texts in prompts_by_words.values()):
+        first, second = map(escape_text, sorted(prompts_by_words, reverse=True)[:2])
+        names = f"with {first!r} and with {second!r}" if second else f"with and without {first!r}"
+        error = MixedModelsError(
+            videos, listing, f"the same prompts have file names {names}, perhaps from different models"
         )
+        error.words = extra_words
+        raise error
 
 
-def _suggest_pattern(names: Sequence[str]) -> str:
-    """Return a pattern in which the first suitable number counts the prompts; empty if names differ in their text."""
-    split_names = [re.split(r"(\d+)", name) for name in names]  # Text and numbers alternate.
-    if len(set(map(len, split_names))) > 1:
-        return ""
-    values = [set(column) for column in zip(*split_names, strict=True)]
-    varying = [index for index, column in enumerate(values) if len(column) > 1]
-    if any(index % 2 == 0 for index in varying):
-        return ""
-    parts = split_names[0]
-    labels = {index: "".join(tokenize_name(parts[index - 1])[-1:]) for index in varying}
-    counter = next((index for index in varying if labels[index] not in NON_PROMPT_LABELS), None)
-    if counter is None:
-        return ""
-    for index in varying:
-        if labels[index] in MODEL_LABELS:
-            parts[index] = "{model}"
-        else:
-            parts[index] = "{seed}" if labels[index] in SAMPLE_LABELS else "{_}"
-    parts[counter] = "{n0}" if any(int(value) == 0 for value in values[counter]) else "{n}"
-    return "".join(parts)
+def join_model_words(tokens: Sequence[str]) -> str:
+    """Return the tokens of a name that may name a model, without numbers and single letters."""
+    return " ".join(token for token in tokens if len(token) > 1 and token.isalpha())

@@ -25,7 +25,8 @@ def pair_videos(videos: VideoNames, listing: PromptList, pattern: str = "") -> P
         pattern: the value of `--names`; empty to infer the naming scheme.
 
     Raises:
-        ConfigError: the names do not determine the prompts. The message shows how to state them.
+        AmbiguityError: the names do not determine the prompts.
+        ConfigError: the pattern does not fit the names.
     """
     if pattern == "*":
         return pair_in_list_order(videos, listing, requested=True)

@@ -64,7 +64,7 @@ def test_prompts_are_paired_by_position_on_request(tmp_path: Path, monkeypatch: 
             ("clip_2.mp4", "two"),
             ("clip_10.mp4", "three"),
         ]
-    with pytest.raises(ConfigError, match="describe the file names with --names"):
+    with pytest.raises(ConfigError, match="To fix this, add the file names to the list"):
         collect(["twin_*.mp4"], "two.txt", "")
     assert collect(["twin_*.mp4"], "", "") == [VideoEntry("twin_01.mp4"), VideoEntry("twin_1.mp4")]
     with pytest.raises(ConfigError, match="nothing matches x"):

@@ -107,7 +107,7 @@ def test_a_list_that_names_some_videos_only_is_rejected(tmp_path: Path) -> None:
     for name in ("x9", "k2", "b7", "other"):
         (tmp_path / f"{name}.mp4").touch()
     (tmp_path / "prompts.json").write_text(json.dumps({f"{name}.mp4": text for name, text in OF.items()}))
-    with pytest.raises(ConfigError, match=r"the list names other videos, but not 'other'\..* b7.mp4"):
+    with pytest.raises(ConfigError, match=r"the list names every file, except for \S*other.mp4.* other.mp4\|"):
         collect([str(tmp_path)], "", "")
 
 
@@ -117,7 +117,7 @@ def test_unlisted_video_is_not_a_sample_of_a_similarly_named_one(tmp_path: Path,
     for video in names:
         (tmp_path / f"{video}.mp4").touch()
     (tmp_path / "prompts.json").write_text(json.dumps(dict(zip(names[:3], OF.values(), strict=False))))
-    with pytest.raises(ConfigError, match="file names do not identify the prompts"):
+    with pytest.raises(ConfigError, match=r"except for \S*clip.mp4"):
         collect([str(tmp_path)], "", "")
 
 
@@ -179,7 +179,7 @@ def test_listed_files_take_precedence_over_numbers(tmp_path: Path, lines: list[s
     entries = collect([f"{tmp_path}/wan", f"{tmp_path}/pika"], f"{tmp_path}/p.csv", "")
     assert {str(Path(video.path).relative_to(tmp_path))[:-4]: video.prompt for video in entries} == FILES
     (tmp_path / "wan" / "4.mp4").touch()
-    with pytest.raises(ConfigError, match=r"but not '4'|could have the prompt 'night' by .* and 'rain' by"):
+    with pytest.raises(ConfigError, match=r"except for \S*4.mp4|could have the prompt 'night' by .* and 'rain' by"):
         collect([f"{tmp_path}/wan"], f"{tmp_path}/p.csv", "")
 
 
@@ -244,7 +244,7 @@ def test_file_may_appear_in_several_rows_with_the_same_prompt(tmp_path: Path) ->
     (tmp_path / "p.csv").write_text("\n".join(["file,prompt,metric", *rows]))
     assert get_prompts_by_stem(collect([str(tmp_path)], f"{tmp_path}/p.csv", "")) == {"1": "sun", "2": "rain"}
     (tmp_path / "p.csv").write_text("\n".join(["file,prompt,metric", *rows[:3], "1.mp4,night,clip"]))
-    with pytest.raises(ConfigError, match=r"could have the prompt 'sun' by|but not '1'"):
+    with pytest.raises(ConfigError, match=r"could have the prompt 'sun' by|except for .*1.mp4"):
         collect([str(tmp_path)], f"{tmp_path}/p.csv", "")
 
 

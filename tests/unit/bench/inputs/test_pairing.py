@@ -156,9 +156,7 @@ def test_ambiguous_names_are_rejected_and_resolved_by_a_pattern(
     names: list[str], count: int, pattern: str, lines: tuple[int, ...]
 ) -> None:
     if "prompt" not in pattern and "gpu" not in pattern:
-        with pytest.raises(
-            ConfigError, match=r"describe the file names with --names '.*; or add the file names to the list"
-        ):
+        with pytest.raises(ConfigError, match="add the file names to the list"):
             pair_names(names, TEXTS[:count])
     pairing = pair_names(names, TEXTS[:count], pattern=pattern)
     assert pairing.texts == tuple(TEXTS[line] for line in lines)
@@ -235,19 +233,6 @@ def test_truncated_names_without_punctuation_and_digits_are_paired() -> None:
     ]
     slugs = ["-".join("".join(c if c.isalpha() else " " for c in text.lower()).split())[:38] for text in prompts]
     assert pair_names(slugs, prompts) == Pairing(tuple(prompts), (), "the prompts in their names")
-
-
-@pytest.mark.parametrize(
-    ("names", "pattern"),
-    [
-        (["rank0-1-0_ema", "rank1-2-0_ema", "rank0-3-0_ema"], "rank{_}-{n}-0_ema"),
-        (["seed7_1", "seed8_1", "seed7_2", "seed8_2"], "seed{seed}_{n}"),
-    ],
-)
-def test_error_suggests_the_most_likely_pattern(names: list[str], pattern: str) -> None:
-    with pytest.raises(ConfigError) as question:
-        pair_names(names, TEXTS[:5])
-    assert f"--names {pattern!r}" in str(question.value)
 
 
 def test_names_may_be_line_numbers_of_a_list_with_other_ids() -> None:

@@ -1,0 +1,141 @@
+"""An error about file names suggests only remedies that give every video its own prompt, and names stray files."""
+
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+
+from bench.errors import ConfigError
+from bench.inputs.collection import collect
+
+PROMPTS = ["A camel crosses dunes", "Kites above a beach", "Snow covers a barn", "Otters play in kelp"]
+SLUGS = [prompt.replace(" ", "_") for prompt in PROMPTS]
+BASE = [f"{slug}_1{line}_02_33_48{line}107" for line, slug in enumerate(SLUGS)]
+ENHANCED = [f"{slug}_1{line}_09_51_7{line}2260_enhanced" for line, slug in enumerate(SLUGS)]
+
+
+@pytest.fixture(autouse=True)
+def workdir(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("p.txt").write_text("\n".join(PROMPTS))
+
+
+def write(names, folder="out"):
+    Path(folder).mkdir()
+    for name in names:
+        Path(folder, f"{name}.mp4").touch()
+    return folder
+
+
+def read_error(*folders):
+    with pytest.raises(ConfigError) as error:
+        collect(folders, "p.txt", "")
+    return str(error.value)
+
+
+def pair(argument, pattern=""):
+    """Return the line of each video's prompt, by name."""
+    videos = collect([argument], "p.txt", "", names=pattern)
+    return {Path(video.path).stem: PROMPTS.index(video.prompt) for video in videos}
+
+
+@pytest.mark.parametrize(
+    "names",
+    [
+        [f"rank{line % 2}_{line // 2}" for line in range(4)],
+        [f"{line // 3}_gpu{line % 3}" for line in range(4)],
+        [f"worker{line % 2}_{line // 2}_seed{line}" for line in range(4)],
+    ],
+)
+def test_numbers_that_restart_for_each_job_get_no_pattern(names):
+    message = read_error(write(names))
+    assert re.search("restarts for each (rank|gpu|worker).*--manifest", message)
+    assert "--names" not in message
+
+
+@pytest.mark.parametrize(
+    "names",
+    [
+        ["0_0", "0_1", "1_0", "1_1"],  # Ranks, batches or samples.
+        ["ant", "bee", "cow", "elk"],  # The alphabet is not the order of generation.
+        ["kelp_0", "kelp_1"],
+        ["seed7", "seed9", "seed11", "seed13"],
+        ["clip_3", "clip_17", "clip_40"],
+        ["step_1_0", "step_2_1", "step_3_2", "step_3_7"],
+    ],
+)
+def test_a_pattern_without_a_sensible_result_is_not_suggested(names):
+    message = read_error(write(names))
+    assert "--manifest" in message
+    assert "--names" not in message
+
+
+@pytest.mark.parametrize(
+    ("lines", "pattern", "models"),
+    [
+        ({"rank0-1-0_ema": 0, "rank1-2-0_ema": 1, "rank0-3-0_ema": 2}, "rank{_}-{n}-0_ema", {""}),
+        ({"seed7_1": 0, "seed8_1": 0, "seed7_2": 1, "seed8_2": 1}, "seed{seed}_{n}", {""}),
+        ({f"cfg{cfg}_{n}": n for cfg in (5, 7.5) for n in range(4)}, "cfg{model}_{n0}", {"cfg5", "cfg7.5"}),
+        ({f"{SLUGS[n]}_{m}": n for m in ("wan", "ours") for n in range(4)}, "{prompt}_{model}", {"wan", "ours"}),
+        ({f"{m}-{SLUGS[n]}": n for m in ("wan", "my_net") for n in range(4)}, "{model}-{prompt}", {"wan", "my_net"}),
+    ],
+)
+def test_the_suggested_pattern_pairs_the_files(lines, pattern, models):
+    assert f"--names '{pattern}'" in read_error(write(lines))
+    assert pair("out", pattern) == lines
+    assert {video.model_in_name for video in collect(["out"], "p.txt", "", names=pattern)} == models
+
+
+@pytest.mark.parametrize(("other", "is_separate"), [("step_{}_{}", False), ("ckpt{}-{}", True)])
+def test_a_pattern_is_tried_on_the_other_folders_too(other, is_separate):
+    for folder, template in (("a", "step_{}_{}"), ("b", other)):
+        write([template.format(step, line) for step in (1, 2) for line in range(4)], folder)
+    assert ("in a separate command" in read_error("a", "b")) == is_separate
+
+
+@pytest.mark.parametrize(
+    ("names", "strays"),
+    [
+        (BASE, ["temp"]),
+        (range(4), ["grid", "tmp"]),
+        (range(4), ["999"]),
+        (["camel", "kites", "snow", "otters"], ["preview"]),
+        ("abcd", ["all"]),
+    ],
+)
+def test_stray_files_are_named(names, strays):
+    message = read_error(write([*names, *strays]))
+    assert f"except for {', '.join(f'out/{stray}.mp4' for stray in strays)}. " in message
+    for selection in re.findall("or pass '(.*?)' in place", message):
+        assert pair(selection) == {str(name): line for line, name in enumerate(names)}
+
+
+def test_no_file_is_blamed_if_any_of_several_could_be_the_stray():
+    assert "except for" not in read_error(write(range(5)))
+
+
+@pytest.mark.parametrize("enhanced", [ENHANCED, ENHANCED[:-1]], ids=["finished", "interrupted"])
+def test_one_message_suffices_for_the_output_folder_of_streaming_t2v(enhanced, capsys):
+    message = read_error(write([*BASE, *enhanced, "temp"]))
+    assert "except for out/temp.mp4" in message
+    assert not capsys.readouterr().err
+    commands = [shlex.split(line) for line in message.splitlines() if line.startswith("  python -m bench score")]
+    assert [command[5:] for command in commands] == [
+        ["--method", "out", "--prompts", "p.txt"],
+        ["--method", "out_enhanced", "--prompts", "p.txt"],
+    ]
+    for command, names in zip(commands, (BASE, enhanced), strict=True):
+        assert pair(command[4]) == {name: line for line, name in enumerate(names)}
+
+
+def test_a_stray_file_among_the_videos_of_one_prompt_gets_a_warning(capsys):
+    collect([write([BASE[0], ENHANCED[0], "temp"])], PROMPTS[0], "")
+    assert "but not out/temp.mp4" in capsys.readouterr().err
+
+
+def test_a_pattern_for_checkpoints_is_not_suggested_if_one_file_defeats_it(capsys):
+    pair(write([f"{slug}_step{step}" for slug in SLUGS for step in (1, 2)] + [f"{SLUGS[0]}_final"]))
+    warning = capsys.readouterr().err
+    assert re.search("averaged as one model.*--manifest", warning)
+    assert "--names" not in warning
