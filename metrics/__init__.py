@@ -32,6 +32,7 @@ from __future__ import annotations
 import os
 import warnings
 from collections.abc import Iterator, Sequence
+from contextlib import nullcontext
 from fractions import Fraction
 from pathlib import Path
 from typing import Any, Literal
@@ -48,6 +49,7 @@ from metrics.errors import MetricError, SettingError, VideoError, WeightsError
 from metrics.features.base import FeatureReader, TrackReader
 from metrics.per_frame import PerFrame
 from metrics.registry import BUILT_IN, GROUPS, find_profile_color_conversion, resolve_metrics
+from metrics.runtime.standard_input import withhold_stdin
 from metrics.video_scores import VideoScores
 
 
@@ -153,15 +155,19 @@ def score_frames(
     metrics_by_name = resolve_metrics(metrics, profile)
     rate = fps if isinstance(fps, AssumedFps) else float(fps)
     scorer = VideoScorer({}, prompt, rate)
-    skipped = scorer.add_all(metrics_by_name)
+    with withhold_stdin():
+        skipped = scorer.add_all(metrics_by_name)
     for name, score in skipped.items():
         warnings.warn(f"{name} is not scored: {score.reason}", stacklevel=2)
     check = ContentCheck(float(fps))
     num_frames = 0
-    for chunk in check.watch(frame_chunks(frames, layout=layout, value_range=value_range)):
-        scorer.update(chunk)
-        num_frames += len(chunk)
-    measured = scorer.compute(seams) | skipped
+    # An iterator is the caller's code, and may get its frames from the standard input.
+    with nullcontext() if isinstance(frames, Iterator) else withhold_stdin():
+        for chunk in check.watch(frame_chunks(frames, layout=layout, value_range=value_range)):
+            scorer.update(chunk)
+            num_frames += len(chunk)
+    with withhold_stdin():
+        measured = scorer.compute(seams) | skipped
     findings = check.compute()
     scores = VideoScores(
         {name: measured[name] for name in metrics_by_name},

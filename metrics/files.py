@@ -11,6 +11,7 @@ from metrics.content import BrokenKind, ContentCheck
 from metrics.decoding import ColorConversion, Condition, Probe, VideoReader
 from metrics.errors import VideoError, WeightsError
 from metrics.features.cache import CachedFeatures, FeatureCache, content_hash
+from metrics.runtime.standard_input import withhold_stdin
 from metrics.scoring import VideoScorer
 
 __all__ = ["ScoredFile", "score_file"]
@@ -39,6 +40,7 @@ class ScoredFile:
     content_warnings: tuple[str, ...] = ()
 
 
+@withhold_stdin()
 def score_file(
     path: str | Path,
     metrics: Mapping[str, Metric | WeightsError],

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 from metrics.api import Metric, MetricInfo
 from metrics.cards import load_cards
 from metrics.errors import SettingError, WeightsError
+from metrics.runtime.standard_input import withhold_stdin
 
 if TYPE_CHECKING:
     from metrics.decoding import ColorConversion
@@ -187,6 +188,7 @@ def _load_profile_metrics(profile: str, names: Sequence[str]) -> dict[str, Metri
     return metrics
 
 
+@withhold_stdin()
 def _create_metric(name: str) -> Metric:
     entries = metric_entry_points()
     if name not in entries:

@@ -34,6 +34,7 @@ from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.api import NAME_PATTERN, MethodInfo
 from metrics.api import MetricInfo
 from metrics.registry import GROUPS, RESERVED_METRICS, find_entry_points, metric_entry_points
+from metrics.runtime.standard_input import withhold_stdin
 
 DEFAULT_GROUPS = ("table", "floor")
 """The method groups that `all` selects in every profile: the compared models and the trivial baselines."""
@@ -241,6 +242,7 @@ class Catalog:
         raise ConfigError(message)
 
 
+@withhold_stdin()
 def find_plugins(files: Sequence[str] = ()) -> Catalog:
     """Return a catalog of the installed methods and metrics, the methods in `baselines/`, and those in `files`."""
     broken: dict[str, str] = {}

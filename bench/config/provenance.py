@@ -66,7 +66,9 @@ def _find_commit() -> str | None:
         return _read_installed_commit()
     command = ["git", "-C", str(root), "rev-parse", "--short=12", "HEAD"]
     try:
-        result = subprocess.run(command, capture_output=True, text=True, timeout=5, check=False)  # noqa: S603
+        result = subprocess.run(  # noqa: S603
+            command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=5, check=False
+        )
     except (OSError, subprocess.TimeoutExpired):
         return None
     return result.stdout.strip() or None

@@ -32,6 +32,7 @@ from generators.weights import MissingWeightsError, resolve_weights
 from metrics._compat.signatures import rename_arguments
 from metrics.api import MetricInfo, SupportsResolvedSettings
 from metrics.runtime.availability import OMITTED
+from metrics.runtime.standard_input import withhold_stdin
 
 OFFLOAD = "offload"
 """A method setting that trades time for GPU memory without changing the frames. See `generators.pipelines`."""
@@ -200,7 +201,7 @@ def resolve_key_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict
 
 def construct(cls: type[Any], settings: Settings, where: str) -> Any:
     """Instantiate a method or metric. This is cheap, because plugins load their weights on first use."""
-    with wrap_errors(ConfigError, f"{where}: its settings"):
+    with withhold_stdin(), wrap_errors(ConfigError, f"{where}: its settings"):
         return cls(**settings)
 
 

@@ -20,6 +20,7 @@ from bench.execution.isolation import isolated_state, plugin_step
 from generators.api import Frames, InitialChunk, Method, MethodInfo, Request
 from generators.weights import MissingWeightsError
 from metrics.api import Metric, MetricInfo, Score
+from metrics.runtime.standard_input import withhold_stdin
 
 START_FRAMES = 16
 """The length of the first chunk, as in the profiles. Some methods do not accept a shorter one."""
@@ -93,7 +94,7 @@ def _run_checks(info: MethodInfo | MetricInfo, checks: Iterable[Requirement]) ->
     for description, check in (("its title is not empty", check_title), *checks):
         detail = ""
         folder = Path.cwd()
-        with isolated_state(0, threads=1, warned=side_effects):
+        with withhold_stdin(), isolated_state(0, threads=1, warned=side_effects):
             try:
                 with plugin_step() as changed, wrap_errors(MethodFailure, info.name, passing=SELF_EXPLANATORY_ERRORS):
                     check()

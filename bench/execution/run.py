@@ -35,6 +35,7 @@ from bench.store.records import Record, Status
 from bench.store.renaming import rename_models
 from bench.store.run_info import merge_run_info
 from bench.store.store import Store
+from metrics.runtime.standard_input import withhold_stdin
 
 
 class Progress:
@@ -54,6 +55,7 @@ class Progress:
         """Report a message for the user."""
 
 
+@withhold_stdin()
 def execute(work: PreparedWork, progress: Progress | None = None) -> RunSummary:
     """Generate and score whatever is missing in a grid, or in one shard of it."""
     progress = progress or Progress()

@@ -31,8 +31,10 @@ from bench.store.records import Record
 from metrics.arrays import frame_chunks
 from metrics.errors import MetricError, VideoError
 from metrics.failures.time_to_failure import TIME_TO_FAILURE, has_all_inputs
+from metrics.runtime.standard_input import withhold_stdin
 
 
+@withhold_stdin()
 def serve(reply_path: str) -> None:
     """Read one request from standard input, process it, and write the reply."""
     stay_offline()

@@ -213,7 +213,9 @@ def build_commands(videos: Sequence[Path], out: Path) -> dict[str, list[Command]
 def measure_cpu_seconds(command: Command) -> float:
     """Run a command and return its user and system CPU time, including start-up and worker processes."""
     before = os.times()
-    result = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)  # noqa: S603
+    result = subprocess.run(  # noqa: S603
+        command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", check=False
+    )
     after = os.times()
     if result.returncode:
         raise SystemExit(f"error: {command[0]} exited with code {result.returncode}:\n{result.stderr}")

@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from metrics.api import Frames, MetricInfo, Part, Score, Series, metric
 from metrics.errors import SettingError
+from metrics.runtime.standard_input import withhold_stdin
 
 if TYPE_CHECKING:
     import numpy as np
@@ -95,7 +96,8 @@ class _CutAccumulator:
     preserves_frames = True  # spares `VideoScorer` a copy of every frame
 
     def __init__(self, metric: SceneCuts, fps: float) -> None:
-        from scenedetect import AdaptiveDetector
+        with withhold_stdin():  # The import starts `ffmpeg`.
+            from scenedetect import AdaptiveDetector
 
         # Rule 0.6.2 collects all candidate cuts, and `compute` enforces the minimum scene length.
         self._detector = AdaptiveDetector(min_scene_len=MIN_SCENE_LEN if metric.rule == "installed" else 0)
