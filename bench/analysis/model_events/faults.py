@@ -18,9 +18,12 @@ from math import log
 from typing import Literal
 
 import numpy as np
+from numpy.typing import NDArray
 
 from bench.analysis.model_events.signals import COLOR_SERIES, Matrix
 from metrics.failures.findings import LOOP, RESET
+
+Measure = Callable[[int, int, Sequence[Matrix]], Matrix]
 
 FLANK_SECONDS = 0.5
 """A fault is compared with this much time before and after it."""
@@ -30,6 +33,9 @@ DIP_SECONDS = (0.25, 0.5, 1.0)
 FLASH_SECONDS = (0.0, 0.25)
 STEP_SECONDS = (0.0, 0.35)
 """The durations that are tried. Zero stands for one frame."""
+
+MIN_STEP_SPEEDUP = 2.0
+"""A step changes a signal this many times as fast as the frames before and after it. A slower change is a fade."""
 
 TOLERANCE_SECONDS = (0.3, 1.0)
 """The time spans within which the sudden events of different videos count as simultaneous."""
@@ -56,7 +62,7 @@ class Fault:
     name: str
     verb: str
     signals: tuple[str, ...]
-    measure_signals: Callable[[int, int, Sequence[Matrix]], Matrix]
+    measure_signals: Measure
     seconds: tuple[float, ...]
     min_size: float
     unit: Literal["duration", "ratio", "fraction", ""]
@@ -150,9 +156,7 @@ def _measure_flash(width: int, flank: int, signals: Sequence[Matrix]) -> Matrix:
 
 def _measure_change(values: Matrix, width: int, flank: int) -> Matrix:
     """Return the signed part of a window's change that lasts, and that exceeds the trend before the window."""
-    previous = shift(values, -1)
-    change = shift(values, width - 1) - previous
-    trend = (previous - shift(values, -flank)) * np.float32(width / (flank - 1))
+    change, trend, _ = _measure_trends(values, width, flank)
     before, after = _average_flanks(values, width, flank)
     direction = np.sign(change)
     abrupt = np.minimum(direction * change, direction * (change - trend))
@@ -160,13 +164,37 @@ def _measure_change(values: Matrix, width: int, flank: int) -> Matrix:
     return signed
 
 
+def _measure_trends(values: Matrix, width: int, flank: int) -> tuple[Matrix, Matrix, Matrix]:
+    """Return a window's change, and the changes that it would have at the pace of the flanks before and after it."""
+    previous, last = shift(values, -1), shift(values, width - 1)
+    scale = np.float32(width / (flank - 1))
+    trend_before = (previous - shift(values, -flank)) * scale
+    trend_after = (shift(last, flank - 1) - last) * scale
+    return last - previous, trend_before, trend_after
+
+
+def _mark_sudden(values: Matrix, width: int, flank: int) -> NDArray[np.bool_]:
+    """Mark the windows that change much faster than both flanks. The start and the end of a fade outpace only one."""
+    change, trend_before, trend_after = _measure_trends(values, width, flank)
+    direction = np.sign(change)
+    faster_trend = np.fmax(direction * trend_before, direction * trend_after)
+    return np.abs(change) >= MIN_STEP_SPEEDUP * faster_trend
+
+
 def _measure_step(width: int, flank: int, signals: Sequence[Matrix]) -> Matrix:
-    return reduce(np.fmax, (np.abs(_measure_change(values, width, flank)) for values in signals))
+    steps = (_measure_change(values, width, flank) * _mark_sudden(values, width, flank) for values in signals)
+    return reduce(np.fmax, map(np.abs, steps))
+
+
+def _measure_contrast_step(width: int, flank: int, signals: Sequence[Matrix]) -> Matrix:
+    """Judge the pace by the contrast itself, because its logarithm speeds up at the dark end of a steady fade."""
+    (log_contrast,) = signals
+    return np.abs(_measure_change(log_contrast, width, flank)) * _mark_sudden(np.exp(log_contrast), width, flank)
 
 
 def _measure_drop(width: int, flank: int, signals: Sequence[Matrix]) -> Matrix:
     (values,) = signals
-    return -_measure_change(values, width, flank)
+    return -_measure_change(values, width, flank) * _mark_sudden(values, width, flank)
 
 
 def _define_break(name: str, verb: str, kind: str, precedence: int) -> Fault:
@@ -177,8 +205,8 @@ def _define_dip(name: str, verb: str, signal: str, min_size: float) -> Fault:
     return Fault(name, verb, (signal,), _measure_dip, DIP_SECONDS, min_size, "fraction", False, 5)
 
 
-def _define_step(name: str, verb: str, signals: tuple[str, ...], min_size: float) -> Fault:
-    return Fault(name, verb, signals, _measure_step, STEP_SECONDS, min_size, "fraction", False, 5)
+def _define_step(name: str, verb: str, signals: tuple[str, ...], measure: Measure, min_size: float) -> Fault:
+    return Fault(name, verb, signals, measure, STEP_SECONDS, min_size, "fraction", False, 5)
 
 
 BREAKS = (
@@ -199,11 +227,9 @@ FAULTS = (
     _define_dip("contrast_dip", "dips in contrast", "contrast", 0.015),
     _define_dip("sharpness_dip", "dips in sharpness", "edge_steepness", 0.05),
     _define_dip("brightness_dip", "dips in brightness", "luma", 0.015),
-    _define_step("contrast_step", "jumps in contrast", ("contrast",), 0.035),
-    _define_step("brightness_step", "jumps in brightness", ("luma",), 0.015),
-    _define_step("color_step", "shifts in color", COLOR_SERIES, 0.025),
-    Fault(
-        "sharpness_drop", "drops in sharpness", ("sharpness",), _measure_drop, STEP_SECONDS, 0.06, "fraction", False, 5
-    ),
+    _define_step("contrast_step", "jumps in contrast", ("contrast",), _measure_contrast_step, 0.035),
+    _define_step("brightness_step", "jumps in brightness", ("luma",), _measure_step, 0.015),
+    _define_step("color_step", "shifts in color", COLOR_SERIES, _measure_step, 0.025),
+    _define_step("sharpness_drop", "drops in sharpness", ("sharpness",), _measure_drop, 0.06),
     JUMP,
 )

@@ -31,6 +31,9 @@ Thumbnails hide most of the noise of compression. Earlier releases stored only t
 LOG_FLOOR = 0.01
 """Added to the contrast and the edge width before a ratio, because a flat image shows no relative change."""
 
+FLAT_CONTRAST = 0.02
+"""Below this contrast of five gray levels, as at the end of a fade, edge width and saturation measure only rounding."""
+
 KEYFRAME_SHARPENING = 0.03
 MAX_KEYFRAME_MOTION = 2.5
 """Skipped frames of a slow scene keep its layout, like a keyframe. But a keyframe that changes the thumbnail by more
@@ -53,6 +56,8 @@ def read_signals(series: SeriesByMetric, num_frames: int, fps: float) -> dict[st
     signals = dict(exposure)
     if "contrast" in exposure:
         signals["contrast"] = np.log(exposure["contrast"] + LOG_FLOOR)
+        for name in exposure.keys() & {"edge_width", "saturation"}:
+            signals[name] = _interpolate(exposure[name], exposure["contrast"] < FLAT_CONTRAST)
     if "edge_width" in exposure:
         signals["sharpness"] = -np.log(signals.pop("edge_width") + LOG_FLOOR)
     sharpness = signals.get("sharpness")

@@ -83,6 +83,30 @@ def test_a_fault_in_the_last_frames_is_found():
     assert name_events(make_videos(("luma", LENGTH - 4, LENGTH, 1.5))) == ["jumps in brightness by 19% at 19.8 s"]
 
 
+def fade(name, factor, start=96, stop=144):
+    """Return the edits that change a series steadily, until it is multiplied by a factor."""
+    return [(name, 0, LENGTH, np.interp(np.arange(LENGTH), [start, stop], [1, factor]))]
+
+
+BLACK_FRAMES = [("edge_width", 144, LENGTH, 1.5), ("saturation", 144, LENGTH, 0)]
+FADES = {
+    "darker": fade("luma", 0.3) + fade("contrast", 0.3),
+    "to black": fade("luma", 0) + fade("contrast", 0) + BLACK_FRAMES,
+    "until the last frame": fade("luma", 0.3, LENGTH - 24, LENGTH),
+    "color and blur": fade("saturation", 2.5) + fade("edge_width", 3),
+}
+
+
+@pytest.mark.parametrize("name", FADES)
+def test_a_steady_fade_is_no_step(name):
+    assert name_events(make_videos(*FADES[name])) == []
+
+
+def test_a_step_during_a_fade_is_found():
+    (event,) = pool_events(make_videos(*fade("contrast", 0.5, 60, 200), ("contrast", 120, LENGTH, 0.85)))
+    assert (event.fault.name, event.frames) == ("contrast_step", (120,))
+
+
 def test_two_unrelated_pairs_of_faults_have_no_period():
     events = pool_events(make_videos(*at_joins("motion", 4, 1, joins=(32, 112, 168, 248))))
     assert {event.frames: event.period for event in events} == {(32,): None, (112,): None, (168,): None, (248,): None}
