@@ -156,15 +156,15 @@ def golden(*parts: str, bundled: bool = True) -> Path:
     return pytest.skip(missing, allow_module_level=True)
 
 
-def golden_folders(pattern: str, *, bundled: bool = True) -> list[Path]:
-    """Return the folders with a file that matches `pattern`, such as "streamingt2v*/unet.safetensors".
+def golden_folders(pattern: str) -> list[Path]:
+    """Return the folders with a file that matches `pattern`, such as "streamingt2v*/blending.safetensors".
 
     Only the first root with a match is used. If there is no match, skip or fail the test as `golden` does.
     """
     for root in golden_roots():
         if folders := sorted(path.parent for path in root.glob(pattern)):
             return folders
-    return [golden(pattern, bundled=bundled)]
+    return [golden(pattern)]
 
 
 def golden_roots() -> list[Path]:

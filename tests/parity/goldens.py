@@ -9,20 +9,21 @@ from functools import cached_property
 from typing import Any
 
 import torch
-from diffusers.models.resnet import TemporalConvLayer
-from diffusers.models.transformers.transformer_temporal import TransformerTemporalModel
 from safetensors.torch import load_file
 from torch import Tensor, nn
 
 from metrics.motion.mawe import Mawe
 from tests.conftest import golden
+from tests.parity.seeded import seeded_normal, seeded_weight, subsample
 
 
 class Golden:
     """A folder with one model's golden data. All sizes come from its `config.json`."""
 
-    def __init__(self, name: str, *, required_file: str = "io.safetensors", bundled: bool = False) -> None:
-        self.folder = golden("baselines", name, required_file, bundled=bundled).parent
+    parent_folder = "baselines"
+
+    def __init__(self, name: str, *, required_file: str = "io.safetensors") -> None:
+        self.folder = golden(self.parent_folder, name, required_file).parent
         self.config: dict[str, Any] = json.loads((self.folder / "config.json").read_text())
         self.constructor: dict[str, Any] = self.config["constructor"]
         self.limit: float = self.config["tolerance"]["rel_l2"]
@@ -37,6 +38,37 @@ class Golden:
 
     def check(self, name: str, ours: Tensor) -> None:
         assert_near(ours, self.io[name], self.limit, name)
+
+
+class SeededGolden(Golden):
+    """Recorded outputs of an original implementation. The weights and the large inputs are recreated from seeds."""
+
+    parent_folder = "seeded"
+
+    @cached_property
+    def io(self) -> dict[str, Tensor]:
+        """The stored tensors and the seeded inputs by name."""
+        shapes = self.config["seeded_inputs"]
+        inputs = {name: seeded_normal(f"{self.folder.name}:{name}", *shape) for name, shape in shapes.items()}
+        return inputs | load_file(self.folder / "io.safetensors")
+
+    def weights(self) -> dict[str, Tensor]:
+        """Return the original's state dict with its own key names, so that loading it tests our converter."""
+        shapes = json.loads((self.folder / "keys.json").read_text())
+        state = {key: seeded_weight(self.folder.name, key, shape) for key, shape in shapes.items()}
+        for name, tensor in self.io.items():
+            if name.startswith("weights."):  # rotary frequencies, which the original computes and never trains
+                state[name.removeprefix("weights.")] = tensor
+        return state
+
+    def intermediate_names(self) -> set[str]:
+        return {name for name in self.io if name.startswith("mid.")}
+
+    def check(self, name: str, ours: Tensor) -> None:
+        if name in self.config["subsampled"]:
+            assert list(ours.shape) == self.config["subsampled"][name], name
+            ours = subsample(ours)
+        super().check(name, ours)
 
 
 def assert_near(ours: Tensor, expected: Tensor, limit: float, name: str = "output") -> None:
@@ -91,18 +123,6 @@ def block_types(levels: tuple[bool, ...]) -> dict[str, tuple[str, ...]]:
     down = tuple("CrossAttnDownBlock3D" if attends else "DownBlock3D" for attends in levels)
     up = tuple("CrossAttnUpBlock3D" if attends else "UpBlock3D" for attends in reversed(levels))
     return {"down_block_types": down, "up_block_types": up}
-
-
-def resize_temporal_parts(network: nn.Module, head_dim: int, heads: int, norm_groups: int, conv_groups: int) -> None:
-    """Rebuild a streaming model's temporal layers with the original's head and group counts, which diffusers lacks."""
-    for half in [module for module in network.modules() if hasattr(module, "transformer_in")]:
-        half.transformer_in = TransformerTemporalModel(
-            heads, head_dim, half.conv_in.out_channels, num_layers=1, norm_num_groups=norm_groups
-        )
-        for block in [*half.down_blocks, half.mid_block, *getattr(half, "up_blocks", ())]:
-            block.temp_convs = nn.ModuleList(
-                TemporalConvLayer(conv.in_dim, conv.out_dim, 0.1, conv_groups) for conv in block.temp_convs
-            )
 
 
 def official_mawe(warp_error, motion):

@@ -46,11 +46,19 @@ def run_networks(unet, encoder):
     }
 
 
-@pytest.mark.parametrize("name", ["animatediff", "encoder", "sparsectrl"])
-def test_the_networks_match_only_with_per_frame_normalization(name):
-    golden = Golden("animatediff", bundled=True)
-    networks = build_networks(golden.constructor)
-    assert relative_error(run_networks(*networks)[name], golden.io[name]) > 100 * golden.limit
+@pytest.fixture(scope="module")
+def outputs():
+    """The outputs with diffusers' normalization, and with per-frame normalization."""
+    networks = build_networks(Golden("animatediff").constructor)
+    unchanged = run_networks(*networks)
     for network in networks:
         use_frame_norm(network)
-    golden.check(name, run_networks(*networks)[name])
+    return unchanged, run_networks(*networks)
+
+
+@pytest.mark.parametrize("name", ["animatediff", "encoder", "sparsectrl"])
+def test_the_networks_match_only_with_per_frame_normalization(outputs, name):
+    golden = Golden("animatediff")
+    unchanged, per_frame = outputs
+    assert relative_error(unchanged[name], golden.io[name]) > 100 * golden.limit
+    golden.check(name, per_frame[name])

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-import pytest
 import torch
 from diffusers import I2VGenXLUNet
 from torch import Tensor
 
 from baselines.i2vgen_xl.network import double_image_latents
 from generators.components.lvdm_keys import convert_lvdm_keys
-from tests.parity.goldens import Golden, attention_levels, block_types, capture_outputs, relative_error
+from tests.parity.goldens import SeededGolden, attention_levels, block_types, capture_outputs
 
 _I2VGEN_PREFIXES = {
     "context_embedding.": "context_embedding.",
@@ -51,7 +50,7 @@ def convert_vgen_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:
 
 @torch.no_grad()
 def test_i2vgen_xl() -> None:
-    golden = Golden("i2vgen_xl_unet")
+    golden = SeededGolden("i2vgen_xl")
     sizes, io = golden.constructor, golden.io
     unet = I2VGenXLUNet(
         block_out_channels=tuple(sizes["dim"] * factor for factor in sizes["dim_mult"]),
@@ -80,10 +79,9 @@ def test_i2vgen_xl() -> None:
         return unet(io["x"], io["t"], io["fps"], image_latents, io["image"], io["y"], return_dict=False)[0]
 
     handle = double_image_latents(unet)
-    outputs["out"] = run()
-    assert outputs.keys() == io.keys() - {"x", "t", "y", "image", "local_image", "fps"}
+    golden.check("out", run())
+    assert outputs.keys() == golden.intermediate_names()
     for name, ours in outputs.items():
         golden.check(name, ours)
     handle.remove()
-    error_without_doubling = golden.config["sensitivity_rel_l2"]["image_branch_added_only_once"]
-    assert relative_error(run(), io["out"]) == pytest.approx(error_without_doubling, rel=0.01)
+    golden.check("out_image_added_once", run())

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import copy
+
+import pytest
 import torch
 from safetensors.torch import load_file
 
@@ -9,7 +12,7 @@ from baselines.dynamicrafter_xl.network import DynamiCrafterUNet
 from baselines.dynamicrafter_xl.resampler import Resampler, convert_resampler_keys
 from baselines.freenoise.windows import enable_windowed_attention, reschedule_noise
 from baselines.networks.videocrafter import VideoCrafterUNet, convert_videocrafter_keys
-from tests.parity.goldens import Golden, capture_outputs
+from tests.parity.goldens import Golden, SeededGolden, capture_outputs
 
 
 def lvdm_arguments(constructor: dict[str, object]) -> dict[str, object]:
@@ -23,17 +26,18 @@ def lvdm_arguments(constructor: dict[str, object]) -> dict[str, object]:
     }
 
 
-def load_videocrafter(golden: Golden) -> VideoCrafterUNet:
+@pytest.fixture(scope="module")
+def videocrafter() -> VideoCrafterUNet:
+    golden = SeededGolden("videocrafter2")
     network = VideoCrafterUNet(**lvdm_arguments(golden.constructor)).eval()
     network.load_state_dict(convert_videocrafter_keys(golden.weights()))
     return network
 
 
 @torch.no_grad()
-def test_videocrafter2() -> None:
-    golden = Golden("videocrafter2_unet")
-    network = load_videocrafter(golden)
-    unet, has_attention = network.unet, lvdm_arguments(golden.constructor)["attention_levels"]
+def test_videocrafter2(videocrafter: VideoCrafterUNet) -> None:
+    golden = SeededGolden("videocrafter2")
+    unet, has_attention = videocrafter.unet, lvdm_arguments(golden.constructor)["attention_levels"]
     finest, coarsest = unet.down_blocks[0], unet.up_blocks[0]
     outputs = capture_outputs(
         {
@@ -45,15 +49,15 @@ def test_videocrafter2() -> None:
         }
     )
     io = golden.io
-    outputs["out"] = network(io["x"], io["timesteps"], io["context"], io["fps"])
-    for name in sorted(golden.io.keys() - {"x", "timesteps", "context", "fps"}):
+    golden.check("out", videocrafter(io["x"], io["timesteps"], io["context"], io["fps"]))
+    for name in sorted(golden.intermediate_names()):
         golden.check(name, outputs[name])
 
 
 @torch.no_grad()
-def test_freenoise_windows() -> None:
-    golden = Golden("freenoise")
-    network = load_videocrafter(Golden("videocrafter2_unet"))
+def test_freenoise_windows(videocrafter: VideoCrafterUNet) -> None:
+    golden = SeededGolden("freenoise")
+    network = copy.deepcopy(videocrafter)
     io = golden.io
     golden.check("out_without_windows", network(io["x"], io["timesteps"], io["context"], io["fps"]))
     enable_windowed_attention(network, golden.config["window"], golden.config["stride"])
@@ -69,7 +73,7 @@ def test_freenoise_windows() -> None:
 
 
 def test_freenoise_noise_rescheduling_is_exact() -> None:
-    golden = Golden("freenoise", required_file="noise_rescheduling.safetensors", bundled=True)
+    golden = Golden("freenoise", required_file="noise_rescheduling.safetensors")
     noise = load_file(golden.folder / "noise_rescheduling.safetensors")
     ours = reschedule_noise(noise["noise"], noise["shuffled_indices"], golden.config["window"])
     assert torch.equal(ours, noise["rescheduled"])
@@ -77,7 +81,7 @@ def test_freenoise_noise_rescheduling_is_exact() -> None:
 
 @torch.no_grad()
 def test_dynamicrafter() -> None:
-    golden = Golden("dynamicrafter_unet")
+    golden = SeededGolden("dynamicrafter")
     network = DynamiCrafterUNet(
         **lvdm_arguments(golden.constructor), default_fps=golden.constructor["default_fs"]
     ).eval()
@@ -100,7 +104,7 @@ def test_dynamicrafter() -> None:
 
 @torch.no_grad()
 def test_dynamicrafter_resampler() -> None:
-    golden = Golden("dynamicrafter_resampler", bundled=True)
+    golden = Golden("dynamicrafter_resampler")
     sizes = golden.constructor
     network = Resampler(
         width=sizes["dim"],

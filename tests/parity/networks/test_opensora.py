@@ -12,15 +12,14 @@ from torch import Tensor
 from baselines.opensora.rectified_flow import guided_velocity, sample, sampling_timesteps, transform_timesteps
 from baselines.opensora.stdit3 import STDiT3, STDiT3Config, drop_duplicate_freqs
 from baselines.opensora.vae import TemporalVAE, TemporalVAEConfig
-from tests.parity.goldens import Golden, assert_near, capture_outputs
+from tests.parity.goldens import Golden, SeededGolden, assert_near, capture_outputs
 
 
 @pytest.fixture(scope="module")
 def transformer() -> STDiT3:
-    golden = Golden("opensora12_stdit3")
+    golden = SeededGolden("opensora_stdit3")
     network = STDiT3(STDiT3Config.from_json(golden.constructor)).eval()
     network.load_state_dict(drop_duplicate_freqs(golden.weights()))
-    assert sum(value.numel() for value in network.state_dict().values()) == golden.config["parameters"]
     return network
 
 
@@ -39,7 +38,7 @@ def run_transformer(network: STDiT3, io: dict[str, Tensor], x_mask: Tensor | Non
 
 
 def test_stdit3_output_and_intermediates(transformer: STDiT3) -> None:
-    golden = Golden("opensora12_stdit3")
+    golden = SeededGolden("opensora_stdit3")
     outputs = capture_outputs(
         {
             "mid.t_embedder": transformer.t_embedder,
@@ -53,17 +52,16 @@ def test_stdit3_output_and_intermediates(transformer: STDiT3) -> None:
 
 
 def test_stdit3_with_conditioning_frames(transformer: STDiT3) -> None:
-    golden = Golden("opensora12_stdit3")
+    golden = SeededGolden("opensora_stdit3")
     active = golden.io["x_mask"]
     ours = run_transformer(transformer, golden.io, active).transpose(1, 2)[active]
     assert_near(ours, golden.io["out_x_mask"].transpose(1, 2)[active], golden.limit)
 
 
 def test_temporal_vae_of_every_length() -> None:
-    golden = Golden("opensora12_vae_temporal")
+    golden = SeededGolden("opensora_vae")
     vae = TemporalVAE(TemporalVAEConfig.from_json(golden.constructor)).eval()
     vae.load_state_dict(golden.weights())
-    assert sum(p.numel() for p in vae.parameters()) == golden.config["parameters"]
     lengths = sorted({int(match[1]) for match in map(re.compile(r"frames(\d+)\.x$").match, golden.io) if match})
     assert lengths
     for frames in lengths:
@@ -76,7 +74,7 @@ def test_temporal_vae_of_every_length() -> None:
 
 
 def test_timestep_transform() -> None:
-    golden = Golden("opensora12_rflow_loop", bundled=True)
+    golden = Golden("opensora12_rflow_loop")
     recorded = load_file(golden.folder / "timestep_transform.safetensors")
     sizes = [name.removeprefix("transform_") for name in recorded if name.startswith("transform_")]
     assert sizes
@@ -111,7 +109,7 @@ def schedule(golden: Golden) -> Tensor:
 
 
 def test_masked_rectified_flow() -> None:
-    golden = Golden("opensora12_rflow_loop", bundled=True)
+    golden = Golden("opensora12_rflow_loop")
     io = golden.io
     noises = iter(io["step_noise"])
     calls: list = []
@@ -125,7 +123,7 @@ def test_masked_rectified_flow() -> None:
 
 
 def test_rectified_flow_without_mask() -> None:
-    golden = Golden("opensora12_rflow_loop", bundled=True)
+    golden = Golden("opensora12_rflow_loop")
     io = golden.io
     velocity = guided_velocity(toy_network(io, []), golden.constructor["cfg_scale"])
     golden.check("result_no_mask", sample(velocity, io["z"], None, schedule(golden), torch.randn_like))

@@ -6,25 +6,23 @@ import re
 
 import pytest
 import torch
-from safetensors.torch import load_file
 from torch import Tensor
 
 from baselines.opensora_plan.transformer import InpaintTransformer, fold_mask, inpainting_mask
 from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig
-from tests.parity.goldens import Golden, capture_outputs
+from tests.parity.goldens import SeededGolden, capture_outputs
 
 
 @pytest.fixture(scope="module")
 def inpaint() -> InpaintTransformer:
-    golden = Golden("opensoraplan12_inpaint")
+    golden = SeededGolden("opensora_plan_inpaint")
     network = InpaintTransformer.from_json(golden.constructor).eval()
     network.load_state_dict(golden.weights())
-    assert sum(p.numel() for p in network.parameters()) == golden.config["parameters"]
     return network
 
 
 def test_inpaint_output_and_intermediates(inpaint: InpaintTransformer) -> None:
-    golden = Golden("opensoraplan12_inpaint")
+    golden = SeededGolden("opensora_plan_inpaint")
     io = golden.io
     batch, _, frames = io["latents"].shape[:3]
     outputs = capture_outputs(
@@ -35,7 +33,7 @@ def test_inpaint_output_and_intermediates(inpaint: InpaintTransformer) -> None:
             "mid.block_0": inpaint.transformer_blocks[0],
         }
     )
-    x = torch.cat([io["latents"], io["masked_video_latents"], io["folded_mask"]], dim=1)
+    x = torch.cat([io["latents"], io["masked_video_latents"], io["first_folded"].float()], dim=1)
     with torch.no_grad():
         outputs["out"] = inpaint(x, io["timestep"], io["encoder_hidden_states"], io["encoder_attention_mask"])
     assert len(outputs) == 5
@@ -45,7 +43,7 @@ def test_inpaint_output_and_intermediates(inpaint: InpaintTransformer) -> None:
 
 
 def test_inpaint_with_first_and_last_frame(inpaint: InpaintTransformer) -> None:
-    golden = Golden("opensoraplan12_inpaint")
+    golden = SeededGolden("opensora_plan_inpaint")
     io, frames = golden.io, golden.config["video_frames"]
     mask = fold_mask(inpainting_mask(frames, (0, frames - 1), *io["latents"].shape[3:]))
     mask = mask.expand(len(io["latents"]), -1, -1, -1, -1)
@@ -56,31 +54,26 @@ def test_inpaint_with_first_and_last_frame(inpaint: InpaintTransformer) -> None:
 
 
 def test_mask_fold_is_plane_major() -> None:
-    golden = Golden("opensoraplan12_inpaint")
-    recorded = load_file(golden.folder / "mask_folding.safetensors")
-    frames, (height, width) = golden.config["video_frames"], golden.io["latents"].shape[3:]
-    assert torch.equal(fold_mask(recorded["per_frame"]), recorded["per_frame_folded"])
-    first = fold_mask(inpainting_mask(frames, (0,), height, width))
-    assert torch.equal(first.expand_as(recorded["first_folded"]), recorded["first_folded"])
-    assert torch.equal(golden.io["folded_mask"], recorded["first_folded"])
-    both = fold_mask(inpainting_mask(frames, (0, frames - 1), height, width))
-    assert torch.equal(both.expand_as(recorded["first_last_folded"]), recorded["first_last_folded"])
+    golden = SeededGolden("opensora_plan_inpaint")
+    io, frames = golden.io, golden.config["video_frames"]
+    batch, _, _, height, width = io["latents"].shape
+    numbered_planes = torch.arange(batch * frames * height * width).view(batch, 1, frames, height, width)
+    assert torch.equal(fold_mask(numbered_planes), io["numbered_planes_folded"].long())
+    for name, given in {"first_folded": (0,), "first_last_folded": (0, frames - 1)}.items():
+        folded = fold_mask(inpainting_mask(frames, given, height, width))
+        assert torch.equal(folded.expand_as(io[name]), io[name].float()), name
 
 
-def causal_vae(golden: Golden, attention: str | None = None) -> CausalVAE:
-    groups = int(golden.config["changed"].split("count ")[1].split()[0])
-    values = golden.constructor | {"norm_groups": groups}
-    if attention is not None:
-        values |= {"encoder_attention": attention, "decoder_attention": attention}
-    vae = CausalVAE(CausalVAEConfig.from_json(values)).eval()
-    vae.load_state_dict(golden.weights())
-    assert sum(p.numel() for p in vae.parameters()) == golden.config["parameters"]
-    return vae
+@pytest.fixture(scope="module")
+def vae() -> CausalVAE:
+    golden = SeededGolden("opensora_plan_vae")
+    network = CausalVAE(CausalVAEConfig.from_json(golden.constructor)).eval()
+    network.load_state_dict(golden.weights())
+    return network
 
 
-def test_causal_vae_of_every_length() -> None:
-    golden = Golden("opensoraplan12_causal_vae")
-    vae = causal_vae(golden)
+def test_causal_vae_of_every_length(vae: CausalVAE) -> None:
+    golden = SeededGolden("opensora_plan_vae")
     lengths = find_numbers(golden.io, r"frames(\d+)\.x$")
     assert lengths
     for frames in lengths:
@@ -92,9 +85,8 @@ def test_causal_vae_of_every_length() -> None:
         golden.check(f"frames{frames}.decoded", decoded)
 
 
-def test_causal_vae_intermediates() -> None:
-    golden = Golden("opensoraplan12_causal_vae")
-    vae = causal_vae(golden)
+def test_causal_vae_intermediates(vae: CausalVAE) -> None:
+    golden = SeededGolden("opensora_plan_vae")
     (frames,) = find_numbers(golden.io, r"frames(\d+)\.mid\.decoder_mid_attention$")
     levels = find_numbers(golden.io, rf"frames{frames}\.mid\.encoder_down_(\d+)$")
     assert levels
@@ -108,15 +100,17 @@ def test_causal_vae_intermediates() -> None:
         golden.check(name, ours)
 
 
-def test_causal_vae_with_the_legacy_attention() -> None:
-    golden = Golden("opensoraplan12_causal_vae")
-    vae = causal_vae(golden, "AttnBlock3D")
+def test_causal_vae_with_the_legacy_attention(vae: CausalVAE) -> None:
+    golden = SeededGolden("opensora_plan_vae")
+    attention = {"encoder_attention": "AttnBlock3D", "decoder_attention": "AttnBlock3D"}
+    legacy = CausalVAE(CausalVAEConfig.from_json(golden.constructor | attention)).eval()
+    legacy.load_state_dict(vae.state_dict())
     lengths = find_numbers(golden.io, r"frames(\d+)\.AttnBlock3D\.mean$")
     assert lengths
     for frames in lengths:
         with torch.no_grad():
-            golden.check(f"frames{frames}.AttnBlock3D.mean", vae.encode(golden.io[f"frames{frames}.x"])[0])
-            golden.check(f"frames{frames}.AttnBlock3D.decoded", vae.decode(golden.io[f"frames{frames}.z"]))
+            golden.check(f"frames{frames}.AttnBlock3D.mean", legacy.encode(golden.io[f"frames{frames}.x"])[0])
+            golden.check(f"frames{frames}.AttnBlock3D.decoded", legacy.decode(golden.io[f"frames{frames}.z"]))
 
 
 def find_numbers(names: dict[str, Tensor], pattern: str) -> list[int]:

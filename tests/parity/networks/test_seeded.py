@@ -1,20 +1,18 @@
-"""Every model reproduces the outputs that were recorded when it matched its original; see `seeded.py`."""
+"""The seeded weights are the recorded ones on this machine, and leave no layer or gate at zero."""
 
 from __future__ import annotations
 
 import pytest
-from safetensors.torch import load_file
 
-from tests.conftest import golden
-from tests.parity.goldens import assert_near
-from tests.parity.seeded import NETWORKS, compute
-
-LIMIT = 3e-5
-"""Tolerance. The golden data of the originals allows 1e-5 to 5e-5, depending on their float32 errors."""
+from tests.parity.seeded import seeded_normal, seeded_weight
 
 
-@pytest.mark.parametrize("name", NETWORKS)
-def test_output_matches_the_recording(name: str) -> None:
-    recorded = load_file(golden("seeded", "outputs.safetensors"))
-    assert recorded[name].std() > 0.05, "an output without variance proves nothing"
-    assert_near(compute(name), recorded[name], LIMIT, name)
+def test_seeds_give_the_values_of_the_recordings() -> None:
+    """If this test fails, NumPy has changed its random numbers, and the other failures say nothing about a network."""
+    assert seeded_normal("x", 3).tolist() == pytest.approx([-2.313544, 0.7954852, -0.3106276])
+
+
+@pytest.mark.parametrize(("key", "shape"), [("alpha", ()), ("proj_out.weight", (64, 64)), ("proj_out.bias", (64,))])
+def test_gates_and_output_layers_are_not_zero(key: str, shape: tuple[int, ...]) -> None:
+    """The originals initialize these to zero, which would hide every error in the layers before them."""
+    assert seeded_weight("any network", key, shape).abs().mean() > 0.05

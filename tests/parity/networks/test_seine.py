@@ -5,12 +5,12 @@ from __future__ import annotations
 import torch
 
 from baselines.seine.network import SeineUNet, convert_seine_keys
-from tests.parity.goldens import Golden, capture_outputs
+from tests.parity.goldens import SeededGolden, capture_outputs
 
 
 @torch.no_grad()
 def test_seine() -> None:
-    golden = Golden("seine_unet")
+    golden = SeededGolden("seine")
     sizes, io = golden.constructor, golden.io
     frames = io["sample"].shape[2]
     network = SeineUNet(
@@ -32,8 +32,8 @@ def test_seine() -> None:
         "mid.down0_attention0": first_transformer,
     }
     outputs = capture_outputs(modules)
-    outputs["out"] = network(io["sample"], io["timestep"], io["encoder_hidden_states"])
-    assert outputs.keys() == io.keys() - {"sample", "timestep", "encoder_hidden_states"}
+    golden.check("out", network(io["sample"], io["timestep"], io["encoder_hidden_states"]))
+    assert outputs.keys() == golden.intermediate_names()
     outputs["mid.time_embedding"] = outputs["mid.time_embedding"][::frames]  # ours repeats it for every frame
     outputs["mid.down0_attention0"] = outputs["mid.down0_attention0"].unflatten(0, (-1, frames)).transpose(1, 2)
     for name, ours in outputs.items():

@@ -9,12 +9,12 @@ from generators.checkpoints import load_strict
 from generators.components.lvdm_keys import convert_lvdm_keys
 from generators.streaming_t2v.refiner import pad_rows_when_downsampling
 from generators.streaming_t2v.unet import decode, encode, share_text_between_frames
-from tests.parity.goldens import Golden, attention_levels, block_types
+from tests.parity.goldens import SeededGolden, attention_levels, block_types
 
 
 @torch.no_grad()
 def test_refiner_network() -> None:
-    golden = Golden("ms_vid2vid_xl")
+    golden = SeededGolden("ms_vid2vid_xl")
     sizes = golden.constructor
     data = golden.io
     unet = UNet3DConditionModel(
@@ -32,10 +32,7 @@ def test_refiner_network() -> None:
 
     share_text_between_frames(unet)
     encoded = encode(unet, data["x"], data["t"], data["y"])
-    batch, channels, frames = data["mid.initial_temporal_transformer"].shape[:3]
-    first = encoded.skips[0].reshape(batch, frames, *encoded.skips[0].shape[1:]).transpose(1, 2)
-    assert first.shape[1] == channels
-    golden.check("mid.initial_temporal_transformer", first)
+    golden.check("mid.initial_temporal_transformer", encoded.skips[0])
     golden.check("mid.first_downsample", encoded.skips[1 + sizes["num_res_blocks"]])
     golden.check("mid.middle_block_last_resblock", encoded.middle)
     golden.check("out", decode(unet, encoded, data["y"]))
