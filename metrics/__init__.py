@@ -139,8 +139,8 @@ def score_frames(
             depend on time return an undefined score.
         layout: The order of the axes: "THWC", "TCHW" or "CTHW". Required only if the shape fits several of them.
         value_range: The values of black and white, such as (-1, 1). By default, uint8 runs from 0 to 255, and floats
-            from 0 to 1, or from -1 to 1 if they are clearly negative somewhere. Only the first chunk of an iterator
-            is checked for that. Values beyond the range are clipped.
+            from 0 to 1, or from -1 to 1 if at least 2% of them are clearly negative. Only the first chunk of an
+            iterator is checked for that. Values beyond the range are clipped.
 
     See `score` for the other arguments, warnings and errors.
     """

@@ -1,7 +1,8 @@
 r"""Console output: escaping of untrusted text, plurals and lists in sentences, and the `bench` logger.
 
 Notes and warnings go through `logging.getLogger("bench")`. While that logger has no handler of its own, they are
-printed to standard error. Add a handler to route them elsewhere, or raise the logger's level to mute them.
+printed to standard error. Add a handler to route them elsewhere, or raise the logger's level to mute them. On a
+terminal, all output is wrapped between words.
 
 Example:
     >>> print(escape_text("caf\udce9\x1b.mp4"))
@@ -18,6 +19,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import TypeVar
 
 import click
+
+from bench._system.wrapping import wrap_for
 
 T = TypeVar("T")
 
@@ -158,12 +161,12 @@ def muted_messages() -> Iterator[None]:
 def print_stderr(text: str) -> None:
     """Print to standard error. A closed stream is ignored, so that a lost terminal does not end a run."""
     with contextlib.suppress(OSError, ValueError):
-        click.echo(escape_lines(text), err=True)
+        click.echo(wrap_for(sys.stderr, escape_lines(text)), err=True)
 
 
 def print_output(text: str) -> None:
     """Print the result of a command to standard output."""
-    click.echo(escape_lines(text))
+    click.echo(wrap_for(sys.stdout, escape_lines(text)))
 
 
 def track_progress(items: Iterable[T], title: str, total: int) -> Iterator[T]:

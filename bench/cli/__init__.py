@@ -6,6 +6,7 @@ import itertools
 import os
 import sys
 from collections.abc import Sequence
+from io import StringIO
 from pathlib import Path
 
 import click
@@ -85,7 +86,9 @@ def main(arguments: Sequence[str] | None = None) -> None:
         print_stderr(f"\ninterrupted. {kept}To resume, run: {command}")
         sys.exit(130)
     except click.ClickException as error:
-        error.show()
+        message = StringIO()
+        error.show(message)
+        print_stderr(message.getvalue().rstrip("\n"))
         sys.exit(ConfigError.exit_code)
     except BenchError as error:
         print_stderr(f"error: {error}")

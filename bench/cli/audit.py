@@ -35,7 +35,7 @@ def audit(table: str, profile: str, column_names: tuple[str, ...]) -> None:
     from bench.analysis.protocols.printed_tables import read_cells
     from bench.config.profile import load_profile
     from bench.config.protocol import get_protocol, packaged_protocols
-    from bench.reporting.terminal.text_table import format_text_table
+    from bench.reporting.terminal.screen import detect_screen
 
     protocol = get_protocol(load_profile(profile))
     profiles = ", ".join(packaged_protocols())
@@ -53,5 +53,5 @@ def audit(table: str, profile: str, column_names: tuple[str, ...]) -> None:
         notes = [*notes, f"Not checked, because a total or one of its columns is missing: {', '.join(unchecked)}."]
     mismatches = sum(check.verdict == auditing.MISMATCH for check in checks)
     result = f"{mismatches} of {len(checks)} totals do not match." if mismatches else f"All {len(checks)} totals match."
-    print_output("\n".join([format_text_table([auditing.TotalCheck._fields, *checks]), "", *notes, result]))
+    print_output("\n".join([detect_screen().format_table([auditing.TotalCheck._fields, *checks]), "", *notes, result]))
     sys.exit(BenchError.exit_code if mismatches else 0)

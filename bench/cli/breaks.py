@@ -49,6 +49,7 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
         describe_slight_degradation,
         format_breaks,
     )
+    from bench.reporting.terminal.screen import detect_screen
     from metrics.content import KINDS
 
     seam_frames = parse_seams(seams, None, None)
@@ -73,7 +74,7 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     # A failure from the start is not listed as a break, but "No break found" would contradict it.
     has_failed = stability is not None and stability.onset is not None
     if events or not (faults or has_failed):
-        print_output(format_breaks(events))
+        print_output(format_breaks(events, detect_screen()))
     for sentence in faults:
         print_output(sentence)
     if "clip" in scored.scores and (sentence := describe_clip_score(scored.scores["clip"])):

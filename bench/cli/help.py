@@ -2,13 +2,35 @@
 
 from __future__ import annotations
 
+import sys
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 import click
 
 from bench._system.portability import requote_example
+from bench._system.wrapping import wrap_for
+
+_UNBREAKABLE_HYPHEN = "\ue000"
+"""A private-use character that stands for a hyphen while Click wraps a text."""
+
+
+class _Formatter(click.HelpFormatter):
+    """Breaks lines only at spaces. Click would also break an option such as --score-prompt at its hyphens."""
+
+    def write_text(self, text: str) -> None:
+        super().write_text(text.replace("-", _UNBREAKABLE_HYPHEN))
+
+    def write_dl(self, rows: Iterable[tuple[str, str]], col_max: int = 30, col_spacing: int = 2) -> None:
+        super().write_dl([(term, text.replace("-", _UNBREAKABLE_HYPHEN)) for term, text in rows], col_max, col_spacing)
+
+    def getvalue(self) -> str:
+        return wrap_for(sys.stdout, super().getvalue().replace(_UNBREAKABLE_HYPHEN, "-"))
+
+
+class _Context(click.Context):
+    formatter_class = _Formatter
 
 
 class GroupedOption(click.Option):
@@ -26,6 +48,8 @@ class Command(click.Command):
         examples: Command lines, without the name of the program.
     """
 
+    context_class = _Context
+
     def __init__(self, *arguments: Any, examples: Sequence[str], **settings: Any) -> None:
         super().__init__(*arguments, **settings)
         self.examples = examples
@@ -41,7 +65,7 @@ class Command(click.Command):
                 formatter.write_dl(records)
 
     def format_epilog(self, context: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the examples. They are not wrapped, so that they can be copied."""
+        """Write the examples. Click must not wrap them, because they could then not be pasted."""
         with formatter.section("Examples"):
             for example in self.examples:
                 formatter.write(f"  {context.find_root().info_name} {requote_example(example)}\n")
@@ -54,6 +78,8 @@ class CommandGroup(click.Group):
         sections: The commands, by heading.
         aliases: Commands by alternative name.
     """
+
+    context_class = _Context
 
     def __init__(
         self,

@@ -31,7 +31,7 @@ def list_(kind: str, name: str, plugins: tuple[str, ...], profile: str) -> None:
     from bench.cli import listing
     from bench.config.catalog import find_plugins
     from bench.config.profile import load_profile, packaged_sections
-    from bench.reporting.terminal.text_table import format_text_table
+    from bench.reporting.terminal.screen import detect_screen
 
     def list_all_methods() -> listing.Rows:
         selected = load_profile(profile or "mini")
@@ -49,4 +49,4 @@ def list_(kind: str, name: str, plugins: tuple[str, ...], profile: str) -> None:
         "prompts": listing.list_prompt_sets,
         "profiles": listing.list_profiles,
     }[kind]()
-    print_output(listing.format_metric_groups(rows) if kind == "metrics" else format_text_table(rows))
+    print_output(listing.format_metric_groups(rows) if kind == "metrics" else detect_screen().fit_table(rows))

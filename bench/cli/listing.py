@@ -5,7 +5,6 @@ from __future__ import annotations
 import inspect
 import json
 import re
-import textwrap
 from collections.abc import Mapping
 
 from bench._system.console import join_words
@@ -17,7 +16,7 @@ from bench.config.settings import resolve_settings, shared_settings
 from bench.errors import BenchError
 from bench.inputs.prompt_lists import list_packaged_sets, load_prompts
 from bench.planning.readiness import describe_missing_weights
-from bench.reporting.terminal.text_table import format_text_table
+from bench.reporting.terminal.screen import detect_screen
 from generators.api import MethodInfo
 from generators.weights import Weights, required_weights
 from metrics.api import MetricInfo
@@ -60,7 +59,7 @@ def list_metrics(catalog: Catalog) -> Rows:
 
 def format_metric_groups(rows: Rows) -> str:
     """Format the rows of `list_metrics` as one table, with a heading for each question and one for plugins."""
-    header, *lines = format_text_table(rows).splitlines()
+    header, *lines = detect_screen().fit_rows(rows)
     remaining = {row[0]: line for row, line in zip(rows[1:], lines, strict=True)}
     groups = {}
     for question, heading in QUESTIONS.items():
@@ -99,7 +98,7 @@ def describe_selection(catalog: Catalog, name: str) -> str:
     details = f"Causes: {causes}.", f"It is derived from {join_words(selected)}, and has no settings of its own."
     lines = [f"{name}: {TIME_TO_FAILURE.definition}"]
     for text in details:
-        lines += textwrap.wrap(text, 100, initial_indent="  ", subsequent_indent="      ")
+        lines.append(detect_screen().fill(text, "  ", "      "))
     return "\n".join(lines)
 
 
@@ -114,7 +113,7 @@ def describe_metric(plugin: Plugin[MetricInfo]) -> str:
     for setting, default in resolve_settings(plugin.cls, {}, {}, f"metrics.{name}").items():
         meaning = " ".join(meanings.get(setting, "").split())
         text = f"--set metrics.{name}.{setting}={_format_toml(default)}  {meaning}"
-        lines += textwrap.wrap(text, 100, initial_indent="  ", subsequent_indent="      ")
+        lines.append(detect_screen().fill(text, "  ", "      "))
     return "\n".join(lines)
 
 

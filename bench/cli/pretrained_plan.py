@@ -20,7 +20,7 @@ from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import NO_TORCH, Machine, estimate_gpu_gb, simulated_gpu_memory, video_gb
 from bench.planning.task import PendingWork, TaskPlanner
 from bench.planning.time_estimate import TimeEstimate
-from bench.reporting.terminal.text_table import format_text_table
+from bench.reporting.terminal.screen import detect_screen
 from bench.store.cell import Cell
 from generators.weights import fetch_command
 from generators.weights.gpu_memory import SAME_NETWORKS
@@ -78,7 +78,7 @@ class PretrainedPlan:
             memory = f"{gigabytes:.0f}" if gigabytes else "-"
             hours = f"{self._hours[name]:.1f}" if name in self._hours else "-"
             rows.append((name, str(count), str(self.new[name]), str(self._rescored[name]), memory, hours))
-        return format_text_table(rows)
+        return detect_screen().fit_table(rows)
 
     def describe(self) -> Iterator[str]:
         """Yield one labelled sentence for each thing that the run needs."""

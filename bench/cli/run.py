@@ -5,8 +5,9 @@ from __future__ import annotations
 import shlex
 import sys
 from collections.abc import Sequence
+from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -22,6 +23,9 @@ from bench.cli.options import (
     profile_option,
     shared_options,
 )
+
+if TYPE_CHECKING:
+    from bench.reporting.terminal.summary import InterimSummary
 
 
 @click.command(
@@ -82,13 +86,24 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
 
     screen = detect_screen(details=details)
 
+    requested = work.grid.metrics if metrics else ()
+
+    @cache
+    def create_interim_summary() -> InterimSummary:
+        from bench.reporting.terminal.summary import InterimSummary
+
+        return InterimSummary(work.store, screen, requested)
+
     def format_table() -> str:
         from bench.reporting.terminal.summary import format_run_summary  # The run need not wait for pandas.
 
-        return format_run_summary(work.store, screen, requested=work.grid.metrics if metrics else ())
+        return format_run_summary(work.store, screen, requested)
 
+    # With one video per model, an interim table would only repeat a part of the final one.
+    has_interim = not quiet and len({(cell.prompt.id, cell.seed) for cell in work.part.cells}) > 1
+    display = ProgressDisplay((lambda: create_interim_summary().format_if_new()) if has_interim else None)
     try:
-        summary = execute(work, ProgressDisplay(None if quiet else format_table))
+        summary = execute(work, display)
     except KeyboardInterrupt:
         if not quiet and work.store.info_or_none() is not None:
             print_output(f"\n{format_table()}")

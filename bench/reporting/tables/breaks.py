@@ -16,7 +16,7 @@ from bench.analysis.model_events.videos import Video
 from bench.analysis.sentences.model_events import name_fault
 from bench.analysis.temporal.breaks import DRIFTS, JUMP_UNIT, KINDS, Break
 from bench.analysis.temporal.stability import VideoStability
-from bench.reporting.terminal.text_table import format_text_table
+from bench.reporting.terminal.screen import PIPE, Screen
 from metrics.api import Score, mean_or_none
 from metrics.cards import load_cards
 from metrics.failures.jumps import count_encoding_cuts
@@ -46,7 +46,7 @@ def describe_seam_faults(scored: ScoredFile, seams: Sequence[int]) -> list[str]:
     return [f"At its seams, the video {name_fault(event)}." for event in events]
 
 
-def format_breaks(breaks: Sequence[Break]) -> str:
+def format_breaks(breaks: Sequence[Break], screen: Screen = PIPE) -> str:
     """Return the breaks of one video as a table, in the order in which they happen."""
     if not breaks:
         return "No break found."
@@ -56,7 +56,7 @@ def format_breaks(breaks: Sequence[Break]) -> str:
         label = event.label or event.kind
         confidence = f"{event.certainty:.0%}"
         rows.append((time, str(event.frame), label, KINDS[event.kind], confidence, describe_evidence(event)))
-    return format_text_table(rows)
+    return screen.fit_table(rows)
 
 
 def describe_clip_score(score: Score) -> str:

@@ -8,9 +8,12 @@ Example:
 
 from __future__ import annotations
 
+import textwrap
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from pathlib import PurePath
-from textwrap import shorten
+
+from rich.cells import cell_len
 
 from bench._system.console import abbreviate, count_noun, escape_text
 from bench._system.portability import make_relative
@@ -19,8 +22,7 @@ from bench.inputs.manifest import VideoEntry
 from bench.planning.grid import Grid
 from bench.planning.references import ReferencePairs
 from bench.reporting.export.csv_text import strip_control_characters
-from bench.reporting.terminal.screen import detect_screen
-from bench.reporting.terminal.text_table import format_text_table
+from bench.reporting.terminal.screen import MIN_PROSE_WIDTH, detect_screen, shorten
 from bench.store.cell import Cell
 from metrics.decoding.sources import absolute_path
 
@@ -63,18 +65,39 @@ def format_plan(grid: Grid, videos: Sequence[VideoEntry], compact: bool = False)
         if cells:
             model_videos = [exceptions.get(_get_external_path(cell), videos[0]) for cell in cells]
             rows.append((grid.titles[method], *_describe_model(cells, model_videos, compact)))
-    header = ("model", "videos", "prompts", "first video", "its prompt", "paired by")
-    screen = detect_screen(details=True)
     num_hidden = len(rows) - COMPACT_MODELS
     if compact and num_hidden > 1:  # Hiding a single model would save no line.
         lines = [
-            screen.format_table([header, *rows[:COMPACT_MODELS]]),
+            _format_models(rows[:COMPACT_MODELS]),
             f"… and {count_noun(num_hidden, 'more model')}, {len(grid.cells)} videos in all; "
             "--dry-run lists every model",
         ]
     else:
-        lines = [screen.format_table([header, *rows])]
+        lines = [_format_models(rows)]
     return "\n".join([*lines, *_describe_conversion(grid)])
+
+
+def _format_models(rows: Sequence[tuple[str, ...]]) -> str:
+    """Return one table of the models. If it is too wide, it shows file names, and the pairing rules follow it."""
+    screen = detect_screen(stderr=True)
+    table = [("model", "videos", "prompts", "first video", "its prompt", "paired by"), *rows]
+    if screen.width is None or screen.fits(table):
+        return screen.fit_table(table)
+    narrow = [table[0][:4]]
+    models_by_rule = defaultdict(list)
+    for model, num_videos, num_prompts, path, _, rule in rows:
+        file_name = shorten(PurePath(path).name, screen.width // 4)
+        narrow.append((shorten(model, screen.width // 3), num_videos, num_prompts, file_name))
+        models_by_rule[rule].append(model)
+    room = max(screen.count_spare_columns(narrow) or 0, MIN_PROSE_WIDTH)
+    lines = [
+        screen.fit_table([(*cells, shorten_prompt(row[4], room)) for cells, row in zip(narrow, table, strict=True)])
+    ]
+    for rule, models in models_by_rule.items():
+        if rule != "-":
+            scope = f"{abbreviate(models)}: " if len(models_by_rule) > 1 else ""
+            lines.append(escape_text(f"{scope}paired by {rule}"))
+    return "\n".join(lines)
 
 
 def _describe_model(cells: Sequence[Cell], videos: Sequence[VideoEntry], compact: bool) -> tuple[str, ...]:
@@ -91,9 +114,11 @@ def _describe_model(cells: Sequence[Cell], videos: Sequence[VideoEntry], compact
     )
 
 
-def shorten_prompt(text: str) -> str:
-    """Return the start of a prompt for a table, or a dash if there is no prompt."""
-    return shorten(strip_control_characters(text), PROMPT_WIDTH, placeholder="…") or "-"
+def shorten_prompt(text: str, width: int = PROMPT_WIDTH) -> str:
+    """Return the first words of a prompt for a table, or a dash if there is no prompt."""
+    text = strip_control_characters(text)
+    words = textwrap.shorten(text, width, placeholder="…", break_on_hyphens=False)
+    return shorten(text if words == "…" else words, width) or "-"  # A Chinese prompt is a single word.
 
 
 def _describe_conversion(grid: Grid) -> list[str]:
@@ -136,14 +161,19 @@ def format_pairs(grid: Grid, pairs: ReferencePairs | None = None) -> str:
     num_hidden = len(cells) - 2 * VIDEOS_AT_EACH_END
     if num_hidden > 0:
         del cells[VIDEOS_AT_EACH_END:-VIDEOS_AT_EACH_END]
+    screen = detect_screen()
     rows = [("video", "prompt", "model", "seed", "scoring prompt", "compared with")]
     for cell in cells:
         video = _format_video_label(cell)
+        model = grid.titles[cell.method]
+        if screen.width is not None:
+            video = _shorten_path(video, screen.width // 3)
+            model = shorten(model, screen.width // 3)
         prompt = _format_schedule(cell.prompt)
         scoring_prompt = _shorten_middle(cell.prompt.score_prompt, PROMPT_WIDTH)
         partner = _format_video_label(partners[cell.key]) if cell.key in partners else ""
-        rows.append((video, prompt, grid.titles[cell.method], str(cell.seed), scoring_prompt, partner))
-    lines = format_text_table(_drop_empty_columns(rows)).splitlines()
+        rows.append((video, prompt, model, str(cell.seed), scoring_prompt, partner))
+    lines = screen.fit_rows(_drop_empty_columns(rows))
     if num_hidden > 0:
         lines.insert(1 + VIDEOS_AT_EACH_END, f"… {num_hidden} more …")
     return "\n".join(lines)
@@ -174,13 +204,16 @@ def _shorten_middle(text: str, width: int) -> str:
 
     Example:
         >>> _shorten_middle("A cinematic photograph of a red fox", 24)
-        'A cinematic phot…red fox'
+        'A cinematic…red fox'
     """
     text = strip_control_characters(text)
     if len(text) <= width:
         return text
     start = 2 * width // 3
-    return f"{text[:start]}…{text[start + 1 - width :]}"
+    stop = len(text) - (width - start - 1)
+    head = text[: start + 1].rpartition(" ")[0] or text[:start]  # Whole words, if the text has spaces there.
+    tail = text[stop - 1 :].partition(" ")[2] or text[stop:]
+    return f"{head}…{tail}"
 
 
 def format_path(path: str) -> str:
@@ -190,6 +223,13 @@ def format_path(path: str) -> str:
     if is_outside and len(path) <= len(relative):
         return path
     return relative
+
+
+def _shorten_path(path: str, width: int) -> str:
+    """Drop the leading folders of a path that is too wide, and then the middle of its name."""
+    parts = PurePath(path).parts
+    tails = [path, *(str(PurePath("…", *parts[start:])) for start in range(1, len(parts)))]
+    return next((tail for tail in tails if cell_len(tail) <= width), shorten(parts[-1], width))
 
 
 def _abbreviate(path: str) -> str:

@@ -35,6 +35,29 @@ def format_run_summary(store: Store, screen: Screen = PIPE, requested: Collectio
     return format_summary(build_run_report(gather([store])), screen, requested)
 
 
+class InterimSummary:
+    """Formats the summary of an unfinished run, but only if its answer has changed. See `format_summary`."""
+
+    def __init__(self, store: Store, screen: Screen, requested: Collection[str]) -> None:
+        self._store = store
+        self._screen = screen
+        self._requested = requested
+        self._shown_first: set[str] = set()
+        self._shown_leaders: set[str] = set()
+
+    def format_if_new(self) -> str:
+        """Return the summary if a model tops the table or leads significantly for the first time, otherwise ""."""
+        report = build_run_report(gather([self._store]))
+        models = [row.model for row in report.scorecard.rows if row.model.ok and row.model.block == "systems"]
+        first = {model.method for model in models[:1]}
+        leaders = {model.method for model in models if model.leads}
+        if first <= self._shown_first and leaders <= self._shown_leaders:
+            return ""
+        self._shown_first |= first
+        self._shown_leaders |= leaders
+        return format_summary(report, self._screen, self._requested)
+
+
 def format_summary(
     report: Report, screen: Screen = PIPE, requested: Collection[str] = (), *, all_columns: bool = False
 ) -> str:

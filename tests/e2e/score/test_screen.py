@@ -6,10 +6,12 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from rich.cells import cell_len
 
 from bench.reporting.terminal.plan_table import format_path
 from bench.store.ffv1 import VideoWriter
 from tests.e2e.score.scoring import PLUGIN, score
+from tests.support.tiny_grid import call
 
 
 @pytest.fixture(autouse=True)
@@ -46,12 +48,12 @@ def test_a_terminal_shows_models_and_failures_and_names_the_file(monkeypatch, ca
         "failed: clips/model10/clip0.mkv (brightness)",
     ]
     assert sum(bool(re.match(r"model\d+  ", line)) for line in lines) == 11
-    assert max(len(line) for line in lines if not line.startswith("Scores of each video")) <= 80
+    assert max(len(line) for line in lines if " " in line) <= 80
     assert lines[-1] == "Next: python -m bench report results/scores"
     assert ": ok, " not in messages
     assert "22/22" in messages
     assert "and 5 more models" in messages
-    table = Path(output.partition("Scores of each video: ")[2].splitlines()[0]).read_text()
+    table = Path(output.partition("Scores of each video:")[2].split()[0]).read_text()
     assert table.count(".mkv") == 22
 
 
@@ -79,6 +81,20 @@ def test_the_scorecard_shows_only_the_videos_of_the_command(monkeypatch, capsys)
     capsys.readouterr()
     score("clips/model1/clip0.mkv")
     assert capsys.readouterr().out.splitlines()[3:5] == ["model   Brightness ↑", "model1          2.00"]
+
+
+def test_the_plan_is_one_table_and_no_line_is_too_wide(monkeypatch, capsys):
+    use_terminal(monkeypatch)
+    Path("clips/model1").rename("clips/ours_with_a_long_context_and_a_longer_name")
+    Path("p.txt").write_text("A camel crosses the dunes in the warm light of a late evening\n一只骆驼在傍晚穿过沙丘")
+    folders = ["clips/model0", "clips/ours_with_a_long_context_and_a_longer_name"]
+    assert call("score", *folders, "--prompts", "p.txt", "--metrics", "scuts", "--dry-run") == 0
+    output, messages = capsys.readouterr()
+    assert max(map(cell_len, (output + messages).splitlines())) <= 80
+    header, first, _, rule = messages.splitlines()[:4]
+    assert re.split("  +", header) == ["model", "videos", "prompts", "first video", "its prompt"]
+    assert re.split("  +", first) == ["model0", "2", "2", "clip0.mkv", "A camel crosses the…"]
+    assert rule == "paired by the number in their names, from 0"
 
 
 def test_an_empty_shard_succeeds(capsys):
