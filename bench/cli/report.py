@@ -70,6 +70,13 @@ from bench.cli.options import (
     is_flag=True,
     help="Preview every video. Default: at most 24 per model, and fewer if the videos are long.",
 )
+@click.option(
+    "--review-prompts",
+    type=click.IntRange(min=0),
+    default=0,
+    metavar="N",
+    help="Preview N random prompts for the page's blind review. Default: all prompts, if every video has a preview.",
+)
 @click.option("--title", default="", help="The heading of the page. Default: the name of the results folder.")
 @click.option("--highlight", default="", metavar="MODEL", help="A model to emphasize in the PDF figures.")
 @click.option(

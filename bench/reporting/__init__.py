@@ -52,6 +52,8 @@ def write_report(
     options = options or ReportOptions()
     if options.drift and options.scale:
         raise ConfigError("--drift and --scale both select the columns of the results table. Use only one of them.")
+    if options.review_prompts < 0:
+        raise ConfigError(f"--review-prompts {options.review_prompts}: expected a number of prompts")
     if options.xlsx:
         require_openpyxl()
     folder = folder or stores[0].path / "report"

@@ -9,6 +9,7 @@ from urllib.parse import quote
 
 import pandas as pd
 
+from bench._system.console import log_message
 from bench._system.portability import make_relative
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.preview_selection import limit_previews, sample_videos
@@ -31,6 +32,7 @@ from bench.reporting.folder import ReportFolder
 from bench.reporting.html.evidence import write_evidence
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import write_previews
+from bench.reporting.html.review import choose_review_sample, list_review_keys
 from bench.reporting.paper_files import list_paper_files
 from bench.reporting.progress import ReportProgress
 from bench.reporting.tables import latex, protocol
@@ -71,6 +73,8 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     sampled_keys, sampling_note = sample_videos(report, every=options.all_videos)
     evidence, evidence_notes = write_evidence(report, folder, progress, every=options.all_videos)
     previewed = sampled_keys if options.all_videos else limit_previews(report, sampled_keys, filmstrip_videos)
+    if options.review_prompts:
+        previewed |= list_review_keys(report.results, options.review_prompts)
     previews = write_previews(report.results.sources, previewed, folder, progress)
     previews = replace(
         previews,
@@ -79,6 +83,10 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
         num_omitted=len(set(sampled_keys).difference(previewed)),
     )
 
+    review_sample = choose_review_sample(report.results, previewed, previews, options.review_prompts)
+    if options.review_prompts and review_sample.obstacle:
+        log_message(f"warning: the page offers no blind review. {review_sample.obstacle}")
+
     progress.show_step("filmstrips and the page")
     draw_sheets(for_figures, previews, folder)
     draw_filmstrip(for_figures, filmstrip_videos, previews, folder)
@@ -86,10 +94,11 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     paper_files = list_paper_files(folder.written)
 
     def render(video_links: Mapping[str, str]) -> str:
-        return render_page(for_page, figures, previews, (sampled_keys, sampling_note), video_links, paper_files)
+        sample = (sampled_keys, sampling_note)
+        return render_page(for_page, figures, previews, sample, video_links, paper_files, review_sample)
 
     folder.write_text("index.html", render(build_video_links(sources, path)))
-    folder.remove_stale_files(all_videos=options.all_videos)
+    folder.remove_stale_files(all_videos=options.all_videos, review_prompts=options.review_prompts)
     if options.bundle is not None:
         bundle.write_bundle(sources, folder, render(video_links={}), options.bundle)
     return path / "index.html"
@@ -150,6 +159,8 @@ def build_data_tables(report: Report, sources: Sources) -> dict[str, pd.DataFram
         tables["protocol.csv"] = protocol.tabulate_protocol(report.protocol)
     if report.stability:
         tables["survival.csv"] = data_files.tabulate_survival(report)
+    if report.review is not None and len(report.review.comparisons):
+        tables["comparisons.csv"] = pd.concat([report.comparisons, report.review.comparisons], ignore_index=True)
     if report.steps:
         tables["training.csv"] = data_files.tabulate_training(report)
     return tables

@@ -33,7 +33,7 @@ MAX_COMPRESSION_RATIO = 25
 LISTING_FILE = "bundle.json"
 """The file in a bundle that lists the hashes of all other files."""
 
-RECORD_FILES = re.compile(r"(^|/)(bundle\.json|run\.json|cells/.+)$")
+RECORD_FILES = re.compile(r"(^|/)(bundle\.json|run\.json|cells/.+|reviews/.+)$")
 """The names of the files that `open_records` needs."""
 
 

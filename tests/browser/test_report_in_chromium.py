@@ -324,6 +324,7 @@ def test_arrow_keys_step_frames_unless_a_form_field_has_focus(page: Chrome) -> N
     assert page.execute_script("return document.getElementById('speed').value") == "2"
 
 
+@pytest.mark.usefixtures("blank_figures")
 def test_a_drift_report_opens_with_curves(browser: Chrome, run: Store, tmp_path: Path) -> None:
     copy = Store(tmp_path / "run")
     shutil.copytree(run.path, copy.path, ignore=shutil.ignore_patterns("report"))
@@ -412,6 +413,7 @@ def test_tables_and_images_are_visible_without_javascript(browser: Chrome, repor
     assert "Blind comparison" not in body
 
 
+@pytest.mark.usefixtures("blank_figures")
 def test_seeds_above_53_bits_stay_distinct(browser: Chrome, run: Store, tmp_path: Path) -> None:
     copy, seeds = Store(tmp_path / "run"), (2**64 - 2, 2**64 - 1)
     videos = [record for record in run.records() if record.method in METHODS[:2] and record.prompt.id != "rtl"]

@@ -91,11 +91,11 @@ def run_info(methods: tuple[str, ...], plugin: Path) -> RunInfo:
     )
 
 
-def write_video(store: Store, made: Record) -> Record:
+def write_video(store: Store, made: Record, blue: int = 90) -> Record:
     """Write a video whose red channel is ten times the frame index."""
     with VideoWriter(store.video_path(made), FPS) as video:
         for t in range(NUM_FRAMES):
-            video.write(np.full((1, 16, 16, 3), (10 * t, 40, 90), np.uint8))
+            video.write(np.full((1, 16, 16, 3), (10 * t, 40, blue), np.uint8))
     path = store.video_path(made)
     return replace(made, video_bytes=path.stat().st_size, video_sha256=file_digest(path))
 

@@ -299,8 +299,7 @@ def test_judge_adds_exported_answers_to_the_report(
         {"a": f"one-{p.id}", "b": f"two-{p.id}", "answer": word} for p, word in zip(PROMPTS, ("a", "tie"), strict=True)
     ]
     file = write_export(tmp_path / "j.json", *answers)
-    for _ in range(2):  # the same export counts once
-        main(["judge", str(file), "--out", str(store.path)])
+    main(["judge", str(file), str(file), "--out", str(store.path)])  # The same export counts once.
     output = capsys.readouterr().out
     assert "One: +" in output
     assert "2 judgements" in output
@@ -323,6 +322,7 @@ def test_judge_keeps_the_video_selection_of_the_report(
     assert ("For a model with more than 1 videos" in page.read_text()) != all_videos
 
 
+@pytest.mark.usefixtures("without_report")
 def test_answers_saved_by_a_spreadsheet_count_like_the_export(
     store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -333,7 +333,7 @@ def test_answers_saved_by_a_spreadsheet_count_like_the_export(
     assert len(load_saved_judgements([store.path], store.records())[0]) == len(PROMPTS)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("without_report")
 def test_an_answer_in_several_exports_of_one_judge_counts_once(store: Store, tmp_path: Path) -> None:
     answers = [
         {"id": f"{number:016x}", "a": f"one-{p.id}", "b": f"two-{p.id}", "answer": "a"}
@@ -431,8 +431,7 @@ def test_judgements_of_hidden_videos_are_excluded_and_reported(
     store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     answers = [{"a": f"one-{p.id}", "b": f"two-{p.id}", "answer": "a"} for p in PROMPTS]
-    main(["judge", str(write_export(tmp_path / "j.json", *answers)), "--out", str(store.path)])
-    (kept,) = (store.path / "judgements").iterdir()
+    kept = save_judgements(write_export(tmp_path / "j.json", *answers), store.path)
     kept.write_text(kept.read_text().replace(f'"two-{PROMPTS[0].id}"', '"made anew since"'))
     loaded, others = load_saved_judgements([store.path], store.records())
     assert (len(loaded), others) == (len(PROMPTS) - 1, 1)
@@ -461,6 +460,7 @@ def test_invalid_judgement_files_are_rejected(
         read_judgements(write_export(tmp_path / "k.json", form="other"), store.records())
 
 
+@pytest.mark.usefixtures("without_report")
 def test_an_outdated_answer_does_not_block_the_others(
     store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

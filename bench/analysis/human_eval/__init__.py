@@ -1,1 +1,1 @@
-"""Pairwise human evaluation: import judgements of video pairs and estimate each model's strength."""
+"""Import people's answers, and estimate each model's strength from pairwise judgements."""

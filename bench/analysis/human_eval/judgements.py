@@ -60,9 +60,12 @@ def read_judgements(path: Path, records: Sequence[Record]) -> list[Judgement]:
         records: The records of the judged run.
 
     Raises:
-        ConfigError: The file is not an export, or none of its videos belongs to this run.
+        ConfigError: The file is not an export, is empty, or none of its videos belongs to this run.
     """
-    answers = _read_export(path)["answers"]
+    export = _read_export(path)
+    answers = export["answers"]
+    if not answers and not export.get(TAKEN_BACK):
+        raise ConfigError(f"{path}: has no answers. Pass a file that the page's blind review or comparison exported")
     judgements, others = _parse_answers([(path, number, answer) for number, answer in enumerate(answers, 1)], records)
     if others and not judgements:
         raise ConfigError(

@@ -40,6 +40,7 @@ from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.results import Results
 from bench.analysis.scorecard.build import build_scorecard
 from bench.analysis.scorecard.card import Scorecard
+from bench.analysis.scorecard.review import ReviewSummary, summarize_review
 from bench.analysis.sentences.caveats import write_caveats
 from bench.analysis.sentences.detector import (
     describe_accuracy_by_length,
@@ -88,6 +89,7 @@ class ReportOptions:
     filmstrip: str = ""
     frames: int | None = None
     seconds: float | None = None
+    review_prompts: int = 0
 
 
 @dataclass(frozen=True, eq=False)
@@ -111,6 +113,7 @@ class Report:
         duration_note: The caveat that the videos were cut to their common duration, or empty.
         warnings: The caveats on the protocol and on outdated scores, which the scorecard repeats.
         uncut_results: The results before that cut, or None if there was no cut.
+        review: The result of the blind review, or None if there are no answers.
         event_cache: `model_events` by results and models. Copies of a report share it, because pooling is slow.
     """
 
@@ -130,6 +133,7 @@ class Report:
     duration_note: str = ""
     warnings: tuple[str, ...] = ()
     uncut_results: Results | None = None
+    review: ReviewSummary | None = None
     event_cache: dict[tuple[Results, frozenset[str]], list[ModelEvent]] = field(default_factory=dict, repr=False)
 
     @property
@@ -168,6 +172,7 @@ class Report:
             events=self.model_events,
             warnings=(*self.warnings, *fidelity.warn_of_uncompared(self.results)),
             remarks=(*self.unscored_notes, self.duration_note, *describe_context(self.results.records)),
+            review=self.review,
         )
         return replace(scorecard, verdict=fidelity.describe_fidelity(self.results) or scorecard.verdict)
 
@@ -475,7 +480,8 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
         *describe_encoding_cuts(results.records),
     )
     footnotes = (*report.footnotes, *outdated, *_as_notes(remarks))
-    return replace(report, protocol=published, caveats=caveats, footnotes=footnotes, warnings=warnings)
+    review = summarize_review(results, report.rows)
+    return replace(report, protocol=published, caveats=caveats, footnotes=footnotes, warnings=warnings, review=review)
 
 
 def _apply_user_order(report: Report, options: ReportOptions) -> Report:

@@ -13,6 +13,7 @@ from bench.analysis.ranking.stability import summarize_stability
 from bench.analysis.results import Results
 from bench.analysis.scorecard import notes
 from bench.analysis.scorecard.card import Scorecard, build_rows
+from bench.analysis.scorecard.review import ReviewSummary
 from bench.analysis.scorecard.verdict import write_verdict
 from bench.analysis.sentences.caveats import warn_about_scores
 from bench.analysis.sentences.detector import (
@@ -37,6 +38,7 @@ def build_scorecard(
     events: Sequence[ModelEvent],
     warnings: Sequence[str],
     remarks: Sequence[str],
+    review: ReviewSummary | None = None,
 ) -> Scorecard:
     """Return the verdict, the rows and the notes.
 
@@ -49,6 +51,7 @@ def build_scorecard(
         events: The events that a model shows under different prompts.
         warnings: Further warnings without which the scorecard would be misread.
         remarks: Further notes of little importance.
+        review: The result of a blind review, if there is one.
     """
     records = results.records
     rows = build_rows(table, summarize_stability(results, table), events, records)
@@ -64,7 +67,8 @@ def build_scorecard(
             *notes.describe_losses_of_winners(rows, shown, comparisons, results),
         ]
     else:
-        qualifications = list(notes.qualify_failures(rows, comparisons, results))
+        failed_in_review = review.failed_methods if review else ()
+        qualifications = list(notes.qualify_failures(rows, comparisons, results, failed_in_review))
 
     all_notes = [
         # Warnings on what the scorecard shows.
@@ -87,4 +91,5 @@ def build_scorecard(
     ]
     distinct_notes = dict.fromkeys(filter(None, all_notes))
     verdict = write_verdict(rows, main_columns, comparisons, results)
-    return Scorecard(verdict, tuple(main_columns), rows, tuple(distinct_notes))
+    scorecard = Scorecard(verdict, tuple(main_columns), rows, tuple(distinct_notes))
+    return review.add_to(scorecard) if review else scorecard

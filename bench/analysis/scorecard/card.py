@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
 
 from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.model_events.pooling import ModelEvent
@@ -87,12 +87,18 @@ class Scorecard:
             and the motion. Empty if the verdict is about the time to failure.
         rows: The models, in the order of every table and figure.
         all_notes: Warnings and remarks, the most important first.
+        reviewed_rows: The failures and the time of each model in a blind review, by method. Empty without one.
+        review_sentences: The result of that review, and its agreement with the automatic checks.
+        brief_review: These sentences in one short line, for a full screen.
     """
 
     verdict: str
     columns: tuple[MetricInfo, ...]
     rows: tuple[ScorecardRow, ...]
     all_notes: tuple[str, ...]
+    reviewed_rows: Mapping[str, ScorecardRow] = field(default_factory=dict)
+    review_sentences: tuple[str, ...] = ()
+    brief_review: str = ""
 
     @property
     def notes(self) -> tuple[str, ...]:
@@ -122,7 +128,8 @@ class Scorecard:
     @property
     def legend(self) -> str:
         """One line on the signs in the table. Empty if it has none."""
-        has_bound = not self.columns and any(LOWER_BOUND in row.time_text for row in self.rows)
+        timed_rows = [*self.reviewed_rows.values(), *(() if self.columns else self.rows)]
+        has_bound = any(LOWER_BOUND in row.time_text for row in timed_rows)
         return write_legend(has_bound=has_bound, motion_reference=AVERAGE_MODEL if self.shows_motion else "")
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from itertools import combinations
 
 import pandas as pd
@@ -22,7 +22,9 @@ MAX_CHECKED_TIES = 4
 """This many of the models that share the first place are checked for a loss of contrast or sharpness."""
 
 
-def qualify_failures(rows: Sequence[ScorecardRow], comparisons: pd.DataFrame, results: Results) -> Iterator[str]:
+def qualify_failures(
+    rows: Sequence[ScorecardRow], comparisons: pd.DataFrame, results: Results, failed_in_review: Collection[str]
+) -> Iterator[str]:
     """Yield what the winner lacks and which other models tie or, without a winner, what would decide it."""
     ranking = rank_models([row.model for row in rows], TIME_TO_FAILURE, comparisons)
     by_method = {row.model.method: row for row in rows}
@@ -37,8 +39,9 @@ def qualify_failures(rows: Sequence[ScorecardRow], comparisons: pd.DataFrame, re
             rivals = [other for other in top[:MAX_CHECKED_TIES] if other is not row]
             yield _describe_loss(row, rivals, results, with_motion=False)
     if len(flawless) > 1:
-        # A finding, such as a pause at each join, already tells a model from the others.
-        alike = [row.model.title for row in top if row.model.title in flawless and not row.findings]
+        # A finding, such as a pause at each join, or a reviewed failure already tells a model from the others.
+        unremarkable = [row for row in top if not row.findings and row.model.method not in failed_in_review]
+        alike = [row.model.title for row in unremarkable if row.model.title in flawless]
         if len(alike) > 1:
             yield f"No failure found for {format_model_list(alike)}. Use longer videos to tell them apart."
     elif len(top) > 1:

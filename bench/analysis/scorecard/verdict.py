@@ -47,7 +47,7 @@ def write_verdict(
     if has_no_failure_scores or (columns and only_model is None):
         claim = _judge_metrics([row.model for row in models], columns, comparisons)
     else:
-        claim = _judge_failures(models, comparisons, results)
+        claim = judge_failures(models, comparisons, results)
     toys = "toy models, " if all(row.model.is_toy for row in models) else ""
     return f"{claim} ({toys}{_describe_scope(results)})."
 
@@ -62,7 +62,8 @@ def _describe_scope(results: Results) -> str:
     return f"{prompts}, {format_range(f'{min(seconds):g}', f'{max(seconds):g}')} s"
 
 
-def _judge_failures(models: Sequence[ScorecardRow], comparisons: pd.DataFrame, results: Results) -> str:
+def judge_failures(models: Sequence[ScorecardRow], comparisons: pd.DataFrame, results: Results) -> str:
+    """Return a clause on which model lasts longest, and whether that is significant."""
     ranking = rank_models([row.model for row in models], TIME_TO_FAILURE, comparisons)
     if len(ranking.order) < 2:
         return _describe_without_ranking(models)

@@ -1,8 +1,8 @@
 """Pack a report and its records into one ZIP file for sharing.
 
-A bundle is a results folder without the full-size videos. It holds the page, figures, previews, tables, `run.json` and
-the records, and `bundle.json` lists the SHA-256 of every file. The page works wherever the bundle is unpacked, and
-`report` reads a bundle like a folder. Paths of external videos and plugins are reduced to file names.
+A bundle is a results folder without the full-size videos. It holds the page, figures, previews, tables, `run.json`, the
+records and people's answers. `bundle.json` lists the SHA-256 of every file. The page works wherever the bundle is
+unpacked, and `report` reads a bundle like a folder. Paths of external videos and plugins are reduced to file names.
 
 Example:
     >>> write_bundle(sources, folder, page, Path("mini.zip"))   # doctest: +SKIP
@@ -16,6 +16,7 @@ import zipfile
 from collections.abc import Mapping
 from pathlib import Path
 
+from bench.analysis.records.reviews import read_stored_reviews
 from bench.analysis.records.sources import Sources
 from bench.reporting.export.redact_paths import create_redactor
 from bench.reporting.folder import ReportFolder
@@ -59,6 +60,8 @@ def write_bundle(sources: Sources, report: ReportFolder, page: str, target: Path
     for store in distinct_stores.values():
         for path in list_visible(store.path / "judgements", "*.json"):
             files[f"judgements/{path.name}"] = path.read_bytes()
+    for review in read_stored_reviews(sources):
+        files[review.file_name] = review.to_json().encode()
     write_zip(files, sources.info.name, target)
 
 

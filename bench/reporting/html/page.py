@@ -38,6 +38,8 @@ from bench.reporting.html.failures import list_failure_entries, read_public_url
 from bench.reporting.html.filmstrips import build_filmstrips
 from bench.reporting.html.page_data import build_viewer_data, describe_broken, to_script_json
 from bench.reporting.html.previews import STRIP_FRAMES, Previews
+from bench.reporting.html.review import ReviewSample, describe_review_form
+from bench.reporting.html.review_results import describe_review_results
 from bench.reporting.html.scorecard import describe_scorecard
 from bench.reporting.tables import formatting, protocol
 from bench.reporting.tables.breaks import describe_evidence
@@ -48,7 +50,7 @@ from bench.reporting.templates import create_environment
 from metrics.api import MetricInfo
 from metrics.cards import load_cards
 
-SCRIPTS = ("tables.js", "players.js", "failures.js", "compare.js", "judge.js")
+SCRIPTS = ("tables.js", "players.js", "failures.js", "compare.js", "judge.js", "review.js")
 """The page's scripts in execution order. They are not ES modules, which browsers do not load from disk."""
 
 MAX_TABLE_ROWS = 500
@@ -98,6 +100,7 @@ def render_page(
     sample: tuple[Collection[str], str],
     links: Mapping[str, str],
     paper_files: Mapping[str, str] | None = None,
+    review_sample: ReviewSample | None = None,
 ) -> str:
     """Return the HTML of the page.
 
@@ -108,6 +111,7 @@ def render_page(
         sample: The keys of these videos, and a sentence that explains how they were selected.
         links: The URL of each full-size video on this machine, by record key.
         paper_files: The descriptions of the files that a paper needs, by name.
+        review_sample: The videos of the blind review, or None for a page without one.
     """
     sampled_keys, sampling_note = sample
     templates = create_environment(autoescape=True)
@@ -142,6 +146,8 @@ def render_page(
         **describe_scorecard(report.scorecard),
         **_describe_score_tables(report),
         **_describe_details(report),
+        **describe_review_form(report.results, review_sample, previews),
+        **describe_review_results(report, previews, links),
     }
     return templates.get_template("index.html.j2").render(TEMPLATE_HELPERS | variables)
 

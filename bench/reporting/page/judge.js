@@ -113,15 +113,14 @@ if (pageData) {
     pairs.push(undone);
     showNextPair();
   }
-  function serializeAnswers() {
-    const content = {
+  function exportAnswers() {
+    downloadJson("judgements.json", {
       format: "longvideo-bench judgements 1",
       run: pageData.run,
       judge: $("judge-name").value.trim(),
       answers: loadAnswers(),
       taken_back: loadUndoneIds().join(" "),
-    };
-    return JSON.stringify(content, null, 1);
+    });
   }
   $("judge-start").addEventListener("click", () => {
     started = true;
@@ -131,12 +130,7 @@ if (pageData) {
   for (const button of document.querySelectorAll("#judge [data-answer]")) {
     button.addEventListener("click", () => submitAnswer(button.dataset.answer));
   }
-  $("judge-export").addEventListener("click", () => {
-    const file = new Blob([serializeAnswers()], { type: "application/json" });
-    const link = createElement("a", { href: URL.createObjectURL(file), download: "judgements.json" });
-    link.click();
-    URL.revokeObjectURL(link.href);
-  });
+  $("judge-export").addEventListener("click", exportAnswers);
   $("judge-undo").addEventListener("click", undo);
   $("judge-forget").addEventListener("click", () => {
     if (confirm(`Delete all ${loadAnswers().length} answers? Answers that you have not exported will be lost.`)) saveAnswers([]);

@@ -13,6 +13,13 @@ function createElement(tag, attributes = {}, ...children) {
   return element;
 }
 
+function downloadJson(fileName, content) {
+  const file = new Blob([JSON.stringify(content, null, 1)], { type: "application/json" });
+  const link = createElement("a", { href: URL.createObjectURL(file), download: fileName });
+  link.click();
+  URL.revokeObjectURL(link.href);
+}
+
 const isServed = location.protocol.startsWith("http");
 const blobUrls = new FinalizationRegistry((url) => URL.revokeObjectURL(url));
 

@@ -41,6 +41,7 @@ from bench.reporting.tables.formatting import (
     group_by_hardware,
     select_cost_headers,
 )
+from bench.reporting.tables.review import build_review_tables
 from bench.reporting.tables.tex_source import SmallPrint, TexRow, TexTable, escape_latex, render_tex_tables
 from metrics.api import MetricInfo
 from metrics.stability import ONSET_METRICS
@@ -85,8 +86,10 @@ def format_results_latex(report: Report) -> str:
 
 def format_scores_latex(report: Report) -> str:
     """Return `scores.tex`: the tables of `table1.tex` with the titles, the order and the units of the page."""
-    table = build_score_table(arrange_for_display(report), "scores", with_units=True)
-    return render_tex_tables([table, *_build_first_seconds_tables(report, "scores")])
+    displayed = arrange_for_display(report)
+    table = build_score_table(displayed, "scores", with_units=True)
+    further_tables = [*_build_first_seconds_tables(report, "scores"), *build_review_tables(displayed, "scores")]
+    return render_tex_tables([table, *further_tables])
 
 
 def format_stability_latex(report: Report) -> str:
@@ -96,7 +99,7 @@ def format_stability_latex(report: Report) -> str:
     columns = [by_name[name] for name in STABILITY_METRICS if name in by_name]
     columns = [replace(column, title=f"{column.title} ({column.unit})") for column in columns]
     table = build_score_table(replace(displayed, columns=tuple(columns)), "stability")
-    return render_tex_tables([table])
+    return render_tex_tables([table, *build_review_tables(displayed, "stability")])
 
 
 def build_score_table(report: Report, label: str, *, with_units: bool = False) -> TexTable:

@@ -11,7 +11,7 @@ from bench.analysis.leaderboard.main_columns import find_table_1_columns
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.scorecard.card import AVERAGE_MODEL, NO_VALUE, write_legend
+from bench.analysis.scorecard.card import AVERAGE_MODEL, NO_VALUE, ScorecardRow, write_legend
 from bench.analysis.sentences.detector import find_detector_accuracies
 from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
@@ -27,6 +27,7 @@ from bench.reporting.tables.formatting import (
     format_score,
 )
 from bench.reporting.tables.latex import explain_bold, format_marked_mean, has_detector_column, list_comments
+from bench.reporting.tables.review import describe_review, format_mean_time
 from bench.reporting.tables.tex_source import TexRow, TexTable, escape_latex, render_tex_tables
 from metrics.api import MetricInfo
 
@@ -39,38 +40,34 @@ SHORT_UNITS = ("s", "%", "dB")
 UNRANKED = "Not ranked"
 
 
-def format_paper_table(report: Report) -> str:
-    """Return `paper-table.tex`. It has the ranking metrics or those that the user chose, and the scorecard's motion."""
-    motion = {}
-    if report.scorecard.shows_motion:
-        motion = {row.model.method: row.motion_text for row in report.scorecard.rows}
-    report = arrange_for_display(report)
-    return _format_table(report, _select_columns(report), PAPER_TABLE_FILE, motion)
-
-
-def format_table_1(report: Report) -> str:
-    """Return `mawe-scuts-clip.tex`: the three columns of StreamingT2V's Table 1, for a report that opens with them."""
-    report = arrange_for_display(report)
-    return _format_table(report, find_table_1_columns(report.results, report.columns), TABLE_1_FILE, motion={})
-
-
-class _TextColumn(NamedTuple):
-    """A column after the scores. `cells` is by method, and a model without an entry gets a dash."""
+class _Column(NamedTuple):
+    """A printed column. `cells` has the LaTeX source by method, and a model without an entry gets a dash."""
 
     header: str
     unit: str
     cells: Mapping[str, str]
 
 
+def format_paper_table(report: Report) -> str:
+    """Return `paper-table.tex`: the ranking or the chosen metrics, the scorecard's motion, and any blind review."""
+    motion = {}
+    if report.scorecard.shows_motion:
+        motion = {row.model.method: escape_latex(row.motion_text) for row in report.scorecard.rows}
+    report = arrange_for_display(report)
+    return _format_table(report, _select_columns(report), PAPER_TABLE_FILE, motion)
+
+
+def format_table_1(report: Report) -> str:
+    """Return `mawe-scuts-clip.tex`: the three columns of StreamingT2V's Table 1, for a report that opens with them."""
+    report = replace(arrange_for_display(report), review=None)
+    return _format_table(report, find_table_1_columns(report.results, report.columns), TABLE_1_FILE, motion={})
+
+
 def _format_table(report: Report, columns: Sequence[MetricInfo], file_name: str, motion: Mapping[str, str]) -> str:
     cells = [_format_cell(row, column) for row in report.rows for column in columns]
-    candidates = [
-        _TextColumn("Motion", "(relative)", motion),
-        _TextColumn("Main failure", "(videos)", _name_main_causes(report, columns)),
-    ]
-    text_columns = [column for column in candidates if column.cells]
-    headers = [column.title for column in columns] + [column.header for column in text_columns]
-    units = [_format_unit(column) for column in columns] + [column.unit for column in text_columns]
+    printed = _list_printed_columns(report, columns, motion)
+    headers = [column.header for column in printed]
+    units = [column.unit for column in printed]
     if {*units} <= {*ARROWS.values()}:  # Arrows alone need no second line.
         headers = [format_header(column) for column in columns]
         units = []
@@ -78,12 +75,35 @@ def _format_table(report: Report, columns: Sequence[MetricInfo], file_name: str,
         caption=_write_caption(report, columns, cells, has_motion=bool(motion)),
         headers=headers,
         units=units,
-        groups=_group_rows(report.rows, columns, text_columns),
+        groups=_group_rows(report.rows, printed),
         notes=[*list_comments(report, cells), *_list_partial_means(report.rows, columns)],
         label=file_name.removesuffix(".tex"),
         is_plain=True,
     )
     return render_tex_tables([table])
+
+
+def _list_printed_columns(report: Report, columns: Sequence[MetricInfo], motion: Mapping[str, str]) -> list[_Column]:
+    """Return the scores, the motion and the main failure. A review follows the automatic time, or else the scores."""
+    printed = []
+    review_position = len(columns)
+    for column in columns:
+        means = {row.method: _format_mean(_format_cell(row, column)) for row in report.rows}
+        printed.append(_Column(column.title, _format_unit(column), means))
+        if is_time_to_failure(column):
+            review_position = len(printed)
+
+    reviewed_rows = report.review.rows if report.review else {}
+    if reviewed_rows:
+        times = {method: format_mean_time(row) for method, row in reviewed_rows.items()}
+        failures = {method: row.failed_text for method, row in reviewed_rows.items()}
+        printed.insert(review_position, _Column("Reviewed time", "(s) ↑", times))
+        printed.insert(review_position + 1, _Column("Reviewed failures", "(videos)", failures))
+    if motion:
+        printed.append(_Column("Motion", "(relative)", motion))
+    if causes := _name_main_causes(report, columns):
+        printed.append(_Column("Main failure", "(videos)", causes))
+    return printed
 
 
 def _select_columns(report: Report) -> Sequence[MetricInfo]:
@@ -99,12 +119,10 @@ def _name_main_causes(report: Report, columns: Sequence[MetricInfo]) -> dict[str
     if not any(map(is_time_to_failure, columns)):
         return {}
     causes = {row.method: count_first_failures(report.results.finished(row.method)) for row in report.rows}
-    return {method: phrases[0] for method, phrases in causes.items() if phrases}
+    return {method: escape_latex(phrases[0]) for method, phrases in causes.items() if phrases}
 
 
-def _group_rows(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], text_columns: Sequence[_TextColumn]
-) -> list[tuple[str, list[TexRow]]]:
+def _group_rows(rows: Sequence[TableRow], columns: Sequence[_Column]) -> list[tuple[str, list[TexRow]]]:
     """Return the title and the rows of each group: ranked models, unranked models, and then the other blocks."""
     has_ranking = any(row.ranked for row in rows)
     groups: dict[str, list[TexRow]] = {"": [], UNRANKED: []}
@@ -115,7 +133,7 @@ def _group_rows(
             title = UNRANKED
         else:
             title = ""
-        groups.setdefault(title, []).append(_format_row(row, columns, text_columns))
+        groups.setdefault(title, []).append(_format_row(row, columns))
     return [(title, lines) for title, lines in groups.items() if lines]
 
 
@@ -128,9 +146,8 @@ def _format_unit(column: MetricInfo) -> str:
     return f"({unit}) {arrow}".strip()
 
 
-def _format_row(row: TableRow, columns: Sequence[MetricInfo], text_columns: Sequence[_TextColumn]) -> TexRow:
-    cells = [_format_mean(_format_cell(row, column)) for column in columns]
-    cells += [escape_latex(column.cells.get(row.method, NO_VALUE)) for column in text_columns]
+def _format_row(row: TableRow, columns: Sequence[_Column]) -> TexRow:
+    cells = [column.cells.get(row.method, escape_latex(NO_VALUE)) for column in columns]
     return [escape_latex(format_model_name(row)), *cells]
 
 
@@ -168,13 +185,16 @@ def _write_caption(
     detectors = list(find_detector_accuracies(report.results.records))
     if detectors and has_detector_column(columns):
         details.append(f"degradation {pluralize(len(detectors), 'detector')}: {'; '.join(detectors)}")
-    legend = _list_legend(report.rows, cells)
+    reviewed_rows = list(report.review.rows.values()) if report.review else []
+    legend = _list_legend(report.rows, cells, reviewed_rows)
+    only_review_has_bold = any(row.leads for row in reviewed_rows) and not any(cell.mark for cell in cells)
     sentences = [
         f"Mean scores over {_count_videos(report.rows)} per model ({'; '.join(details)}).",
         describe_toys(report.rows, columns, report.results.records),
         report.duration_note,
         "Broken videos count as failed." if any(row.broken for row in report.rows) else "",
-        explain_bold(report, columns),
+        "" if only_review_has_bold else explain_bold(report, columns),
+        describe_review(report.review) if report.review and reviewed_rows else "",
         f"{'; '.join(legend)}." if legend else "",
         write_legend(has_bound=False, motion_reference=AVERAGE_MODEL if has_motion else ""),
     ]
@@ -190,10 +210,12 @@ def _count_videos(rows: Sequence[TableRow]) -> str:
     return f"{fewest} to {most} videos"
 
 
-def _list_legend(rows: Sequence[TableRow], cells: Sequence[FormattedScore]) -> list[str]:
+def _list_legend(
+    rows: Sequence[TableRow], cells: Sequence[FormattedScore], reviewed_rows: Sequence[ScorecardRow]
+) -> list[str]:
     """Return a few words on each sign that occurs in the table."""
     legend = []
-    if any(cell.bound for cell in cells):
+    if any(cell.bound for cell in cells) or any(LOWER_BOUND in row.time_text for row in reviewed_rows):
         legend.append(f"{LOWER_BOUND}: lower bound")
     partial_counts = sorted({cell.count for cell in cells if cell.count})
     if len(partial_counts) == 1:

@@ -6,12 +6,14 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.scorecard.card import Scorecard, ScorecardRow
+from bench.analysis.scorecard.card import NO_VALUE, Scorecard, ScorecardRow
 from bench.analysis.titles import with_display_title
 from bench.reporting.tables.formatting import format_header, format_score
 from metrics.api import MetricInfo
 
 FINDING_HEADER = "main finding"
+
+TIME_HEADER = "mean time to failure"
 
 
 class Cell(NamedTuple):
@@ -30,7 +32,7 @@ def list_cells(scorecard: Scorecard, row: ScorecardRow, change_case: Callable[[s
     if scorecard.shows_failures:
         cells.append(Cell(change_case("failed"), row.failed_text))
     if not scorecard.columns:
-        cells.append(Cell(change_case("mean time to failure"), row.time_text, row.leads))
+        cells.append(Cell(change_case(TIME_HEADER), row.time_text, row.leads))
     if scorecard.shows_motion:
         cells.append(Cell(change_case("motion"), row.motion_text))
     return cells
@@ -39,8 +41,23 @@ def list_cells(scorecard: Scorecard, row: ScorecardRow, change_case: Callable[[s
 def tabulate_scorecard(scorecard: Scorecard) -> list[tuple[str, ...]]:
     """Return the header and the rows of a scorecard that has at least one model, without the findings."""
     rows = [[Cell("model", row.model.title), *list_cells(scorecard, row, str.lower)] for row in scorecard.rows]
-    header = tuple(cell.header for cell in rows[0])
+    if scorecard.reviewed_rows:
+        position = len(rows[0]) - 1 if scorecard.shows_motion else len(rows[0])
+        for row, cells in zip(scorecard.rows, rows, strict=True):
+            cells.insert(position, _format_review(scorecard, row))
+    short_headers = {TIME_HEADER: "mean time"} if scorecard.reviewed_rows else {}  # The review needs the room.
+    header = tuple(short_headers.get(cell.header, cell.header) for cell in rows[0])
     return [header, *(tuple(cell.text for cell in cells) for cells in rows)]
+
+
+def _format_review(scorecard: Scorecard, row: ScorecardRow) -> Cell:
+    """Return a model's failed videos and mean time in the review, such as "2/6, ≥ 7.5 s". The times line up."""
+    header = "blind review"
+    reviewed = scorecard.reviewed_rows.get(row.model.method)
+    if reviewed is None:
+        return Cell(header, NO_VALUE)
+    width = max(len(other.time_text) for other in scorecard.reviewed_rows.values())
+    return Cell(header, f"{reviewed.failed_text}, {reviewed.time_text:>{width}}")
 
 
 def format_plain_score(row: TableRow, column: MetricInfo) -> str:

@@ -21,7 +21,7 @@ RESERVED_LINES = 4
 """The lines below a scorecard, for the next step and the shell's prompt."""
 
 
-def format_scorecard(scorecard: Scorecard, screen: Screen) -> str:
+def format_scorecard(scorecard: Scorecard, screen: Screen, *, has_details_option: bool = True) -> str:
     """Return the verdict, the table and the first notes. With details, the other notes precede them.
 
     Without details, notes are left out if they would push the verdict off the screen.
@@ -31,14 +31,20 @@ def format_scorecard(scorecard: Scorecard, screen: Screen) -> str:
         room = screen.count_spare_columns(table)
         findings = [FINDING_HEADER, *(_fit_findings(row, room) for row in scorecard.rows)]
         table = [(*cells, finding) for cells, finding in zip(table, findings, strict=True)]
+    review = scorecard.review_sentences
     if screen.details:
-        card = format_card(scorecard.verdict, table, scorecard.notes, screen, scorecard.legend)
+        card = format_card(scorecard.verdict, table, (*review, *scorecard.notes), screen, scorecard.legend)
         further_notes = screen.wrap("\n".join(scorecard.further_notes))
         return f"{further_notes}\n\n{card}" if further_notes else card
 
+    layouts = [(review, count) for count in reversed(range(len(scorecard.notes) + 1))]
+    if review:
+        layouts.append(((scorecard.brief_review,), 0))
     cards = []
-    for count in reversed(range(len(scorecard.notes) + 1)):
-        notes = [*scorecard.notes[:count], _point_to_details(len(scorecard.all_notes) - count)]
+    for review_lines, count in layouts:
+        notes = [*review_lines, *scorecard.notes[:count]]
+        if has_details_option:
+            notes.append(_point_to_details(len(scorecard.all_notes) - count))
         cards.append(format_card(scorecard.verdict, table, notes, screen, scorecard.legend))
     return next((card for card in cards if screen.has_room(card, RESERVED_LINES)), cards[0])
 

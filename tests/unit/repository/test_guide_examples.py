@@ -137,7 +137,7 @@ def test_human_evaluation() -> None:
     for judge in ("alice", "bob"):
         answers = pd.DataFrame([{"a": keys["base"], "b": keys["ours"], "answer": "b", "id": judge}])
         answers.to_json(f"{judge}.json", orient="records")
-    assert follow("docs/guides/human-evaluation.md", skip="bench (score|report)").startswith("ours: +")
+    assert follow("docs/guides/human-evaluation.md", skip="bench (score|report|judge review)").startswith("ours: +")
 
 
 def test_published_tables() -> None:

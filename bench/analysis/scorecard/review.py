@@ -1,0 +1,225 @@
+"""Summarize a blind review with the means, tests and verdict of the automatic time to failure, and compare the two."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from enum import Enum
+from functools import cached_property
+
+import pandas as pd
+
+from bench._system.console import count_noun, pluralize
+from bench.analysis.dataframes.comparisons import compare_pairs
+from bench.analysis.dataframes.summary import index_summaries
+from bench.analysis.metric_names import TIME_TO_FAILURE
+from bench.analysis.ranking.marks import mark_best
+from bench.analysis.ranking.rows import TableRow, ranked_methods
+from bench.analysis.ranking.stability import ModelStability, summarize_stability, withhold_unearned_leads
+from bench.analysis.records.reviews import (
+    REVIEWED_METRIC,
+    ReviewedVideo,
+    Reviews,
+    build_reviewed_sources,
+    combine_reviews,
+    read_stored_reviews,
+)
+from bench.analysis.results import Results
+from bench.analysis.scorecard.card import Scorecard, ScorecardRow
+from bench.analysis.scorecard.verdict import judge_failures
+from bench.analysis.stats.intervals import NO_SUMMARY
+from bench.analysis.temporal.stability import VideoStability, read_model_stability, read_record_stability
+from bench.analysis.temporal.windows import VIDEO
+
+MAX_SECONDS_APART = 3.0
+"""The review and the automatic checks agree on a failure if their times differ by at most this much."""
+
+COMBINATION_RULE = "A video fails as soon as at least half of its reviewers have marked a failure."
+
+
+class Outcome(Enum):
+    """How the review and the automatic checks compare on one video. The value says how the video fails."""
+
+    AGREE = "in both or in neither"
+    ONLY_REVIEW = "only in the review"
+    ONLY_AUTOMATIC = "only in the checks"
+    OTHER_TIME = f"over {MAX_SECONDS_APART:g} s apart"
+
+
+@dataclass(frozen=True)
+class ComparedVideo:
+    """A video with both verdicts. Both cover only the frames that its reviewers saw."""
+
+    video: ReviewedVideo
+    reviewed: VideoStability
+    automatic: VideoStability
+
+    @property
+    def outcome(self) -> Outcome:
+        """Whether the verdicts agree. The kinds of failure may differ, because one event often fits several."""
+        if self.automatic.onset is None:
+            return Outcome.AGREE if self.reviewed.onset is None else Outcome.ONLY_REVIEW
+        if self.reviewed.onset is None:
+            return Outcome.ONLY_AUTOMATIC
+        seconds_apart = round(abs(self.reviewed.onset - self.automatic.onset), 6)
+        return Outcome.AGREE if seconds_apart <= MAX_SECONDS_APART else Outcome.OTHER_TIME
+
+
+@dataclass(frozen=True, eq=False)
+class ReviewSummary:
+    """The result of a blind review. Without a finished prompt, it has only `reviews`.
+
+    Attributes:
+        reviews: The answers.
+        rows: The reviewed failures and time of each model, by method.
+        claim: Which model lasts longest in the review, and whether that is significant.
+        comparisons: The paired tests on the reviewed time. See `bench.analysis.dataframes.comparisons`.
+        compared: The reviewed videos that also have an automatic time to failure.
+    """
+
+    reviews: Reviews
+    rows: Mapping[str, ScorecardRow] = field(default_factory=dict)
+    claim: str = ""
+    comparisons: pd.DataFrame = field(default_factory=pd.DataFrame)
+    compared: tuple[ComparedVideo, ...] = ()
+
+    @property
+    def scope(self) -> str:
+        """What the review rests on, such as "6 prompts, 2 reviewers"."""
+        return f"{count_noun(self.reviews.num_prompts, 'prompt')}, {count_noun(self.reviews.num_reviewers, 'reviewer')}"
+
+    @property
+    def failed_methods(self) -> list[str]:
+        """The models with a reviewed failure."""
+        return [method for method, row in self.rows.items() if row.stability and row.stability.onsets]
+
+    @cached_property
+    def automatic_rows(self) -> dict[str, ScorecardRow]:
+        """The automatic failures and time of each model on the reviewed videos only, by method."""
+        videos: dict[str, dict[str, VideoStability]] = {}
+        for compared in self.compared:
+            record = compared.video.record
+            videos.setdefault(record.method, {})[record.key] = compared.automatic
+        rows = {}
+        for method, own_videos in videos.items():
+            row = replace(self.rows[method].model, leads=frozenset())
+            rows[method] = _build_card(row, ModelStability(own_videos, row))
+        return rows
+
+    @property
+    def disagreements(self) -> list[ComparedVideo]:
+        """The videos on which the review and the automatic checks disagree, grouped by outcome."""
+        outcomes = [outcome for outcome in Outcome if outcome is not Outcome.AGREE]
+        return [video for outcome in outcomes for video in self.compared if video.outcome is outcome]
+
+    @property
+    def agreement(self) -> str:
+        """One sentence on how often the review agrees with the automatic checks. Empty if no video has both."""
+        if not self.compared:
+            return ""
+        counts = Counter(video.outcome for video in self.disagreements)
+        sentence = f"Review and checks agree on {self._agreed}"
+        clauses = [f"{count} {pluralize(count, 'fails', 'fail')} {outcome.value}" for outcome, count in counts.items()]
+        return f"{sentence}; {', '.join(clauses)}." if clauses else f"{sentence}."
+
+    @property
+    def _agreed(self) -> str:
+        return f"{len(self.compared) - len(self.disagreements)} of {count_noun(len(self.compared), 'video')}"
+
+    @property
+    def uncounted_notes(self) -> list[str]:
+        """A sentence for each reason why stored answers do not count."""
+        notes = []
+        if count := self.reviews.num_unfinished:
+            notes.append(
+                f"{count_noun(count, 'answer')} of the blind review will count once the same reviewer has seen "
+                "all videos of the prompt."
+            )
+        if count := self.reviews.num_partial:
+            notes.append(
+                f"{count_noun(count, 'answer')} of the blind review {pluralize(count, 'covers', 'cover')} only the "
+                "start of a video. Pass the `--seconds` or `--frames` of the reviewed report to `report`."
+            )
+        return notes
+
+    def add_to(self, scorecard: Scorecard) -> Scorecard:
+        """Return a scorecard with the review beside its automatic values."""
+        notes = (*self.uncounted_notes, *scorecard.all_notes)
+        if not self.rows:
+            return replace(scorecard, all_notes=("No prompt of the blind review is finished yet.", *notes))
+        result = f"Blind review ({self.scope}): {self.claim}."
+        return replace(
+            scorecard,
+            verdict=scorecard.verdict if scorecard.columns else f"Automatic checks: {scorecard.verdict}",
+            all_notes=notes,
+            reviewed_rows=self.rows,
+            review_sentences=(result, self.agreement) if self.compared else (result,),
+            brief_review=f"Blind review: {self.scope}" + (f"; agrees on {self._agreed}." if self.compared else "."),
+        )
+
+
+def summarize_review(results: Results, table: Sequence[TableRow]) -> ReviewSummary | None:
+    """Return the review of a table's videos, or None if its results folders have no answer on them."""
+    stored = read_stored_reviews(results.sources)
+    if not stored:
+        return None
+    reviews = combine_reviews(results.records, results.method_infos, stored)
+    if not reviews.videos:
+        return ReviewSummary(reviews) if reviews.num_unfinished or reviews.num_partial else None
+    reviewed = Results(build_reviewed_sources(results.sources, reviews.videos))
+    models = _summarize_models(reviewed, summarize_stability(results, table), table)
+
+    columns = [TIME_TO_FAILURE]
+    rows = [model.row for model in models]
+    scores = reviewed.scores_with([VIDEO])
+    comparisons = compare_pairs(ranked_methods(rows, columns), columns, scores, durations=reviewed.durations)
+    rows = withhold_unearned_leads(mark_best(rows, columns, comparisons), models)
+    cards = {row.method: _build_card(row, replace(model, row=row)) for row, model in zip(rows, models, strict=True)}
+    # The claim must not extend to a model that has none of the finished prompts.
+    others = [row for row in table if row.block == "systems" and row.ok and row.method not in cards]
+    unreviewed = [_build_card(replace(row, scores={TIME_TO_FAILURE.name: NO_SUMMARY}), None) for row in others]
+    return ReviewSummary(
+        reviews,
+        rows=cards,
+        claim=judge_failures([*cards.values(), *unreviewed], comparisons, reviewed),
+        comparisons=comparisons.assign(metric=REVIEWED_METRIC),
+        compared=_compare_verdicts(reviews.videos, models),
+    )
+
+
+def _build_card(row: TableRow, stability: ModelStability | None) -> ScorecardRow:
+    return ScorecardRow(row, stability, motion=None, findings=(), brief_finding="")
+
+
+def _summarize_models(
+    reviewed: Results, automatic: Sequence[ModelStability], table: Sequence[TableRow]
+) -> list[ModelStability]:
+    """Return the reviewed videos of each model that has some. A model that hardly moves still cannot win."""
+    means = index_summaries(reviewed.summary_with([VIDEO]), [VIDEO])
+    moving_rivals = {model.row.method: model.moving_rivals for model in automatic}
+    models = []
+    for row in table:
+        statistics = read_model_stability(reviewed.finished(row.method))
+        if statistics is None:
+            continue
+        # Reviewers look for every kind of failure, whichever metrics and settings a model was scored with.
+        videos = {key: replace(video, has_degradation_score=True) for key, video in statistics.videos.items()}
+        scores = {TIME_TO_FAILURE.name: means[TIME_TO_FAILURE.name, row.method, 0]}
+        reviewed_row = replace(row, scores=scores, incomparable=frozenset())
+        models.append(ModelStability(videos, reviewed_row, moving_rivals.get(row.method, ())))
+    return models
+
+
+def _compare_verdicts(videos: Sequence[ReviewedVideo], models: Sequence[ModelStability]) -> tuple[ComparedVideo, ...]:
+    by_key = {key: video for model in models for key, video in model.videos.items()}
+    compared = []
+    for video in videos:
+        automatic = read_record_stability(video.record)
+        if automatic is None:
+            continue
+        reviewed = by_key[video.record.key]
+        if automatic.onset is not None and automatic.onset >= reviewed.length:
+            automatic = replace(automatic, onset=None, cause="")
+        compared.append(ComparedVideo(video, reviewed, replace(automatic, length=reviewed.length)))
+    return tuple(compared)

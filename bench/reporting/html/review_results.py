@@ -1,0 +1,126 @@
+"""Lay out the result of a blind review for the page: a row per model, and the disagreements with the checks."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from bench._system.console import count_noun, to_one_line
+from bench.analysis.dataframes.comparisons import name_test, significant_pairs
+from bench.analysis.leaderboard.failed_videos import CONTEXT_SECONDS
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.metric_names import TIME_TO_FAILURE
+from bench.analysis.scorecard.card import ScorecardRow
+from bench.analysis.scorecard.review import COMBINATION_RULE, ComparedVideo, ReviewSummary
+from bench.analysis.sentences.outcomes import name_cause
+from bench.reporting.html.previews import Preview, Previews
+from bench.reporting.tables.formatting import format_score
+from bench.store.records import Record
+from bench.store.reviews import REVIEW_KINDS
+
+
+@dataclass(frozen=True)
+class ReviewRow:
+    """One model.
+
+    Attributes:
+        reviewed: Its reviewed failures and time.
+        automatic: Its automatic failures and time on the same videos, or None if they were not checked.
+        interval: The confidence interval of the reviewed time, or "".
+        kinds: The reviewed kinds of failure with their counts.
+    """
+
+    reviewed: ScorecardRow
+    automatic: ScorecardRow | None
+    interval: str
+    kinds: str
+
+
+@dataclass(frozen=True)
+class Disagreement:
+    """A video on which the review and the automatic checks disagree.
+
+    Attributes:
+        record: The video.
+        reviewed: The combined answer in words.
+        automatic: The automatic verdict in words.
+        answers: The name, the answer and the comment of each reviewer.
+        preview: The files that show the video, or None.
+        link: The URL of the full-size video, or "".
+        start: The second at which playback starts, just before the earlier failure.
+    """
+
+    record: Record
+    reviewed: str
+    automatic: str
+    answers: list[tuple[str, str, str]]
+    preview: Preview | None
+    link: str
+    start: float
+
+
+def describe_review_results(report: Report, previews: Previews, links: Mapping[str, str]) -> dict[str, object]:
+    """Return the variables of `reviewed.html.j2`. `links` has the URLs of the full-size videos."""
+    review = report.review
+    if review is None or not review.rows:
+        return {"review_rows": []}
+    methods = [row.method for row in report.ordered_rows if row.method in review.rows]
+    return {
+        "review_rows": [_build_row(review, method) for method in methods],
+        "review_notes": _write_notes(review),
+        "disagreements": [_describe_disagreement(video, previews, links) for video in review.disagreements],
+    }
+
+
+def _build_row(review: ReviewSummary, method: str) -> ReviewRow:
+    row = review.rows[method]
+    causes = row.stability.causes if row.stability else {}
+    return ReviewRow(
+        reviewed=row,
+        automatic=review.automatic_rows.get(method),
+        interval=format_score(row.model, TIME_TO_FAILURE).interval,
+        kinds=", ".join(f"{REVIEW_KINDS[kind]}\N{NO-BREAK SPACE}({count})" for kind, count in causes.items()),
+    )
+
+
+def _write_notes(review: ReviewSummary) -> list[str]:
+    notes = []
+    shared = [video for video in review.reviews.videos if len(video.answers) > 1]
+    if shared:
+        num_unanimous = sum(len(video.marks) in (0, len(video.answers)) for video in shared)
+        notes.append(
+            f"{COMBINATION_RULE} The reviewers agree on whether it fails for {num_unanimous} of the "
+            f"{count_noun(len(shared), 'video')} that several of them saw."
+        )
+    if len(review.comparisons):
+        num_significant = len(significant_pairs(review.comparisons))
+        notes.append(
+            f"Significant differences in the reviewed time: {num_significant} of "
+            f"{count_noun(len(review.comparisons), 'pair')} ({name_test(review.comparisons)}; see `comparisons.csv`)."
+        )
+    return notes
+
+
+def _describe_disagreement(compared: ComparedVideo, previews: Previews, links: Mapping[str, str]) -> Disagreement:
+    record = compared.video.record
+    reviewed, automatic = compared.reviewed, compared.automatic
+    answers = []
+    for reviewer, answer in compared.video.answers.items():
+        seconds = None if answer.frame is None else answer.frame / record.fps
+        answers.append((reviewer, _describe_answer(answer.kind, seconds), to_one_line(answer.comment)))
+    automatic_text = "no failure found"
+    if automatic.onset is not None:
+        automatic_text = f"{name_cause(automatic)} at {automatic.onset:.1f} s"
+    return Disagreement(
+        record=record,
+        reviewed=_describe_answer(reviewed.cause, reviewed.onset),
+        automatic=automatic_text,
+        answers=answers,
+        preview=previews.by_key.get(record.key),
+        link=links.get(record.key, ""),
+        start=max(0.0, min(reviewed.stable_seconds, automatic.stable_seconds) - CONTEXT_SECONDS),
+    )
+
+
+def _describe_answer(kind: str, seconds: float | None) -> str:
+    return "no failure" if seconds is None else f"{REVIEW_KINDS[kind]} at {seconds:.1f} s"

@@ -1,0 +1,258 @@
+// Blind review: shows one unlabeled video at a time, stores its first failure, and exports the answers as JSON.
+"use strict";
+if (document.getElementById("review-data")) {
+  const $ = (name) => document.getElementById(`review-${name}`);
+  const findAll = (selector) => [...document.querySelectorAll(`#review ${selector}`)];
+  const { format, minWatchedFraction, prompts } = JSON.parse($("data").textContent);
+  const videos = prompts.flat();
+  const clock = new Clock(showFrame);
+  clock.loop = false;
+  const unsaved = new Map(); // What the browser refused to store.
+  const REVIEWER_KEY = "longvideo-bench reviewer";
+  let reviewer = "";
+  let position = 0;
+  let mark = null;
+
+  // Answers are stored by reviewer and video content, so they also survive a new report on the same videos.
+  const getStorageKey = () => `longvideo-bench review by ${reviewer.toLowerCase()}`;
+  function readStorage(storage, key) {
+    try {
+      return unsaved.get(key) ?? JSON.parse(window[storage].getItem(key));
+    } catch {
+      return null;
+    }
+  }
+  function writeStorage(storage, key, value) {
+    try {
+      window[storage].setItem(key, JSON.stringify(value));
+    } catch {
+      unsaved.set(key, value);
+    }
+  }
+  // Read the storage every time, because another tab may have changed it.
+  const loadAnswers = () => readStorage("localStorage", getStorageKey()) || {};
+  function listAnswers() {
+    const answers = loadAnswers();
+    return [...new Set(videos.map((video) => answers[video.id]))].filter(Boolean);
+  }
+  function isAnswered(video, answers) {
+    const answer = answers[video.id];
+    return Boolean(answer) && answer.kind !== "withdrawn" && answer.frames >= minWatchedFraction * video.frames;
+  }
+  function findFirstUnanswered() {
+    const answers = loadAnswers();
+    const index = videos.findIndex((video) => !isAnswered(video, answers));
+    return index < 0 ? videos.length : index;
+  }
+  // Of two answers on a video, `judge` keeps the later one. Times therefore increase even if the clock is set back.
+  function storeAnswer(video, content) {
+    const answers = loadAnswers();
+    const latest = Object.values(answers).reduce((time, answer) => Math.max(time, Date.parse(answer.time)), 0);
+    const time = new Date(Math.max(Date.now(), latest + 1)).toISOString();
+    answers[video.id] = { video: video.id, frames: video.frames, ...content, time };
+    writeStorage("localStorage", getStorageKey(), answers);
+  }
+
+  const formatTime = (video, frame) => `${(frame / video.fps).toFixed(1)}\u00a0s`;
+  const findKindButton = (kind) => findAll("[data-kind]").find((button) => button.dataset.kind === kind);
+
+  function showFrame(frame) {
+    const video = videos[position];
+    if (!video) return;
+    $("scrub").value = frame;
+    $("time").textContent = formatTime(video, frame);
+    $("play").textContent = clock.playing ? "⏸" : "▶";
+    $("play").setAttribute("aria-label", clock.playing ? "Pause" : "Play");
+    const current = video.texts.findLastIndex(([start]) => start <= frame);
+    [...$("prompt").children].forEach((text, index) => text.classList.toggle("active", index === current));
+  }
+
+  function showMark() {
+    const video = videos[position];
+    for (const button of findAll("[data-kind]")) button.setAttribute("aria-pressed", button.dataset.kind === mark?.kind);
+    const isFailure = mark !== null && mark.frame !== null;
+    $("mark").hidden = !isFailure;
+    if (isFailure) $("mark").style.setProperty("--position", mark.frame / Math.max(1, video.frames - 1));
+    let label = "Mark the first failure";
+    if (mark) label = `Save: ${findKindButton(mark.kind).querySelector("b").textContent.toLowerCase()}`;
+    if (isFailure) label += ` at ${formatTime(video, mark.frame)}`;
+    $("save").lastElementChild.textContent = label;
+    $("save").disabled = !mark;
+  }
+
+  function showProgress() {
+    const answers = loadAnswers();
+    const finished = prompts.filter((prompt) => prompt.every((video) => isAnswered(video, answers))).length;
+    const prompt = prompts.find((candidate) => candidate.includes(videos[position]));
+    const parts = [`Finished prompts: ${finished} of ${prompts.length}`];
+    if (prompt) parts.push(`video ${prompt.indexOf(videos[position]) + 1} of ${prompt.length}`);
+    $("progress").textContent = parts.join(" · ");
+    $("undo").disabled = !videos.some((video) => isAnswered(video, answers));
+    $("export").disabled = !listAnswers().length;
+    $("warning").textContent = unsaved.size ? "This browser cannot store your answers. Export them before you leave." : "";
+  }
+
+  function createThumbnail(video, frame, index) {
+    const offset = (100 * index) / Math.max(1, video.stripFrames.length - 1);
+    const style = `aspect-ratio:${video.width}/${video.height};object-position:${offset}%`;
+    const time = formatTime(video, frame);
+    const image = createElement("img", { src: video.strip, alt: "", style });
+    const link = createElement("a", { href: "#review", "data-time": time, "aria-label": time, tabindex: "-1" }, image);
+    link.addEventListener("click", (event) => {
+      event.preventDefault();
+      seek(frame);
+    });
+    return link;
+  }
+
+  function createPromptText(video, [start, text]) {
+    const time = video.texts.length > 1 ? [createElement("b", {}, `From ${formatTime(video, start)}: `)] : [];
+    return createElement("p", {}, ...time, createElement("bdi", {}, text));
+  }
+
+  function showVideo(index) {
+    clock.pause();
+    position = index;
+    const video = videos[position];
+    $("stage").hidden = !video;
+    $("done").hidden = Boolean(video);
+    showProgress();
+    if (!video) return;
+    const element = createVideoElement(video, "The video to review");
+    element.addEventListener("error", () => {
+      if (element.isConnected) $("warning").textContent = "This video cannot be played. Copy the report with its folder “videos”.";
+    });
+    $("screen").replaceChildren(element);
+    $("frames").replaceChildren(...video.stripFrames.map((frame, number) => createThumbnail(video, frame, number)));
+    $("frames").style.setProperty("--aspect", video.width / video.height);
+    $("prompt").replaceChildren(...video.texts.map((text) => createPromptText(video, text)));
+    $("scrub").max = video.frames - 1;
+    const answers = loadAnswers();
+    const answer = isAnswered(video, answers) ? answers[video.id] : null;
+    mark = answer && { kind: answer.kind, frame: answer.frame };
+    if (mark && mark.frame >= video.frames) mark = { kind: "none", frame: null }; // It was marked in a longer preview.
+    $("comment").value = answer?.comment || "";
+    showMark();
+    clock.show([{ video, element }]);
+    clock.seek(mark?.frame ?? 0);
+    if (!answer) clock.play();
+    $("stage").focus({ preventScroll: true });
+    scrollTo(0, 0);
+  }
+
+  function seek(frame) {
+    clock.pause();
+    clock.seek(frame);
+  }
+  function chooseSpeed(speed) {
+    clock.rate = speed;
+    for (const button of findAll("[data-speed]")) button.setAttribute("aria-pressed", Number(button.dataset.speed) === speed);
+  }
+  function setMark(kind) {
+    if (clock.items[0].element.error) return;
+    seek(kind === "broken" ? 0 : clock.frame);
+    mark = { kind, frame: kind === "none" ? null : clock.frame };
+    showMark();
+  }
+  function save() {
+    if (!mark) return;
+    storeAnswer(videos[position], { ...mark, comment: $("comment").value.trim() });
+    showVideo(findFirstUnanswered());
+  }
+  // Withdraw the latest answer, and show its video again.
+  function undo() {
+    const answers = loadAnswers();
+    const getTime = (video) => Date.parse(answers[video.id].time);
+    const [latest] = videos.filter((video) => isAnswered(video, answers)).sort((a, b) => getTime(b) - getTime(a));
+    if (!latest) return;
+    storeAnswer(latest, { kind: "withdrawn" });
+    showVideo(videos.indexOf(latest));
+  }
+  // No video can be skipped, because the finished prompts would no longer be a random sample.
+  function move(steps) {
+    const index = Math.max(0, Math.min(position + steps, findFirstUnanswered()));
+    if (index !== position) showVideo(index);
+  }
+  function exportAnswers() {
+    const answers = listAnswers();
+    if (answers.length) downloadJson(`review-${reviewer.replace(/[^\p{L}\p{N}]+/gu, "-")}.json`, { format, reviewer, answers });
+  }
+
+  function setReviewer(name) {
+    reviewer = name.normalize("NFC").trim().replace(/\s+/g, " ");
+    writeStorage("sessionStorage", REVIEWER_KEY, reviewer);
+    $("reviewer").textContent = `Reviewer: ${reviewer}`;
+    $("start").hidden = Boolean(reviewer);
+    $("session").hidden = !reviewer;
+    if (reviewer) {
+      showVideo(findFirstUnanswered());
+      return;
+    }
+    clock.pause();
+    $("stage").hidden = $("done").hidden = true;
+    $("progress").textContent = "";
+    $("name").focus();
+  }
+
+  const togglePlayback = () => (clock.playing ? seek(clock.frame) : clock.play());
+  const actions = { reviewer: () => setReviewer(""), undo, export: exportAnswers, play: togglePlayback, save };
+  for (const [name, action] of Object.entries(actions)) $(name).addEventListener("click", action);
+  $("screen").addEventListener("click", togglePlayback);
+  $("scrub").addEventListener("input", () => seek(Number($("scrub").value)));
+  $("start").addEventListener("submit", (event) => {
+    event.preventDefault();
+    setReviewer($("name").value);
+  });
+  document.getElementById("review").addEventListener("click", (event) => {
+    const button = event.target.closest("button");
+    if (!button) return;
+    const { kind, speed, step, move: steps } = button.dataset;
+    if (kind) setMark(kind);
+    if (speed) chooseSpeed(Number(speed));
+    if (step) clock.step(Number(step));
+    if (steps) move(Number(steps));
+    if (event.detail) button.blur(); // After a click with the mouse, Space and Enter remain shortcuts.
+  });
+
+  function findShortcut(event) {
+    // On a keyboard without Latin letters, or with digits only under Shift, the position of the key counts.
+    const isPlain = /^[a-z0-9]$/i.test(event.key) || !/^(Key|Digit)/.test(event.code);
+    const key = (isPlain ? event.key : event.code.at(-1)).toLowerCase();
+    const general = { u: undo, e: exportAnswers, pageup: () => move(-1), pagedown: () => move(1) };
+    if (!videos[position]) return general[key];
+    const step = event.shiftKey ? Math.round(clock.fps) : 1;
+    const shortcuts = {
+      ...general,
+      " ": togglePlayback,
+      arrowleft: () => clock.step(-step),
+      arrowright: () => clock.step(step),
+      home: () => seek(0),
+      end: () => seek(clock.frames - 1),
+      c: () => $("comment").focus(),
+      enter: save,
+    };
+    for (const { dataset } of findAll("[data-speed]")) shortcuts[dataset.speed] = () => chooseSpeed(Number(dataset.speed));
+    for (const { dataset } of findAll("[data-kind]")) shortcuts[dataset.shortcut] = () => setMark(dataset.kind);
+    return shortcuts[key];
+  }
+  addEventListener("keydown", (event) => {
+    if (location.hash !== "#review" || !reviewer || event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
+    if (event.target === $("comment")) {
+      if (event.key === "Enter" || event.key === "Escape") $("stage").focus({ preventScroll: true });
+      if (event.key !== "Enter") return;
+    }
+    if (event.target.closest("button, a") && (event.key === " " || event.key === "Enter")) return;
+    const action = findShortcut(event);
+    if (!action) return;
+    event.preventDefault();
+    if (!event.repeat || event.key.startsWith("Arrow")) action();
+  });
+
+  function openOrClose() {
+    if (location.hash === "#review") setReviewer(readStorage("sessionStorage", REVIEWER_KEY) || "");
+    else clock.pause();
+  }
+  addEventListener("hashchange", openOrClose);
+  addEventListener("load", openOrClose); // Any earlier, the jump to #review would take the focus away.
+  chooseSpeed(1);
+}

@@ -1,0 +1,199 @@
+"""Read the files that the page's blind review exports, and store their answers in a results folder.
+
+A folder has one file per reviewer, in the format of an export. It keeps the reviewer's latest answer on each video, so
+the order of imports does not matter, and a repeated import changes nothing.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, replace
+from datetime import datetime
+from pathlib import Path
+from types import MappingProxyType
+from typing import Annotated, Any
+
+import msgspec
+from msgspec import Meta
+
+from bench._system.console import escape_text, to_one_line
+from bench.errors import ConfigError, StoreError
+from bench.store.files import check_format, hold_lock, list_visible, make_folders, path_exists, read_bytes, write_text
+from bench.store.records import Count, Record
+from metrics.failures.rules import FAILURE_KINDS
+
+REVIEW_FORMAT = "longvideo-bench review 1"
+"""The value of an export's `format` field."""
+
+REVIEW_FOLDER = "reviews"
+"""The subfolder of a results folder or bundle that has the answers."""
+
+REVIEW_KINDS: Mapping[str, str] = MappingProxyType(
+    {
+        **{name: kind.noun for name, kind in FAILURE_KINDS.items()},
+        "scene_change": "scene or subject changes",
+        "anatomy": "anatomy or physics",
+        "other": "other",
+    }
+)
+"""The name in tables of every kind of failure that a reviewer can mark."""
+
+NO_FAILURE = "none"
+
+WITHDRAWN = "withdrawn"
+"""The kind of an answer that was undone. It cancels the earlier answer, which may have been imported already."""
+
+
+@dataclass(frozen=True)
+class Answer:
+    """One reviewer's answer on one video.
+
+    Attributes:
+        video: The video's content. See `identify_video`.
+        kind: A key of `REVIEW_KINDS`, `NO_FAILURE` or `WITHDRAWN`.
+        frames: The number of frames that the page showed.
+        time: When the answer was given.
+        frame: The first frame of the failure, or None if there is none.
+        comment: The reviewer's own words.
+    """
+
+    video: str
+    kind: str
+    frames: Count
+    time: Annotated[datetime, Meta(tz=True)]
+    frame: Count | None = None
+    comment: str = ""
+
+
+@dataclass(frozen=True)
+class Review:
+    """The answers of one reviewer. Names that differ only in case or spacing belong to the same reviewer."""
+
+    reviewer: str
+    answers: tuple[Answer, ...]
+
+    @property
+    def file_name(self) -> str:
+        """The path of the reviewer's file within a results folder."""
+        digest = hashlib.sha256(self.reviewer.casefold().encode()).hexdigest()
+        return f"{REVIEW_FOLDER}/{digest[:16]}.json"
+
+    def select(self, videos: Collection[str]) -> Review:
+        """Return the answers on some videos."""
+        return replace(self, answers=tuple(answer for answer in self.answers if answer.video in videos))
+
+    def to_json(self) -> str:
+        """Return the text of the reviewer's file."""
+        return json.dumps({"format": REVIEW_FORMAT, **msgspec.to_builtins(self)}, indent=1) + "\n"
+
+
+def identify_video(record: Record) -> str:
+    """Return a name for a video's frames that depends on neither its model nor its path."""
+    content = record.video_sha256 or record.key  # The first release stored no hash.
+    if record.wanted is not None and record.wanted.rate:  # Resampling drops frames, and renumbers the others.
+        return f"{content}@{record.wanted.rate:g}"
+    return content
+
+
+def read_review(path: Path) -> Review | None:
+    """Read an export of the blind review. Return None for any other file, including one that is missing or not JSON.
+
+    Raises:
+        ConfigError: The file is an export, but has no answers or an invalid one.
+        StoreError: A later release wrote it.
+    """
+    try:
+        content = json.loads(path.read_bytes())  # This also detects UTF-16 and a byte order mark.
+    except (OSError, ValueError, RecursionError):
+        return None
+    format_name, _, _ = REVIEW_FORMAT.rpartition(" ")
+    if not isinstance(content, dict) or not str(content.get("format")).startswith(format_name):
+        return None
+    try:
+        return _parse_review(path, content)
+    except ValueError as cause:
+        raise ConfigError(f"{escape_text(str(path))}: {cause}. Export the review from the page again.") from cause
+
+
+def _parse_review(path: Path, content: Any) -> Review:
+    """Convert the JSON of a review. Raise ValueError if it is invalid."""
+    if isinstance(content, dict):
+        check_format(path, content, REVIEW_FORMAT)
+    try:
+        review = msgspec.convert(content, Review)
+    except msgspec.ValidationError as cause:
+        raise ValueError(f"invalid content ({escape_text(str(cause))})") from cause
+    reviewer = to_one_line(review.reviewer)
+    if not reviewer:
+        raise ValueError("the review does not name its reviewer")
+    if not review.answers:
+        raise ValueError("the review has no answers")
+    for number, answer in enumerate(review.answers, start=1):
+        if answer.kind not in (*REVIEW_KINDS, NO_FAILURE, WITHDRAWN):
+            raise ValueError(f"answer {number} has the unknown kind {answer.kind!r}")
+        if answer.kind in REVIEW_KINDS and (answer.frame is None or answer.frame >= answer.frames):
+            raise ValueError(f"answer {number} marks a failure, but at none of the video's {answer.frames} frames")
+        if answer.kind not in REVIEW_KINDS and answer.frame is not None:
+            raise ValueError(f"answer {number} marks a frame, but no failure")
+    return replace(review, reviewer=reviewer)
+
+
+def merge_reviews(reviews: Iterable[Review]) -> list[Review]:
+    """Return one review per reviewer, with the latest answer on each video. At equal times, the later review wins."""
+    names: dict[str, str] = {}
+    latest: dict[str, dict[str, Answer]] = {}
+    for review in reviews:
+        name = names.setdefault(review.reviewer.casefold(), review.reviewer)
+        answers = latest.setdefault(name, {})
+        for answer in review.answers:
+            if answer.video not in answers or answer.time >= answers[answer.video].time:
+                answers[answer.video] = answer
+    return [Review(name, tuple(latest[name].values())) for name in sorted(latest)]
+
+
+def load_reviews(folders: Iterable[Path]) -> list[Review]:
+    """Return the reviews that some results folders store, one per reviewer.
+
+    Raises:
+        StoreError: A file is corrupt, or a later release wrote it.
+    """
+    paths = [path for folder in folders for path in list_visible(folder / REVIEW_FOLDER, "*.json")]
+    return merge_reviews(map(_read_stored_review, paths))
+
+
+def _read_stored_review(path: Path) -> Review:
+    try:
+        return _parse_review(path, json.loads(read_bytes(path)))
+    except (ValueError, RecursionError) as cause:
+        raise StoreError(f"{path}: corrupt ({cause}). Delete it, and import the review again with `judge`.") from cause
+
+
+def save_review(review: Review, folder: Path) -> None:
+    """Add answers to a results folder, unless it has later ones of the same reviewer on the same videos."""
+    if not review.answers:
+        return
+    make_folders(folder / REVIEW_FOLDER)
+    path = folder / review.file_name
+    with hold_lock(path.with_name(f".lock-{path.stem}"), wait=True):
+        stored = [_read_stored_review(path)] if path_exists(path) else []
+        (merged,) = merge_reviews([*stored, review])
+        write_text(path, merged.to_json())
+
+
+def remove_review(review: Review, folder: Path) -> set[str]:
+    """Remove the answers of an export from a results folder, and return their videos. Later revisions stay."""
+    path = folder / review.file_name
+    if not path_exists(path):
+        return set()
+    times = {answer.video: answer.time for answer in review.answers}
+    with hold_lock(path.with_name(f".lock-{path.stem}"), wait=True):
+        stored = _read_stored_review(path)
+        removed = {a.video for a in stored.answers if a.video in times and a.time <= times[a.video]}
+        remaining = stored.select({answer.video for answer in stored.answers} - removed)
+        if remaining.answers:
+            write_text(path, remaining.to_json())
+        else:
+            path.unlink()
+    return removed
