@@ -15,6 +15,8 @@ from diffusers import DDPMScheduler
 from diffusers.schedulers.scheduling_ddim import rescale_zero_terminal_snr
 from torch import Tensor
 
+from generators.transfer import copy_to
+
 Prediction = Literal["epsilon", "v_prediction"]
 Denoiser = Callable[[Tensor, int], Tensor]
 """(latents, timestep) -> prediction of the same shape, with guidance applied."""
@@ -128,7 +130,9 @@ def ddim_sample(
     for index, timestep in enumerate(schedule.timesteps):
         noise = torch.randn(latents.shape, generator=generator) if eta else torch.zeros(())
         output = predict(latents, timestep)
-        latents = ddim_step(schedule, index, latents, output, prediction, eta, noise.to(latents, non_blocking=True))
+        latents = ddim_step(
+            schedule, index, latents, output, prediction, eta, copy_to(noise, latents.device, latents.dtype)
+        )
     return latents
 
 

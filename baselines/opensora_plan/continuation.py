@@ -23,6 +23,7 @@ from generators.api import Frames
 from generators.checkpoints import read_tensors
 from generators.frames import to_frames
 from generators.offloading import GpuSlot
+from generators.transfer import copy_to
 
 if TYPE_CHECKING:
     from baselines.video_transformer import VideoTransformer
@@ -94,6 +95,6 @@ def denoise(predict: Callable[[Tensor, Tensor], Tensor], latents: Tensor, num_in
     scheduler.set_timesteps(num_inference_steps)  # Timesteps stay on the CPU, where they index the scheduler's tables.
     latents = latents * scheduler.init_noise_sigma
     for timestep in scheduler.timesteps:
-        noise = predict(latents, timestep.to(latents.device, non_blocking=True))
+        noise = predict(latents, copy_to(timestep, latents.device))
         latents = scheduler.step(noise, timestep, latents, return_dict=False)[0]
     return latents

@@ -12,6 +12,7 @@ from torch.nn.functional import interpolate
 from transformers import CLIPTextModel, CLIPTokenizer, CLIPVisionModelWithProjection
 
 from generators.pipelines import encode_text
+from generators.transfer import copy_to
 
 __all__ = ["CLIP_MEAN", "CLIP_STD", "ImageEncoder", "LatentCodec", "TextEncoder", "clip_pixels"]
 
@@ -102,12 +103,12 @@ class LatentCodec:
         """
         vae = self.vae
         device = self.device or self.vae.device
-        parts = (part.to(device, vae.dtype, non_blocking=True) for part in torch.split(frames, self.batch))
+        parts = (copy_to(part, device, vae.dtype) for part in torch.split(frames, self.batch))
         posteriors = [vae.encode(part).latent_dist for part in parts]
         latents = torch.cat([posterior.mean for posterior in posteriors])
         if noise is not None:
             std = torch.cat([posterior.std for posterior in posteriors])
-            latents = latents + std * noise.to(std.device, non_blocking=True)
+            latents = latents + std * copy_to(noise, std.device)
         scaled: Tensor = latents * vae.config.scaling_factor
         return scaled
 

@@ -24,6 +24,8 @@ import numpy as np
 import torch
 from torch import Tensor
 
+from generators.transfer import copy_to
+
 __all__ = [
     "Blending",
     "ChunkedDenoising",
@@ -106,7 +108,7 @@ class SharedNoise:
             state = np.random.SeedSequence(self.key(step + 1, frame, chunk)).generate_state(1, np.uint64)
             generator = torch.Generator().manual_seed(int(state[0] >> 1))
             noise.append(torch.randn((channels, *sides), generator=generator))
-        return torch.stack(noise, dim=1).to(chunk.latents, non_blocking=True)
+        return copy_to(torch.stack(noise, dim=1), chunk.latents.device, chunk.latents.dtype)
 
     def key(self, step: int, frame: int, chunk: LatentChunk) -> tuple[int, ...]:
         """Return the values that seed the noise of one frame."""

@@ -28,6 +28,7 @@ from generators.streaming_t2v.blending import (
 )
 from generators.streaming_t2v.sdedit import GuidedVelocity, SDEdit, refiner_sigmas
 from generators.streaming_t2v.unet import decode, encode, share_text_between_frames
+from generators.transfer import copy_to
 
 __all__ = [
     "BLACK",
@@ -230,7 +231,7 @@ class Refiner:
         def velocity(chunk: LatentChunk, latents: Tensor, timestep: int) -> tuple[Tensor, Tensor]:
             first_new = chunk.start + (self.overlap if chunk.index else 0)
             context = next(context for first, context in reversed(contexts) if first <= first_new)
-            clip = latents[None].to(context.device, context.dtype, non_blocking=True)
+            clip = copy_to(latents[None], context.device, context.dtype)
             timestep_tensor = torch.full((), timestep, device=context.device)
             self.slot.hold(self.unet)
             batches = torch.split(context, 1) if self.slot.enabled else [context]

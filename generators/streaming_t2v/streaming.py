@@ -17,6 +17,7 @@ from torch import Tensor
 from generators.components.encoders import ImageEncoder, LatentCodec, TextEncoder
 from generators.offloading import GpuSlot
 from generators.streaming_t2v.network import Conditioning, StreamingNetwork
+from generators.transfer import copy_to
 
 __all__ = ["NoiseSampler", "StreamState", "StreamingStage", "Window"]
 
@@ -129,7 +130,7 @@ class StreamingStage:
     @torch.no_grad()
     def _window(self, text: Tensor, anchors: Tensor | None, state: StreamState) -> Window:
         config = self.network.config
-        frames = state.frames.to(text.device, text.dtype, non_blocking=True)
+        frames = copy_to(state.frames, text.device, text.dtype)
         if self.network.reads_latents:
             frames = self.codec.encode(frames).to(text.dtype)
         conditioning = self.network.prepare(text, anchors, frames[None])
@@ -139,7 +140,7 @@ class StreamingStage:
         shape = (1, config.unet.out_channels, config.window, height, width)
         latents = self.denoise(conditioning, shape, lambda size: torch.randn(size, generator=generator))
         new = self.codec.decode(latents[0].transpose(0, 1)[-config.new_frames :]).float()
-        last = torch.cat([state.frames.to(new, non_blocking=True), new])[-config.conditioning_frames :]
+        last = torch.cat([copy_to(state.frames, new.device, new.dtype), new])[-config.conditioning_frames :]
         next_state = StreamState(last, state.anchor, generator.get_state(), windows=state.windows + 1)
         return Window((new + 1) / 2, next_state)
 
@@ -154,7 +155,7 @@ class StreamingStage:
         """
         device = conditioning.text.device
         dtype = conditioning.text.dtype
-        latents: Tensor = draw(shape).to(device, non_blocking=True) * self.scheduler.init_noise_sigma
+        latents: Tensor = copy_to(draw(shape), device) * self.scheduler.init_noise_sigma
         self.scheduler.set_timesteps(self.num_inference_steps)
         for timestep in self.scheduler.timesteps:
             scaled = self.scheduler.scale_model_input(latents, timestep)
@@ -164,7 +165,7 @@ class StreamingStage:
                 predicted = unconditional + self.guidance_scale * (conditional - unconditional)
             noise = None
             if self.eta > 0:
-                step_noise = draw((shape[2], shape[1], *shape[3:])).to(device, non_blocking=True)
+                step_noise = copy_to(draw((shape[2], shape[1], *shape[3:])), device)
                 noise = step_noise.transpose(0, 1)[None]
             step = self.scheduler.step(predicted, timestep, latents, eta=self.eta, variance_noise=noise)
             latents = step.prev_sample

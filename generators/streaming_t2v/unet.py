@@ -22,6 +22,8 @@ from diffusers.models.unets.unet_3d_blocks import CrossAttnDownBlock3D, CrossAtt
 from torch import Tensor, nn
 from torch.nn.functional import scaled_dot_product_attention
 
+from generators.transfer import copy_to
+
 __all__ = [
     "EncoderHalf",
     "EncoderOutput",
@@ -114,7 +116,7 @@ def encode(
     """
     batch, _, frames = sample.shape[:3]
     branches = context.shape[0] // batch
-    time_features = half.time_proj(timestep.to(sample.device, non_blocking=True).expand(batch))
+    time_features = half.time_proj(copy_to(timestep, sample.device).expand(batch))
     time = half.time_embedding(time_features.to(sample.dtype)).repeat(branches, 1).repeat_interleave(frames, dim=0)
 
     hidden = half.conv_in(sample.transpose(1, 2).flatten(0, 1))

@@ -14,6 +14,7 @@ from metrics.api import Frames
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, FrameBuffer, Loaded, PreparingPass
 from metrics.features.buffers import DeviceRows, FrameRows
+from metrics.features.preprocessing import to_device
 from metrics.flow import get_library_versions
 from metrics.flow.dis import DenseInverseSearch, Flow, Image, measure_motion, measure_warp_error
 from metrics.flow.raft import RELEASES, identify_custom_weights
@@ -123,8 +124,9 @@ class FlowStatisticsPass(PreparingPass):
         return [self._resize(batch) for batch in self._buffer.push(frames)]
 
     def take(self, prepared: Iterable[Tensor]) -> None:
-        for batch in prepared:
-            self._measure(self._stream.push(batch))
+        for batch in prepared:  # Only this thread may use the device: Apple's GPUs crash otherwise.
+            on_device = to_device(batch, self._device)
+            self._measure(self._stream.push(batch if on_device is batch else on_device.contiguous()))
 
     def arrays(self) -> Arrays:
         self.take(map(self._resize, self._buffer.rest()))
@@ -132,7 +134,7 @@ class FlowStatisticsPass(PreparingPass):
         return _name_columns(self._rows.array((0, 5)), self._cells)
 
     def _resize(self, frames: Frames) -> Tensor:
-        return resize_frames(frames, self._size, self._device)
+        return resize_frames(frames, self._size)
 
     def _measure(self, batches: Iterable[FlowPairs]) -> None:
         import torch

@@ -21,12 +21,17 @@ def frames_to_tensor(frames: Frames, device: str | torch.device) -> Tensor:
 
 
 def to_device(values: Tensor, device: str | torch.device) -> Tensor:
-    """Copy a CPU tensor to a device. Copies to a GPU use pinned memory, so that they are asynchronous."""
+    """Copy a CPU tensor to a device. Copies to a CUDA GPU use pinned memory, so that they are asynchronous.
+
+    Other devices wait for the copy, because Apple's GPUs may read its source after it has been freed.
+
+    Source: pytorch/pytorch issue 189690.
+    """
     import torch
 
     if torch.device(device).type == "cuda":
-        values = values.pin_memory()
-    return values.to(device, non_blocking=True)
+        return values.pin_memory().to(device, non_blocking=True)
+    return values.to(device)
 
 
 def pad_to_multiple(pixels: Tensor, multiple: int) -> Tensor:

@@ -17,6 +17,7 @@ from metrics.api import Frames
 from metrics.errors import WeightsError
 from metrics.features.base import Arrays, Loaded
 from metrics.features.buffers import DeviceRows
+from metrics.features.preprocessing import to_device
 from metrics.runtime.precision import full_float32
 
 HEIGHT, WIDTH = 27, 48
@@ -79,7 +80,7 @@ class ShotBoundariesPass:
     def _run(self) -> None:
         """Run the network on every complete window, and keep the predictions for its central frames."""
         while len(self._held) >= WINDOW:
-            window = torch.from_numpy(np.stack(self._held[:WINDOW]))[None].to(self._device, non_blocking=True)
+            window = to_device(torch.from_numpy(np.stack(self._held[:WINDOW]))[None], self._device)
             with torch.inference_mode(), full_float32():
                 single, many = self._network(window)
                 probabilities = torch.sigmoid(torch.cat([single, many["many_hot"]], dim=2))

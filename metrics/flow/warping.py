@@ -42,11 +42,12 @@ def forward_warp(image: Tensor, flow: Tensor) -> tuple[Tensor, Tensor]:
     """
     n, channels, height, width = image.shape
     source, target = _compute_warp_indices(flow)
-    winner = torch.full((n, height * width + 1), -1, dtype=torch.int64, device=flow.device)
+    # The maximum of int64 values needs 64-bit atomic operations, which Apple's M1 lacks.
+    winner = torch.full((n, height * width + 1), -1, dtype=torch.int32, device=flow.device)
     winner.scatter_reduce_(1, target, source.expand_as(target), reduce="amax")
     winner = winner[:, :-1]
     known = winner >= 0
-    gathered = image.reshape(n, channels, -1).gather(2, winner.clamp_min(0)[:, None].expand(-1, channels, -1))
+    gathered = image.reshape(n, channels, -1).gather(2, winner.clamp_min(0).long()[:, None].expand(-1, channels, -1))
     warped = torch.where(known[:, None], gathered, torch.zeros_like(gathered))
     return warped.view_as(image), known.view(n, height, width)
 
@@ -63,7 +64,7 @@ def _compute_warp_indices(flow: Tensor) -> tuple[Tensor, Tensor]:
     no_cell = torch.full_like(to_x, height * width, dtype=torch.int64)
     row = torch.where(inside, to_y, 0).long()
     column = torch.where(inside, to_x, 0).long()
-    source = torch.arange(height * width, device=flow.device)[None]
+    source = torch.arange(height * width, dtype=torch.int32, device=flow.device)[None]
     return source, torch.where(inside, row * width + column, no_cell).view(n, -1)
 
 

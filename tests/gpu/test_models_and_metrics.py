@@ -94,7 +94,7 @@ def test_metrics_agree_between_gpu_and_cpu(tmp_path: Path, monkeypatch: pytest.M
     metrics = {**small_metrics(tmp_path), "motion_smoothness": MotionSmoothness(str(tmp_path / "amt-s.pth"))}
     with real_or_simulated_gpu() as gpu:
         if gpu is not None:
-            gpu.has_float64 = False  # The metrics must also run on Apple's GPUs.
+            gpu.is_apple = True  # The metrics must also run on Apple's GPUs.
         on_gpu = score_texture({name: move_metric(metric, "cuda") for name, metric in metrics.items()})
     on_cpu = score_texture({name: move_metric(metric, "cpu") for name, metric in metrics.items()})
     assert on_gpu == pytest.approx(on_cpu, rel=0.01, nan_ok=True)
@@ -111,5 +111,5 @@ def score_texture(metrics: Mapping[str, Metric]) -> dict[str, float]:
     """Score five frames of a moving texture. Undefined scores are NaN."""
     texture = np.random.default_rng(0).integers(0, 256, (24, 48, 3), np.uint8).repeat(8, 0).repeat(8, 1)
     scorer = VideoScorer(metrics, StyledPrompt("a red disc in watercolour", "watercolour"), 8.0)
-    scorer.update(np.stack([texture[:128, 2 * i : 2 * i + 128] for i in range(5)]))
+    scorer.read(iter([np.stack([texture[:128, 2 * i : 2 * i + 128] for i in range(5)])]))
     return {name: float("nan") if score.value is None else score.value for name, score in scorer.compute([3]).items()}

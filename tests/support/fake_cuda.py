@@ -14,6 +14,7 @@ Example:
 from __future__ import annotations
 
 import sys
+import threading
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
@@ -121,7 +122,9 @@ class FakeCudaMode(TorchDispatchMode):
 
     Attributes:
         waits: Number of synchronizations, by kind and source line.
-        has_float64: If false, operators that return float64 raise TypeError, as on Apple's GPUs.
+        is_apple: Whether to enforce the limits of Apple's GPUs too. They have no float64 and no 64-bit atomic
+            operations, and an asynchronous upload may read freed memory. Only CUDA gets pinned memory, so an
+            asynchronous upload of any other memory would also happen on them.
     """
 
     supports_higher_order_operators = True
@@ -129,7 +132,7 @@ class FakeCudaMode(TorchDispatchMode):
     def __init__(self) -> None:
         super().__init__()
         self.waits: Counter[str] = Counter()
-        self.has_float64 = True
+        self.is_apple = False
 
     @classmethod
     def _should_skip_dynamo(cls) -> bool:
@@ -165,9 +168,27 @@ class FakeCudaMode(TorchDispatchMode):
         if device.type != "cuda":
             return function(*map_tensors(args, unwrap), **kwargs)
         result = run_on_cpu(name, function, args, kwargs)
-        if not self.has_float64:
+        if self.is_apple:
+            check_apple_limits(name, args, kwargs)
             map_tensors(result, reject_float64)
         return map_tensors(result, make_result_wrapper(gpu_tensors))
+
+
+def check_apple_limits(name: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
+    """Raise RuntimeError if the operator would crash or corrupt data on an Apple GPU."""
+    if name.startswith("scatter_reduce") and args[0].dtype == torch.int64:
+        raise RuntimeError(f"this GPU has no 64-bit atomic operations, at {find_call_site()}")
+    is_upload = name == "_to_copy" and not isinstance(args[0], FakeCudaTensor)
+    if is_upload and kwargs.get("non_blocking") and not getattr(args[0], "is_pinned_for_cuda", False):
+        raise RuntimeError(f"an upload that does not block may read freed memory, at {find_call_site()}")
+
+
+def pin_memory(tensor: Tensor) -> Tensor:
+    """Mark a tensor as pinned. Uploads begin here, and Apple's GPUs allow them in only one thread."""
+    if threading.current_thread() is not threading.main_thread():
+        raise RuntimeError(f"an upload from a second thread, at {find_call_site()}")
+    tensor.is_pinned_for_cuda = True
+    return tensor
 
 
 def reject_float64(tensor: Tensor) -> None:
@@ -282,7 +303,7 @@ def simulated_gpu() -> Iterator[FakeCudaMode]:
         for name in ("_lazy_init", "get_rng_state", "set_rng_state"):
             restore.enter_context(mock.patch(f"torch.cuda.{name}", return_value=None))
         restore.enter_context(mock.patch("torch.Generator", Generator))
-        restore.enter_context(mock.patch("torch.Tensor.pin_memory", lambda tensor: tensor))
+        restore.enter_context(mock.patch("torch.Tensor.pin_memory", pin_memory))
         # cuDNN operators have no CPU implementation. Disable cuDNN and keep metrics from enabling it again.
         restore.callback(torch._C._set_cudnn_enabled, torch._C._get_cudnn_enabled())
         torch._C._set_cudnn_enabled(False)
