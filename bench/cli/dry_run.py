@@ -11,13 +11,15 @@ from statistics import fmean
 from bench._system.console import abbreviate, count_noun, escape_text
 from bench.cli.pretrained_plan import PretrainedPlan, needs_pretrained_plan
 from bench.cli.progress import format_duration
-from bench.execution.executors import describe_workers, note_idle_gpus
-from bench.execution.executors.scaling import announce_estimate, plan_workers, predict_parallelism
+from bench.execution.executors import describe_workers, estimate_worker_bytes, note_idle_gpus
+from bench.execution.executors.gpus import ASSUMED_GPU_BYTES
+from bench.execution.executors.scaling import WorkPlan, plan_work
+from bench.planning.devices import SCORE_ON_CPU, describe_unusable_device, list_needed_devices
 from bench.planning.metric_weights import predict_missing_models
 from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import NO_TORCH, Machine, describe_missing_hardware
 from bench.planning.task import PendingWork, find_pending_work
-from bench.planning.time_estimate import TimeEstimate, estimate_time
+from bench.planning.time_estimate import TimeEstimate
 from bench.planning.unusable_metrics import find_unusable_metrics
 from bench.reporting.terminal.plan_table import format_path
 from bench.reporting.terminal.text_table import format_text_table
@@ -45,15 +47,11 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     new = Counter(task.cell.method for task in pending.tasks if task.kind == "video")
     rescored = Counter(task.cell.method for task in pending.tasks if task.kind == "scores")
     num_tasks = new.total() + rescored.total()
-    estimate = estimate_time(grid, work.catalog, store, pending.tasks)
+    plan = plan_work(work, pending.tasks)
+    estimate = plan.estimate
     if needs_pretrained_plan(grid, pending):
         yield from _describe_pretrained_run(work, pending, estimate)
         return
-    budget = plan_workers(grid, store, pending.tasks, estimate) if work.scale_workers else None
-    _, worker_text = describe_workers(grid.profile.run, num_tasks)
-    if budget:
-        worker_text = f"up to {count_noun(budget.count_workers(), 'process', 'processes')} on this machine"
-    workers, threads = predict_parallelism(grid.profile.run, budget, num_tasks)
     megabytes = _average_megabytes(store)
 
     is_external = all(cell.external is not None for cell in grid.cells)
@@ -67,7 +65,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         rows.append((names[method], str(count), str(new[method]), str(rescored[method]), speed, size))
     yield format_text_table(rows)
 
-    yield f"{new.total()} videos to {verb}, {rescored.total()} to score again, by {worker_text}"
+    yield f"{new.total()} videos to {verb}, {rescored.total()} to score again, by {plan.describe_workers()}"
     if explanation := pending.explain_rescoring():
         yield explanation
     without_torch = pending.skip_counts[NO_TORCH]
@@ -76,18 +74,22 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         for method in new:
             for reason in describe_missing_hardware(method, grid, machine):
                 yield _wrap(f"{method}: {reason}")
-    if idle_note := note_idle_gpus(grid.profile.run, num_tasks):
+    if is_external:
+        devices = list_needed_devices(grid, work.catalog, store, pending.tasks)
+        if problem := describe_unusable_device(devices, SCORE_ON_CPU):
+            yield _wrap(f"warning: {problem}. This plan assumes a working GPU with {ASSUMED_GPU_BYTES / 1e9:g} GB.")
+    if not work.scale_workers and (idle_note := note_idle_gpus(grid.profile.run, num_tasks)):
         yield f"note: {idle_note}"
 
     if num_tasks:
         total_megabytes = sum(megabytes.get(method, 0.0) * count for method, count in new.items())
-        line = f"expected: {_describe_total(estimate, total_megabytes, workers, threads)}"
+        line = f"expected: {_describe_total(plan, total_megabytes)}"
         models = sorted(names[method] for method in estimate.unmeasured_models)
         if unmeasured := [*models, *sorted(estimate.unmeasured_metrics)]:
             line += f"; {store} has no timings yet for: {abbreviate(unmeasured, MAX_LISTED_MODELS)}"
         yield _wrap(line)
         if is_external:
-            announce_estimate(estimate, grid.profile.run, budget, num_tasks)
+            plan.announce()
     if num_tasks or without_torch:
         yield from predict_missing_models(
             grid.metrics if num_tasks else {}, grid.profile.run.weights_dir, without_torch
@@ -104,7 +106,7 @@ def _describe_pretrained_run(work: PreparedWork, pending: PendingWork, estimate:
     plan = PretrainedPlan(work, pending, estimate)
     num_rescored = sum(task.kind == "scores" for task in pending.tasks)
     num_tasks = plan.new.total() + num_rescored
-    _, worker_text = describe_workers(run, num_tasks)
+    _, worker_text = describe_workers(run, num_tasks, estimate_worker_bytes(work.grid))
     yield plan.format_table()
     yield f"{plan.new.total()} videos to generate, {num_rescored} to score again, by {worker_text}"
     if explanation := pending.explain_rescoring():
@@ -135,13 +137,14 @@ def _wrap(sentence: str) -> str:
     return "\n".join(lines)
 
 
-def _describe_total(estimate: TimeEstimate, megabytes: float, workers: int, threads: int) -> str:
+def _describe_total(plan: WorkPlan, megabytes: float) -> str:
     """Describe the time and disk space of the pending videos. The time is a lower bound if timings are missing."""
+    estimate = plan.estimate
     if not estimate.total_seconds:
         return "unknown"
     bound = "at least " if estimate.is_lower_bound else ""
-    duration = format_duration(estimate.compute_duration(workers, threads))
-    return f"{bound}{duration} on {count_noun(workers, 'worker')}, {megabytes:.1f} MB"
+    duration = format_duration(plan.predict_seconds())
+    return f"{bound}{duration} on {count_noun(plan.count_active_workers(), 'worker')}, {megabytes:.1f} MB"
 
 
 def _average_megabytes(store: Store) -> dict[str, float]:

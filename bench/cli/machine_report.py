@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import textwrap
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from bench._system.devices import describe_driver_problem, describe_unsupported_gpu
 from bench._system.portability import is_windows
 from bench.config.catalog import Catalog
 from bench.config.profile import Overrides, Profile
@@ -16,7 +18,6 @@ from bench.planning.grid import FIRST_CHUNK, Grid, metric_settings, plan
 from bench.planning.metric_weights import predict_missing_models
 from bench.planning.readiness import (
     Machine,
-    describe_driver_problem,
     disk_gb,
     list_obstacles,
     methods_without_torch,
@@ -136,8 +137,12 @@ def _describe_gpu() -> str:
         return driver_problem
     if not torch.cuda.is_available():
         return "no CUDA GPU: scoring and the toy models need none, but generating with pretrained models does"
-    properties = torch.cuda.get_device_properties(0)
-    return f"GPU {properties.name}, {properties.total_memory / 1e9:.0f} GB"
+    descriptions = Counter[str]()
+    for index in range(torch.cuda.device_count()):
+        properties = torch.cuda.get_device_properties(index)
+        problem = describe_unsupported_gpu(index)
+        descriptions[problem or f"GPU {properties.name}, {properties.total_memory / 1e9:.0f} GB"] += 1
+    return "\n".join(text if count == 1 else f"{count} x {text}" for text, count in descriptions.items())
 
 
 def _describe_weights_table(weights_dir: str) -> Iterator[str]:

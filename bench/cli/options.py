@@ -82,17 +82,22 @@ RUN_SETTINGS: Mapping[str, Callable[..., Any]] = {
         WORKERS,
         "--executor",
         metavar="NAME",
-        help="serial, processes or ray. Default: from the profile; on a CPU, `score` uses all cores.",
+        help="serial, processes or ray. Default: from the profile; `score` uses all cores.",
     ),
     "workers": grouped_option(
-        WORKERS, "--workers", type=int, metavar="N", help="The number of workers. 0 means one per GPU or CPU core."
+        WORKERS,
+        "--workers",
+        type=int,
+        metavar="N",
+        help="The number of workers. 0 chooses it from the cores, the GPUs and their free memory.",
     ),
     "gpus_per_worker": grouped_option(
         WORKERS,
         "--gpus-per-worker",
         type=float,
         metavar="N",
-        help="GPUs per worker. With a fraction, workers share a GPU. Default: 1 on CUDA.",
+        help="GPUs per worker. With a fraction, workers share a GPU. Default: 1 for `run` on CUDA; "
+        "`score` shares GPUs as their memory allows.",
     ),
     "max_retries": grouped_option(
         WORKERS,

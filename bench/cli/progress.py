@@ -12,7 +12,7 @@ from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, TextColumn, TimeElapsedColumn
 from rich.progress import Progress as Bar
 
-from bench._system.console import escape_lines, escape_text, log_message, stderr_is_terminal
+from bench._system.console import escape_lines, escape_text, join_words, log_message, stderr_is_terminal
 from bench._system.portability import quote_argument
 from bench.errors import BenchError
 from bench.execution.run import Progress
@@ -75,12 +75,12 @@ class ProgressDisplay(Progress):
         time_left = f"{format_duration(mean_seconds * remaining / min(self._workers, max(1, remaining)))} left"
         if self._frames:
             speed += f" · {self._frames / max(time.perf_counter() - self._began, 1e-9):.1f} frames/s"
-        status = "broken" if outcome.record is not None and outcome.record.broken else outcome.status
+        status, reason = _describe_outcome(outcome)
         line = f"{_describe_task(outcome.task)}: {status}, {outcome.seconds:.1f} s"
-        line = escape_text(line + (f" ({outcome.reason})" if outcome.reason else ""))
+        line = escape_text(line + (f" ({reason})" if reason else ""))
         if self._bar is not None:
             self._bar.update(self._bar.task_ids[0], completed=self._count, speed=speed, left=time_left)
-            if self._lists_all or outcome.status == "failed":
+            if self._lists_all or outcome.status == "failed" or _find_failed_scores(outcome):
                 self._print(line)
         else:
             self._print(f"[{self._count}/{self._total} {self._name}] {line} · {speed} · {time_left}")
@@ -121,6 +121,24 @@ def _create_bar() -> Bar:
 def show_spinner(description: str) -> AbstractContextManager[Any]:
     """Show a spinner on a terminal inside the block, for a step of unknown length."""
     return Console(stderr=True).status(description)
+
+
+def _describe_outcome(outcome: Outcome) -> tuple[str, str]:
+    """Return the status to show for a task, and the reason for it. A video with a failed metric is not "ok"."""
+    if failures := _find_failed_scores(outcome):
+        return f"{join_words(list(failures), most=4)} failed", next(iter(failures.values()))
+    if outcome.record is not None and outcome.record.broken:
+        return "broken", outcome.reason
+    return outcome.status, outcome.reason
+
+
+def _find_failed_scores(outcome: Outcome) -> dict[str, str]:
+    """Return the reason for each metric that failed on a finished video during this task."""
+    if outcome.status != "ok" or outcome.record is None:
+        return {}
+    scores = {**outcome.record.scores, **outcome.unscored}
+    attempted = outcome.task.stale if outcome.task.kind == "scores" else scores
+    return {name: score.reason for name, score in scores.items() if name in attempted and score.status == "failed"}
 
 
 def _describe_task(task: Task) -> str:

@@ -156,7 +156,10 @@ VIDEOS = "Videos"
     help=f"The settings of the metrics. {PROFILE_HELP} Default: the settings stored in --out, or paper.",
 )
 @grouped_option(
-    SETTINGS, "--device", metavar="DEVICE", help="A torch device. Default: the device stored in --out, or cpu."
+    SETTINGS,
+    "--device",
+    metavar="DEVICE",
+    help="The device for neural networks: cpu, cuda, cuda:N or mps. Default: the device stored in --out, or cpu.",
 )
 @grouped_option(
     SETTINGS,

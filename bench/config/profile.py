@@ -53,7 +53,8 @@ class RunSettings(Struct, frozen=True, forbid_unknown_fields=True):
 
     Attributes:
         executor: "serial", "processes" or "ray".
-        workers: The number of workers. 0 means one per GPU if `device` is "cuda", otherwise one per `threads` cores.
+        workers: The number of workers. 0 means one per GPU if `device` is "cuda", otherwise one per `threads` cores,
+            as far as the available memory allows. `score` follows `bench.execution.executors.scaling` instead.
         threads: The most torch threads per video. Generation on a CPU uses exactly this number, because its frames
             depend on it. Everything else uses no more threads than the worker has cores.
         device: A torch device. It is the default for methods, metrics and the first chunk that have this setting.

@@ -155,14 +155,16 @@ def matches_settings(stored: Settings, wanted: Settings) -> bool:
 
     A package that is not installed matches any stored version. Otherwise a valid score would be replaced by a skipped
     one. A version in `UNRECORDED_VERSIONS` matches if it was not stored. The marker of an omitted optional part and the
-    color conversion are not settings of the metric, and are ignored here.
+    color conversion are not settings of the metric, and are ignored here. So is the device, which changes a score by
+    rounding at most.
     """
     expected = {
         name: stored.get(name) if value == NOT_INSTALLED else value
         for name, value in wanted.items()
-        if name in stored or name not in UNRECORDED_VERSIONS
+        if name != "device" and (name in stored or name not in UNRECORDED_VERSIONS)
     }
-    return expected == {name: value for name, value in stored.items() if name not in (OMITTED, COLOR_CONVERSION)}
+    ignored = ("device", OMITTED, COLOR_CONVERSION)
+    return expected == {name: value for name, value in stored.items() if name not in ignored}
 
 
 def score_settings(metric: Plugin[MetricInfo], settings: Settings, color_conversion: str = "exact") -> dict[str, Any]:

@@ -20,16 +20,16 @@ from pathlib import Path
 from bench.errors import StoreError
 from bench.execution.executors import note_idle_gpus, open_executor
 from bench.execution.executors.pool import Pool
-from bench.execution.executors.scaling import announce_estimate, open_scaled_pool, plan_workers
+from bench.execution.executors.scaling import open_scaled_pool, plan_work
 from bench.execution.interim_saves import describe_interim_saves
 from bench.execution.reference_phase import compare_with_reference
 from bench.execution.summary import RunSummary, summarize_run
 from bench.planning.changed_files import describe_changed_files
+from bench.planning.devices import require_needed_devices
 from bench.planning.grid import Grid, empty_record, run_info
 from bench.planning.prepare import PreparedWork
 from bench.planning.references import needs_reference
 from bench.planning.task import Outcome, Task, find_pending_work, save_skipped, update_records
-from bench.planning.time_estimate import estimate_time
 from bench.store.cell import Cell
 from bench.store.records import Record, Status
 from bench.store.renaming import rename_models
@@ -71,21 +71,24 @@ def execute(work: PreparedWork, progress: Progress | None = None) -> RunSummary:
     pending = find_pending_work(grid, catalog, store)
     tasks = _sort_tasks(pending.tasks, grid)
 
+    require_needed_devices(shard, catalog, store, tasks)
+
     executor: AbstractContextManager[Pool]
     if tasks and all(task.cell.external is not None for task in tasks):
-        estimate = estimate_time(shard, catalog, store, tasks)
-        budget = plan_workers(grid, store, tasks, estimate) if work.scale_workers else None
-        announce_estimate(estimate, grid.profile.run, budget, len(tasks))
-        executor = open_scaled_pool(grid, store, tasks, budget, progress.note)
+        plan = plan_work(work, tasks)
+        plan.announce()
+        worker_grid = replace(plan.grid, metrics={name: plan.grid.metrics[name] for name in other_metrics})
+        executor = open_scaled_pool(worker_grid, store, tasks, plan.budget, progress.note)
     else:
         executor = open_executor(grid, store, len(tasks))
+    idle_gpus = "" if work.scale_workers else note_idle_gpus(grid.profile.run, len(tasks))
     # Open the executor first: if it rejects a setting, that setting must not be stored in run.json.
     with executor as pool:
         rename_models(store, grid.renames)
         corruption_notes = store.open(merge_run_info(store.info_or_none(), info))
         update_records(grid, catalog, pending.renamed, store)
         warnings = save_skipped(grid, pending.skipped, store)
-        for note in (pending.explain_rescoring(), note_idle_gpus(grid.profile.run, len(tasks))):
+        for note in (pending.explain_rescoring(), idle_gpus):
             if note:
                 progress.note(note)
         first_chunks = _run_phase("first chunks", _first_chunk_tasks(tasks, store), pool, store, progress)

@@ -78,6 +78,15 @@ VICLIP_FRAMES = 8
 EMBEDDING_INTERVAL_SECONDS = 2
 """The time between two frames that `degradation` embeds."""
 
+GPU_ACTIVATION_BYTES = 1_000_000_000
+"""GPU memory reserved for the input and the activations of a network, except for optical flow."""
+
+FLOW_CELL_PIXELS, FLOW_BATCH_PAIRS, FLOW_BATCH_CELLS = 64, 8, 65_535
+"""The pixels per cell of RAFT's feature maps, and the most pairs and cells in a batch on a GPU."""
+
+FLOW_BYTES_PER_CELL_PAIR, FLOW_BYTES_PER_PIXEL = 8, 500
+"""GPU memory for one frame pair: two copies of the correlations of all cells in float32, and the encoders."""
+
 
 class NetworkCost(NamedTuple):
     """The work of one network on one video.
@@ -87,12 +96,14 @@ class NetworkCost(NamedTuple):
         device: The device that does the work.
         uses_torch: Whether the network runs in torch, which is slow to import but can use several threads.
         is_pretrained: Whether the network has downloaded weights, unlike the bundled one and OpenCV's flows.
+        gpu_bytes: The memory that it needs on a GPU, in addition to its weights.
     """
 
     gflop: float
     device: str = "cpu"
     uses_torch: bool = True
     is_pretrained: bool = True
+    gpu_bytes: int = GPU_ACTIVATION_BYTES
 
 
 @cache
@@ -151,7 +162,8 @@ def _estimate_feature(feature: object, shape: VideoShape) -> NetworkCost | None:
         case MusiqScores():
             return NetworkCost(frames * MUSIQ_COST, feature.device)
         case InterpolationErrors():
-            return NetworkCost(frames / 2 * AMT_COST * shape.pixels / 1e6, feature.device)
+            memory = estimate_flow_memory(shape.pixels, max_pairs=2)  # AMT correlates one pair in both directions.
+            return NetworkCost(frames / 2 * AMT_COST * shape.pixels / 1e6, feature.device, gpu_bytes=memory)
         case ShotBoundaries():
             return NetworkCost(frames * TRANSNET_COST, feature.device)
         case ImageStatistics():
@@ -190,8 +202,10 @@ def _estimate_flow(feature: FlowStatistics, shape: VideoShape) -> NetworkCost:
     encoders, update = RAFT_COSTS.get(feature.flow, RAFT_COSTS["raft_large"])  # RAFT stands for ptlflow's models.
     if isinstance(feature, SampledFlow):  # Both frames of each pair are encoded: three encoder runs instead of two.
         per_pair = feature.flow_size**2 / 1e6 * (1.5 * encoders + feature.flow_updates * update)
-        return NetworkCost(min(pairs, feature.pairs) * per_pair, feature.device)
-    return NetworkCost(pairs * megapixels * (encoders + RAFT_UPDATES * update), feature.device)
+        memory = estimate_flow_memory(feature.flow_size**2)
+        return NetworkCost(min(pairs, feature.pairs) * per_pair, feature.device, gpu_bytes=memory)
+    memory = estimate_flow_memory(feature.size**2 or shape.pixels)
+    return NetworkCost(pairs * megapixels * (encoders + RAFT_UPDATES * update), feature.device, gpu_bytes=memory)
 
 
 def _estimate_vbench_flow(metric: VBenchFlow, shape: VideoShape) -> NetworkCost:
@@ -201,7 +215,20 @@ def _estimate_vbench_flow(metric: VBenchFlow, shape: VideoShape) -> NetworkCost:
     elif isinstance(metric, DynamicDegree):
         pairs /= sampling_step(shape.fps)
     encoders, update = RAFT_COSTS["raft_large"]
-    return NetworkCost(pairs * shape.pixels / 1e6 * (encoders + VBENCH_UPDATES * update), metric.device)
+    gflop = pairs * shape.pixels / 1e6 * (encoders + VBENCH_UPDATES * update)
+    return NetworkCost(gflop, metric.device, gpu_bytes=estimate_flow_memory(shape.pixels))
+
+
+def estimate_flow_memory(pixels: float, max_pairs: int = FLOW_BATCH_PAIRS) -> int:
+    """Return the GPU memory in bytes for one batch of `metrics.flow.raft_streaming`, at this number of pixels.
+
+    Example:
+        >>> [round(estimate_flow_memory(pixels) / 1e9, 1) for pixels in (720 * 720, 1280 * 720)]
+        [6.3, 8.5]
+    """
+    cells = max(1, int(pixels) // FLOW_CELL_PIXELS)
+    pairs = max(1, min(max_pairs, FLOW_BATCH_CELLS // cells))
+    return pairs * (FLOW_BYTES_PER_CELL_PAIR * cells**2 + FLOW_BYTES_PER_PIXEL * int(pixels))
 
 
 def estimate_image_encoder(name: str) -> float:

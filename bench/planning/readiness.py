@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Self
 
 from bench._system.console import join_words
+from bench._system.devices import describe_driver_problem, describe_unsupported_gpu
 from bench.config.catalog import Catalog
 from bench.config.environment import OUR_PACKAGES
 from bench.config.pretrained_weights import list_hub_models, list_named_weights, resolve_weights_path
@@ -62,25 +63,13 @@ class Machine:
 
             driver_problem = describe_driver_problem()
             count = 0 if driver_problem else cuda.device_count()
-            memory = tuple(cuda.get_device_properties(index).total_memory / GIGABYTE for index in range(count))
+            problems = [describe_unsupported_gpu(index) for index in range(count)]
+            usable = [index for index, problem in enumerate(problems) if not problem]
+            memory = tuple(cuda.get_device_properties(index).total_memory / GIGABYTE for index in usable)
+            if problems and not usable:
+                driver_problem = problems[0]
         folder = next(path for path in (results, *results.absolute().parents) if path.is_dir())
         return cls(memory, shutil.disk_usage(folder).free / GIGABYTE, driver_problem)
-
-
-def describe_driver_problem() -> str:
-    """Explain why torch cannot use the GPUs that it counts. Return "" if it can, or if it counts none.
-
-    Counting asks the driver's management library, which works even if the driver is too old to start CUDA.
-    """
-    import torch
-
-    if torch.cuda.is_available() or not torch.cuda.device_count():
-        return ""
-    return (
-        f"this machine has a GPU, but its driver cannot start CUDA {torch.version.cuda}, for which PyTorch "
-        f"{torch.__version__} was built. Update the driver, or install a PyTorch build for the CUDA version that "
-        "`nvidia-smi` shows (docs/getting-started/installation.md)"
-    )
 
 
 def list_obstacles(name: str, grid: Grid, machine: Machine) -> list[str]:

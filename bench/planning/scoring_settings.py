@@ -9,13 +9,14 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import fields
 from importlib.util import find_spec
 
 import msgspec
 
-from bench._system.console import log_message
+from bench._system.console import escape_text, log_message
+from bench._system.devices import describe_device_problem, is_device_name
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.profile import (
     Overrides,
@@ -43,7 +44,7 @@ from metrics.errors import SettingError, WeightsError
 from metrics.features.cache import FeatureCache, default_folder
 from metrics.features.flow_statistics import FlowSettings
 from metrics.flow.raft import identify_custom_weights
-from metrics.registry import GROUPS
+from metrics.registry import BUILT_IN, GROUPS
 
 MAX_SEAM_FRAME = 1_000_000
 """The end of the range of seams that `--chunk` defines. Seams after a video's last frame are ignored."""
@@ -74,15 +75,35 @@ def scoring_profile(run: RunInfo | None, name: str | None, overrides: Overrides,
     """Return the profile for scoring external videos.
 
     The profile `name` takes precedence. Otherwise the stored run's settings are used, so that new models are comparable
-    with the existing ones. Without a stored run, the default is `DEFAULT_PROFILE`.
+    with the existing ones. Without a stored run, the default is `DEFAULT_PROFILE`. A stored device that this machine
+    lacks is replaced with the CPU.
     """
     if name is not None or run is None:
         return load_profile(name or DEFAULT_PROFILE, merge_overrides({"run.device": device or "cpu"}, overrides))
     sections: Settings = run.settings.get("metrics", {})
+    changes = merge_overrides(overrides)
+    device = device or changes.get("run.device") or _replace_unusable_device(run, changes)
     device_keys = [f"metrics.{metric}.device" for metric, section in sections.items() if "device" in section]
     devices = dict.fromkeys([*device_keys, "run.device"], device) if device else {}
     settings = {**run.settings, "metrics": {**_sections_of_unused_metrics(run), **sections}}
     return restore_profile(settings, merge_overrides(devices, overrides), f"run {run.name}")
+
+
+def _replace_unusable_device(run: RunInfo, overrides: Mapping[str, object]) -> str | None:
+    """Return "cpu" if a results folder stores a device that does not work on this machine, otherwise None."""
+    run_settings = run.settings.get("run", {})
+    if overrides.get("run.executor", run_settings.get("executor")) == "ray":
+        return None
+    stored = [run_settings.get("device", "cpu")]
+    stored += [
+        section.get("device", "cpu") for name, section in run.settings.get("metrics", {}).items() if name in BUILT_IN
+    ]
+    for device in dict.fromkeys(map(str, stored)):
+        problem = describe_device_problem(device) if is_device_name(device) else "PyTorch has no such device"
+        if problem:
+            log_message(f"note: using the CPU instead of this results folder's device {escape_text(device)}: {problem}")
+            return "cpu"
+    return None
 
 
 def _sections_of_unused_metrics(run: RunInfo) -> dict[str, Settings]:

@@ -2,7 +2,7 @@
 
 Scoring external videos is predicted from their headers (see `bench.planning.network_cost`), because it can take hours,
 and users must learn that before the first video has finished. Stored timings are used for generation, for plugins and
-for GPUs. They count only for the same model, metric, version and settings.
+for GPUs. They count only for the same model, metric, version, settings and type of device.
 """
 
 from __future__ import annotations
@@ -67,10 +67,12 @@ class TimeEstimate:
         seconds: By model, the time of the work that can be predicted.
         network_seconds: By metric, the time of its networks on the CPU. A shared pass counts for each of its metrics.
         torch_seconds: The part of the time that torch spends on the CPU. More threads shorten only this part.
+        gpu_seconds: The part of the time that rests on `ASSUMED_GPU_TFLOPS`. Only more GPUs shorten this part.
+        gpu_bytes: By metric with a network on a GPU, the memory that it needs there in addition to its weights.
         work_pixels: The sum of `VideoShape.work_pixels` over the external videos that have a metric to compute.
         frame_pixels: The pixels of the largest frame among the sampled videos.
-        assumes_gpu_speed: Whether a part of the time rests on `ASSUMED_GPU_TFLOPS`.
         has_pretrained_network: Whether a network with downloaded weights will run.
+        unmodeled_metrics: The metrics that have no cost model, such as plugins, whether or not they have timings.
         unmeasured_models: The models that have no finished video to predict from.
         unmeasured_metrics: The metrics that cannot be predicted for one of the other models.
     """
@@ -78,10 +80,12 @@ class TimeEstimate:
     seconds: dict[str, float] = field(default_factory=lambda: defaultdict(float))
     network_seconds: dict[str, float] = field(default_factory=lambda: defaultdict(float))
     torch_seconds: float = 0.0
+    gpu_seconds: float = 0.0
+    gpu_bytes: dict[str, int] = field(default_factory=dict)
     work_pixels: float = 0.0
     frame_pixels: int = 0
-    assumes_gpu_speed: bool = False
     has_pretrained_network: bool = False
+    unmodeled_metrics: set[str] = field(default_factory=set)
     unmeasured_models: set[str] = field(default_factory=set)
     unmeasured_metrics: set[str] = field(default_factory=set)
 
@@ -93,7 +97,7 @@ class TimeEstimate:
     @property
     def assumption(self) -> str:
         """The condition under which the estimate holds, to follow a duration in a sentence."""
-        if self.assumes_gpu_speed:
+        if self.gpu_seconds:
             return f"if the GPU reaches {ASSUMED_GPU_TFLOPS} TFLOP/s"
         return "if this machine is otherwise idle"
 
@@ -102,10 +106,14 @@ class TimeEstimate:
         """The time of all models together."""
         return sum(self.seconds.values())
 
-    def compute_duration(self, workers: int, threads: int) -> float:
-        """Return the seconds that this many workers with this many torch threads each need on an idle machine."""
-        loading = TORCH_LOADING_SECONDS if self.torch_seconds or self.assumes_gpu_speed else 0
-        return loading + (self.total_seconds - self.torch_seconds + self.torch_seconds / threads) / workers
+    def compute_duration(self, workers: int, threads: int, gpus: int = 1) -> float:
+        """Return the seconds that this many workers with this many torch threads each need on an idle machine.
+
+        Workers that share a GPU take turns on it, so the job lasts at least as long as the work of each of the `gpus`.
+        """
+        loading = TORCH_LOADING_SECONDS if self.torch_seconds or self.gpu_seconds else 0
+        per_worker = (self.total_seconds - self.torch_seconds + self.torch_seconds / threads) / workers
+        return loading + max(per_worker, self.gpu_seconds / gpus)
 
     def list_slow_metrics(self) -> list[str]:
         """Return the metrics whose networks take much of the time."""
@@ -139,6 +147,8 @@ def estimate_time(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Ta
                 modeled[name] = predictable[name]
         for shape in shapes if names else ():
             _add_scoring_time(estimate, method, modeled, shape, len(similar) / len(shapes))
+            _add_gpu_memory(estimate, {name: predictable[name] for name in names if name in predictable}, shape)
+        estimate.unmodeled_metrics |= set(names) - predictable.keys()
 
         others = [name for name in names if name not in modeled]
         seconds = sum(stored_seconds.get(name, 0.0) for name in others)
@@ -152,9 +162,8 @@ def estimate_time(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Ta
     return estimate
 
 
-def describe_estimate(estimate: TimeEstimate, workers: int, threads: int) -> str:
+def describe_estimate(estimate: TimeEstimate, seconds: float) -> str:
     """Return the note or warning that precedes scoring, or "" for a short job without a pretrained network."""
-    seconds = estimate.compute_duration(workers, threads)
     if seconds < SHORT_JOB_SECONDS and not estimate.has_pretrained_network:
         return ""
     bound = "at least" if estimate.is_lower_bound else "about"
@@ -193,10 +202,7 @@ def _add_scoring_time(
     estimate.seconds[method] += num_videos * seconds
     passes: dict[Feature | str, NetworkCost] = {}
     for name, metric in metrics.items():
-        try:
-            costs = list_network_costs(metric, shape)
-        except MetricError:  # Scoring reports the invalid setting.
-            continue
+        costs = _list_costs(metric, shape)
         passes |= costs
         cpu_seconds = sum(_convert_to_seconds(cost) for cost in costs.values() if cost.device == "cpu")
         estimate.network_seconds[name] += num_videos * cpu_seconds
@@ -205,9 +211,23 @@ def _add_scoring_time(
         estimate.seconds[method] += seconds
         estimate.has_pretrained_network |= cost.is_pretrained
         if cost.device != "cpu":
-            estimate.assumes_gpu_speed = True
+            estimate.gpu_seconds += seconds
         elif cost.uses_torch:
             estimate.torch_seconds += seconds
+
+
+def _add_gpu_memory(estimate: TimeEstimate, metrics: Mapping[str, Metric], shape: VideoShape) -> None:
+    for name, metric in metrics.items():
+        for cost in _list_costs(metric, shape).values():
+            if cost.device != "cpu":
+                estimate.gpu_bytes[name] = max(cost.gpu_bytes, estimate.gpu_bytes.get(name, 0))
+
+
+def _list_costs(metric: Metric, shape: VideoShape) -> dict[Feature | str, NetworkCost]:
+    try:
+        return list_network_costs(metric, shape)
+    except MetricError:  # Scoring reports the invalid setting.
+        return {}
 
 
 def _convert_to_seconds(cost: NetworkCost) -> float:
@@ -257,7 +277,13 @@ def _find_stored_timings(
     for record in records[:: max(1, len(records) // TIMINGS_PER_MODEL)]:
         scale = 1.0 if num_frames is None else num_frames / record.num_frames
         computed = {name: score for name, score in record.scores.items() if score.status == "ok"}
-        current = [name for name in names if name in computed and planner.is_current(name, computed[name])]
+        current = [
+            name
+            for name in names
+            if name in computed
+            and planner.is_current(name, computed[name])
+            and computed[name].settings.get("device") == planner.settings[name].get("device")
+        ]
         for name in current:
             if (seconds := record.cost.get(f"{name}_seconds")) is not None:
                 timings[name].append(scale * seconds)

@@ -93,7 +93,7 @@ def test_a_run_in_a_bucket_equals_a_run_in_a_folder(
     remote_url = f"{bucket}/runs/one"
     lay_start(remote_url)
     lay_start("here")
-    options = ["--executor", executor, "--workers", "2"]
+    options = ["--executor", executor, "--workers", "1" if executor == "serial" else "2"]
     assert call("run", *GRID, *options, "--out", remote_url) == 0
     assert capsys.readouterr().out.endswith(f"{remote_url}: 2 videos ok. Next: python -m bench report {remote_url}\n")
     assert call("run", *GRID, "--executor", "serial", "--out", "here") == 0

@@ -6,14 +6,25 @@ Each worker sees only its own GPUs through `CUDA_VISIBLE_DEVICES`, which must be
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 from bench._system.console import count_noun
+from bench._system.devices import (
+    VISIBLE_DEVICES_VARIABLE,
+    describe_device_problem,
+    describe_unsupported_gpu,
+    get_device_index,
+    measure_gpus,
+)
 from bench.config.profile import RunSettings
 from bench.errors import ConfigError
+from bench.execution.executors.budget import CUDA_CONTEXT_BYTES, WITH_GPU, Gpu
 
-VISIBLE_DEVICES_VARIABLE = "CUDA_VISIBLE_DEVICES"
-"""The variable that CUDA reads. Source: CUDA C++ Programming Guide, "CUDA Environment Variables"."""
+ASSUMED_GPU_BYTES = 16_000_000_000
+"""The memory that a dry run assumes for a GPU that this machine cannot use, as on a cluster's login node."""
+
+MIN_FREE_BYTES = CUDA_CONTEXT_BYTES + WITH_GPU.gpu_bytes
+"""A GPU with less free memory gets no worker."""
 
 
 def visible_gpus() -> tuple[str, ...]:
@@ -29,6 +40,32 @@ def visible_gpus() -> tuple[str, ...]:
     if count and all(map(is_mig_instance, named)) and named:
         return tuple(dict.fromkeys(named))
     return tuple(named[:count]) if named else tuple(str(index) for index in range(count))
+
+
+def find_free_gpus(devices: Collection[str]) -> list[Gpu]:
+    """Return the GPUs that have room for a worker whose metrics use these CUDA devices, starting with the emptiest.
+
+    "cuda" stands for any visible GPU. An index is valid only if no GPU is hidden, so all workers then use the same
+    GPUs, which count as one.
+    """
+    import torch
+
+    has_index = set(devices) != {"cuda"}
+    if any(map(describe_device_problem, devices)):  # Only a dry run gets this far.
+        slots = visible_gpus() if not has_index else ()
+        return [Gpu(slot, ASSUMED_GPU_BYTES) for slot in slots] or [Gpu(None, ASSUMED_GPU_BYTES)]
+    if has_index:
+        states = measure_gpus(sorted(set(map(get_device_index, devices))))
+        gpus = [Gpu(None, min(state.free_bytes for state in states), any(state.is_exclusive for state in states))]
+    else:
+        names = visible_gpus()
+        indices = [index for index in range(torch.cuda.device_count()) if not describe_unsupported_gpu(index)]
+        states = measure_gpus(indices)
+        if is_mig_instance(names[0]):  # This process can measure only the first instance.
+            gpus = [Gpu(name, *states[0]) for name in names]
+        else:
+            gpus = [Gpu(names[index], *state) for index, state in zip(indices, states, strict=True)]
+    return sorted((gpu for gpu in gpus if gpu.free_bytes >= MIN_FREE_BYTES), key=lambda gpu: -gpu.free_bytes)
 
 
 def assign_gpus(gpus: Sequence[str], per_worker: float, workers: int) -> list[str]:

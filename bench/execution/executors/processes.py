@@ -14,14 +14,15 @@ from concurrent.futures.process import BrokenProcessPool
 from multiprocessing.connection import wait
 from multiprocessing.context import SpawnContext, SpawnProcess
 from types import ModuleType
-from typing import Any, NamedTuple
+from typing import Any
 
 from tqdm import tqdm
 
+from bench._system.devices import VISIBLE_DEVICES_VARIABLE
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
 from bench.config.environment import BLAS_THREADS_VARIABLE, safe_path_env, temporary_env
 from bench.errors import BenchError
-from bench.execution.executors.gpus import VISIBLE_DEVICES_VARIABLE
+from bench.execution.executors.budget import Footprint
 from bench.execution.executors.pool import WorkerLost
 from bench.execution.worker import Worker
 from bench.planning.grid import Grid
@@ -35,13 +36,6 @@ ALLOCATOR_VARIABLES = {"THP_MEM_ALLOC_ENABLE": "1"}
 """Environment variables that make torch allocate large tensors in huge pages, which take fewer page faults."""
 
 
-class Footprint(NamedTuple):
-    """The resources that a worker process uses once it has loaded its metrics."""
-
-    resident_bytes: int
-    uses_torch: bool
-
-
 class ProcessWorker:
     """A handle to a worker in its own process.
 
@@ -49,13 +43,14 @@ class ProcessWorker:
     returns it when it ends.
 
     Attributes:
+        slot: The worker's entry of `free`.
         cores: The worker's share of the cores for the next tasks, or 0 for no limit.
         only_scores: Whether all videos are external, so that the worker generates nothing.
     """
 
     def __init__(self, grid: Grid, location: str, free: list[str | None]) -> None:
         self._free = free
-        self._gpus = free.pop(0)
+        self.slot = free.pop(0)
         self._context = TrackingSpawnContext()
         self.cores = 0
         self.only_scores = not any(grid.methods.values())  # External videos have no settings.
@@ -66,7 +61,7 @@ class ProcessWorker:
 
     def submit(self, task: Task | None) -> Future[Any]:
         """Send a task, or start the process if `task` is None. If the process has died, `result` reports it."""
-        gpu_variables = {} if self._gpus is None else {VISIBLE_DEVICES_VARIABLE: self._gpus}
+        gpu_variables = {} if self.slot is None else {VISIBLE_DEVICES_VARIABLE: self.slot}
         try:
             with temporary_env(**gpu_variables, **self._variables), safe_path_env(), _without_main():
                 return self._pool.submit(_run_task, task, self.cores)
@@ -104,7 +99,7 @@ class ProcessWorker:
         kill_timer.start()
         self._pool.shutdown()
         kill_timer.cancel()
-        self._free.append(self._gpus)
+        self._free.append(self.slot)
 
 
 class TrackingSpawnContext(SpawnContext):
@@ -187,7 +182,11 @@ def _load_metrics(names: Sequence[str], prompt: str) -> Footprint:
         _get_worker().load_metrics(names, prompt)
     except BenchError as error:
         raise WorkerLost(f"could not load the metrics: {error}") from error
-    return Footprint(psutil.Process().memory_info().rss, "torch" in sys.modules)
+    torch = sys.modules.get("torch")
+    gpu_bytes = 0
+    if torch is not None and torch.cuda.is_initialized():
+        gpu_bytes = max(torch.cuda.memory_reserved(index) for index in range(torch.cuda.device_count()))
+    return Footprint(psutil.Process().memory_info().rss, torch is not None, gpu_bytes)
 
 
 def _end_with_parent() -> None:

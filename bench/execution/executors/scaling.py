@@ -1,9 +1,12 @@
-"""Choose how many processes score external videos on a CPU, and start them.
+"""Choose how many processes score external videos and where their networks run, and start them.
 
 Single-threaded workers use the cores best, and lose the least time beside other jobs. Their number is limited by the
 job's cores, by the available memory, and by the amount of work: starting a process takes about a second, so a few small
 videos are scored in the calling process. The first worker loads the metrics and reports the memory that they need. If
 there are fewer workers than cores, torch's threads use the others.
+
+Decoding and pixel metrics need the cores even if the networks run on GPUs, so several workers share each GPU, as far as
+its free memory allows. If the CPU alone is predicted to finish sooner, the GPUs are not used.
 """
 
 from __future__ import annotations
@@ -13,17 +16,33 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 
-from bench._system.console import log_message
+import msgspec
+
+from bench._system.console import count_noun, join_words, log_message
+from bench._system.devices import get_device_type
 from bench._system.resources import available_memory, count_usable_cores
+from bench.config.catalog import Catalog
 from bench.config.environment import sleeping_threads
 from bench.config.profile import RunSettings
-from bench.execution.executors import describe_workers, open_executor
+from bench.errors import ConfigError
+from bench.execution.executors import (
+    describe_processes,
+    describe_workers,
+    estimate_worker_bytes,
+    open_executor,
+    worker_slots,
+)
+from bench.execution.executors.budget import WITH_GPU, WITH_TORCH, WITHOUT_NETWORKS, Footprint, Gpu, WorkerBudget
+from bench.execution.executors.gpus import MIN_FREE_BYTES, find_free_gpus, visible_gpus
 from bench.execution.executors.pool import Pool, WorkerLost
-from bench.execution.executors.processes import Footprint, ProcessWorker
+from bench.execution.executors.processes import ProcessWorker
+from bench.planning.devices import may_use_device
 from bench.planning.grid import Grid
-from bench.planning.readiness import missing_weights
+from bench.planning.network_cost import GPU_ACTIVATION_BYTES
+from bench.planning.prepare import PreparedWork
+from bench.planning.readiness import GIGABYTE, missing_weights
 from bench.planning.task import Task
-from bench.planning.time_estimate import SHORT_JOB_SECONDS, TimeEstimate, describe_estimate
+from bench.planning.time_estimate import SHORT_JOB_SECONDS, TimeEstimate, describe_estimate, estimate_time
 from bench.store.cell import ExternalVideo
 from bench.store.store import Store
 
@@ -40,76 +59,219 @@ more CPU time and saves only a second or two.
 MIN_NETWORK_SECONDS, MIN_TORCH_SECONDS = 3.0, 15.0
 """The least CPU time that justifies a process for slow metrics: without torch, and with it, as it is slow to load."""
 
-BYTES_PER_PIXEL = 600
-"""Memory for the chunks that a worker decodes and scores at one time, per pixel of one frame."""
-
-ACTIVATION_BYTES = 1_500_000_000
-"""Memory reserved for a network's activations, in addition to its weights."""
-
-USABLE_MEMORY = 0.8
-"""The fraction of the available memory that workers may take."""
-
-WITHOUT_NETWORKS = Footprint(resident_bytes=200_000_000, uses_torch=False)
-"""The footprint that is assumed until a worker has reported its own."""
-
-WITH_TORCH = Footprint(resident_bytes=1_500_000_000, uses_torch=True)
-"""The same for a job that is known to run a network in torch."""
-
 
 @dataclass(frozen=True)
-class WorkerBudget:
-    """The limits on the number of workers.
+class WorkPlan:
+    """How the pending tasks of a command will be run.
 
     Attributes:
-        max_workers: The most workers that the work can keep busy, or the number that the user chose.
-        fixed: Whether the user chose the number. Cores and memory do not limit it then.
-        cores: Cores that this job may use.
-        memory: Available memory in bytes, before any worker has started.
-        frame_pixels: Pixels in a frame of the largest video.
-        expected: The footprint of a worker, as far as it is known before one has started.
+        grid: The grid for the workers. Its devices and its executor may differ from those that the command stores.
+        estimate: The predicted time of one worker.
+        num_tasks: The number of pending tasks.
+        budget: The limits for scoring in processes, or None to use the grid's executor as it is.
+        note: Why a GPU is not used, or is not shared; "" if there is nothing to explain.
     """
 
-    max_workers: int
-    fixed: bool
-    cores: int
-    memory: int
-    frame_pixels: int
-    expected: Footprint = WITHOUT_NETWORKS
+    grid: Grid
+    estimate: TimeEstimate
+    num_tasks: int
+    budget: WorkerBudget | None = None
+    note: str = ""
 
-    def count_workers(self, footprint: Footprint | None = None) -> int:
-        """Return how many workers with this footprint, or the expected one, to use, at least one."""
-        if self.fixed:
-            return self.max_workers
-        footprint = footprint or self.expected
-        memory = footprint.resident_bytes + BYTES_PER_PIXEL * self.frame_pixels
-        if footprint.uses_torch:
-            memory += ACTIVATION_BYTES
-        return max(1, min(self.max_workers, self.cores, int(USABLE_MEMORY * self.memory / memory)))
+    def describe_workers(self) -> str:
+        """Describe the workers without starting any."""
+        if self.budget:
+            return f"up to {describe_processes(self.budget.assign_slots())}"
+        _, description = describe_workers(self.grid.profile.run, self.num_tasks, estimate_worker_bytes(self.grid))
+        return description
+
+    def count_active_workers(self) -> int:
+        """Return how many workers will work at the same time."""
+        run = self.grid.profile.run
+        if run.executor == "ray":
+            return run.workers or 1
+        workers = len(self.list_slots())
+        is_limited_by_cores = self.budget or run.device == "cpu"
+        return min(workers, count_usable_cores()) if is_limited_by_cores else workers
+
+    def predict_seconds(self) -> float:
+        """Return the predicted duration on an idle machine."""
+        run = self.grid.profile.run
+        workers = self.count_active_workers()
+        if run.executor == "ray":
+            return self.estimate.compute_duration(workers, run.threads, gpus=workers)
+        threads = max(1, min(run.threads, count_usable_cores() // workers))
+        return self.estimate.compute_duration(workers, threads, gpus=len(set(self.list_slots())))
+
+    def announce(self) -> None:
+        """Log the note and the duration, unless the job is short or runs on a cluster, whose hardware is unknown."""
+        if self.note:
+            log_message(f"note: {self.note}")
+        if self.grid.profile.run.executor == "ray":
+            return
+        if message := describe_estimate(self.estimate, self.predict_seconds()):
+            log_message(message)
+
+    def list_slots(self) -> list[str | None]:
+        """Return the value of `CUDA_VISIBLE_DEVICES` for each local worker, or None where it is unchanged."""
+        run = self.grid.profile.run
+        if self.budget:
+            return self.budget.assign_slots()
+        if run.executor == "serial":
+            return [None]
+        return worker_slots(run, visible_gpus, estimate_worker_bytes(self.grid))[: max(1, self.num_tasks)]
 
 
-def plan_workers(grid: Grid, store: Store, tasks: Sequence[Task], estimate: TimeEstimate) -> WorkerBudget | None:
-    """Return the limits for scoring these tasks in processes, or None to use the profile's executor as it is."""
+def plan_work(work: PreparedWork, tasks: Sequence[Task]) -> WorkPlan:
+    """Return the fastest way to run these tasks that the command's options allow.
+
+    Raises:
+        ConfigError: The job needs a GPU, but the GPUs have no room for one worker, or for the requested number.
+    """
+    grid = work.part
     run = grid.profile.run
-    devices = {run.device, *(settings.get("device", "cpu") for settings in grid.metrics.values())}
-    if devices != {"cpu"} or run.executor == "ray" or (run.executor == "processes" and run.workers):
+    plan = WorkPlan(grid, estimate_time(grid, work.catalog, work.store, tasks), len(tasks))
+    if not tasks or not work.scale_workers or run.executor == "ray":
+        return plan
+    if run.gpus_per_worker and get_device_type(run.device) == "cuda":
+        if multiprocessing.current_process().daemon:
+            return plan
+        return replace(plan, grid=_with_run(grid, msgspec.structs.replace(run, executor="processes")))
+    num_videos = len(_find_videos_to_decode(grid, work.store, tasks))
+    gpu_metrics = _list_gpu_metrics(plan, work.catalog)
+    on_cpu = plan
+    if cpu_grid := _move_to_cpu(grid):
+        on_cpu = WorkPlan(cpu_grid, estimate_time(cpu_grid, work.catalog, work.store, tasks), len(tasks))
+    if not gpu_metrics:
+        return _add_cpu_workers(on_cpu, num_videos)
+
+    on_gpu, obstacle = _add_gpu_workers(plan, num_videos, gpu_metrics, work.catalog)
+    has_cost_model = plan.estimate.unmodeled_metrics.isdisjoint(gpu_metrics)
+    if has_cost_model and not _list_gpu_metrics(on_cpu, work.catalog):
+        on_cpu = _add_cpu_workers(on_cpu, num_videos)
+        if on_cpu.predict_seconds() < on_gpu.predict_seconds():
+            return replace(on_cpu, note=_explain_unused_gpu(on_gpu))
+    if obstacle:
+        raise ConfigError(obstacle)
+    return on_gpu
+
+
+def _explain_unused_gpu(on_gpu: WorkPlan) -> str:
+    device = on_gpu.grid.profile.run.device
+    option = "--executor serial"
+    if get_device_type(device) == "cuda":
+        slots = on_gpu.list_slots()
+        option = f"--gpus-per-worker {1 / slots.count(slots[0]):.2g}"
+    return (
+        f"scoring on the CPU, which should finish this job sooner than {device}. To use the GPU anyway, pass {option}"
+    )
+
+
+def _list_gpu_metrics(plan: WorkPlan, catalog: Catalog) -> list[str]:
+    """Return the pending metrics that will compute on a device other than the CPU."""
+    weights_dir = plan.grid.profile.run.weights_dir
+    names = []
+    for name, settings in plan.grid.metrics.items():
+        if get_device_type(settings.get("device", "cpu")) == "cpu":
+            continue
+        is_unmodeled = name in plan.estimate.unmodeled_metrics
+        if name in plan.estimate.gpu_bytes or (is_unmodeled and may_use_device(name, settings, catalog, weights_dir)):
+            names.append(name)
+    return names
+
+
+def _move_to_cpu(grid: Grid) -> Grid | None:
+    """Return the grid with the CPU in place of the run's device, or None if that is the CPU already."""
+    run = grid.profile.run
+    if run.device == "cpu":
         return None
-    if multiprocessing.current_process().daemon:  # Python does not allow it to start processes.
-        return None
-    videos = _find_videos_to_decode(grid, store, tasks)
-    if len(videos) < 2:
-        return None
-    max_workers = len(videos)
-    if run.executor == "serial":
-        max_workers = min(max_workers, run.workers or _count_worthwhile_workers(estimate))
-    budget = WorkerBudget(
-        max_workers,
+    metrics = {
+        name: {**settings, "device": "cpu"} if settings.get("device") == run.device else settings
+        for name, settings in grid.metrics.items()
+    }
+    return _with_run(replace(grid, metrics=metrics), msgspec.structs.replace(run, device="cpu"))
+
+
+def _with_run(grid: Grid, run: RunSettings) -> Grid:
+    return replace(grid, profile=msgspec.structs.replace(grid.profile, run=run))
+
+
+def _create_budget(plan: WorkPlan, num_videos: int) -> WorkerBudget:
+    """Return the limits that the work and the host set."""
+    run = plan.grid.profile.run
+    max_workers = min(num_videos, run.workers or num_videos)
+    if run.executor == "serial" and not run.workers:
+        max_workers = min(max_workers, _count_worthwhile_workers(plan.estimate))
+    return WorkerBudget(
+        max(1, max_workers),
         fixed=bool(run.workers),
         cores=count_usable_cores(),
         memory=available_memory(),
-        frame_pixels=estimate.frame_pixels,
-        expected=WITH_TORCH if estimate.torch_seconds else WITHOUT_NETWORKS,
+        frame_pixels=plan.estimate.frame_pixels,
+        expected=WITH_TORCH if plan.estimate.torch_seconds else WITHOUT_NETWORKS,
     )
-    return None if run.executor == "serial" and budget.count_workers() == 1 else budget
+
+
+def _add_cpu_workers(plan: WorkPlan, num_videos: int) -> WorkPlan:
+    run = plan.grid.profile.run
+    if num_videos < 2 or (run.executor == "processes" and run.workers):
+        return plan
+    if multiprocessing.current_process().daemon:  # Python does not allow it to start processes.
+        return plan
+    budget = _create_budget(plan, num_videos)
+    if run.executor == "serial" and budget.count_workers() == 1:
+        return plan
+    return replace(plan, budget=budget)
+
+
+def _add_gpu_workers(
+    plan: WorkPlan, num_videos: int, gpu_metrics: Sequence[str], catalog: Catalog
+) -> tuple[WorkPlan, str]:
+    """Return the plan with workers that share the GPUs, and why it cannot be run, or "" if it can."""
+    run = plan.grid.profile.run
+    if multiprocessing.current_process().daemon:
+        return plan, ""
+    activations = max(plan.estimate.gpu_bytes.get(name, GPU_ACTIVATION_BYTES) for name in gpu_metrics)
+    budget = replace(_create_budget(plan, num_videos), expected=WITH_GPU, gpu_activation_bytes=activations)
+    devices = {str(plan.grid.metrics[name]["device"]) for name in gpu_metrics}
+    device_types = set(map(get_device_type, devices))
+    if device_types == {"cuda"}:
+        gpus = find_free_gpus(devices)
+    elif device_types == {"mps"}:  # Apple's GPU uses the memory of the host.
+        budget = replace(budget, memory=budget.memory // 2)
+        gpus = [Gpu(None, budget.memory)]
+    else:  # The memory of other devices is unknown, so they get one worker, or the requested number.
+        return (_add_cpu_workers(plan, num_videos) if run.workers else plan), ""
+    if not gpus:
+        return plan, (
+            f"no GPU has {MIN_FREE_BYTES / GIGABYTE:g} GB of free memory. Wait for the processes that `nvidia-smi` "
+            "lists, or pass --device cpu"
+        )
+
+    note = ""
+    plugins = [name for name in gpu_metrics if not catalog.metrics[name].info.is_built_in]
+    if plugins and not run.workers and budget.count_workers() > len(gpus):
+        gpus = [gpu._replace(is_exclusive=True) for gpu in gpus]
+        note = (
+            f"each GPU gets one worker, because the memory that {join_words(plugins)} needs is unknown. "
+            "To share the GPUs, pass --workers N"
+        )
+    budget = replace(budget, gpus=tuple(gpus))
+    slots = budget.assign_slots()
+    if budget.fixed and len(slots) < budget.max_workers:
+        return replace(plan, budget=budget), _describe_excess_workers(budget, budget.expected)
+    if run.executor == "serial" and len(slots) == 1 and slots[0] in (None, *visible_gpus()[:1]):
+        return replace(plan, note=note), ""  # This process would use the same GPU.
+    return replace(plan, budget=budget, note=note), ""
+
+
+def _describe_excess_workers(budget: WorkerBudget, footprint: Footprint) -> str:
+    count = budget.count_workers(footprint)
+    return (
+        f"--workers {budget.max_workers}: the free GPU memory suffices for {count_noun(count, 'worker')} of about "
+        f"{budget.estimate_gpu_bytes(footprint) / GIGABYTE:.1f} GB. Use --workers {count} or fewer, or assign "
+        "the GPUs yourself with a fraction for --gpus-per-worker"
+    )
 
 
 def _count_worthwhile_workers(estimate: TimeEstimate) -> int:
@@ -118,35 +280,16 @@ def _count_worthwhile_workers(estimate: TimeEstimate) -> int:
     if estimate.work_pixels >= MIN_TOTAL_PIXELS:
         workers = int(estimate.work_pixels // MIN_PIXELS_PER_WORKER)
     if estimate.has_pretrained_network or estimate.total_seconds >= SHORT_JOB_SECONDS:
-        least_seconds = MIN_TORCH_SECONDS if estimate.torch_seconds else MIN_NETWORK_SECONDS
+        least_seconds = MIN_TORCH_SECONDS if estimate.torch_seconds or estimate.gpu_bytes else MIN_NETWORK_SECONDS
         workers = max(workers, int(estimate.total_seconds // least_seconds))
     return workers
-
-
-def predict_parallelism(run: RunSettings, budget: WorkerBudget | None, num_tasks: int) -> tuple[int, int]:
-    """Return how many workers will work at the same time, and how many torch threads each of them has."""
-    workers = budget.count_workers() if budget else describe_workers(run, num_tasks)[0]
-    if run.executor == "ray":
-        return workers, run.threads
-    cores = count_usable_cores()
-    if run.device == "cpu":
-        workers = min(workers, cores)
-    return workers, max(1, min(run.threads, cores // workers))
-
-
-def announce_estimate(estimate: TimeEstimate, run: RunSettings, budget: WorkerBudget | None, num_tasks: int) -> None:
-    """Log how long scoring will take, unless the job is short or runs on a cluster, whose hardware is unknown here."""
-    if run.executor == "ray":
-        return
-    if message := describe_estimate(estimate, *predict_parallelism(run, budget, num_tasks)):
-        log_message(message)
 
 
 @contextmanager
 def open_scaled_pool(
     grid: Grid, store: Store, tasks: Sequence[Task], budget: WorkerBudget | None, note: Callable[[str], None]
 ) -> Iterator[Pool]:
-    """Open a process pool within the budget from `plan_workers`, or the profile's executor if there is no budget.
+    """Open a process pool within the budget from `plan_work`, or the profile's executor if there is no budget.
 
     The profile's executor is also used, with a note, if the metrics cannot be loaded in a worker process.
     """
@@ -166,13 +309,14 @@ def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: Wor
     """Start the workers, measure the first one, and open a pool of those that fit. Raises WorkerLost on entry."""
     worker_grid = replace(grid, cells=())
     started: list[ProcessWorker] = []
+    free_slots = budget.assign_slots()
 
     def start_worker() -> ProcessWorker:
-        return ProcessWorker(worker_grid, store.location, [None])
+        return ProcessWorker(worker_grid, store.location, free_slots)
 
     try:
         try:
-            for _ in range(budget.count_workers()):
+            while free_slots:
                 started.append(start_worker())
                 started[-1].submit(None)  # The others import their modules while the first one loads the metrics.
         except (OSError, NotImplementedError) as error:  # Some sandboxes have no semaphores or limit processes.
@@ -180,9 +324,17 @@ def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: Wor
         metrics = {name for task in tasks for name in (grid.metrics if task.kind == "video" else task.stale)}
         prompt = next((task.cell.prompt.scored_text for task in tasks if task.cell.prompt.scored_text), "")
         footprint = started[0].load_metrics([name for name in grid.metrics if name in metrics], prompt)
-        count = budget.count_workers(footprint)
-        while len(started) > count:
-            started.pop().end(now=True)
+        unused_slots = budget.assign_slots(footprint)
+        count = len(unused_slots)
+        if budget.fixed and count < budget.max_workers:
+            raise ConfigError(_describe_excess_workers(budget, footprint))
+        for worker in started.copy():
+            if worker.slot in unused_slots:
+                unused_slots.remove(worker.slot)
+            else:
+                started.remove(worker)
+                worker.end(now=True)
+        free_slots[:] = unused_slots
 
         def next_worker() -> ProcessWorker:
             worker = started.pop(0) if started else start_worker()

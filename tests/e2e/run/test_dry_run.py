@@ -16,6 +16,7 @@ from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
 from bench.store.store import Store
 from generators.api import InitialChunk
+from tests.support.fake_gpus import report_gpus
 
 SETTINGS = ["video.num_frames=20", "video.height=32", "video.width=32", "run.metrics=['scuts']"]
 GRID = ["run", "--methods", "still,pan", "--prompts", "3", "--out", "out", "--executor", "serial"]
@@ -127,9 +128,18 @@ def test_idle_gpus_are_reported(
     )
     assert call("--dry-run", "--set", "run.device=cuda", *options) == 0
     assert [line for line in capsys.readouterr().out.splitlines() if "GPUs is used" in line] == output
-    if not options:
-        call("--set", "run.device=cuda")
-        assert [line for line in capsys.readouterr().err.splitlines() if "GPUs is used" in line] == output
+
+
+@pytest.mark.parametrize(("free_gb", "message"), [([], "no NVIDIA driver"), ([32], "has compute capability 7.0")])
+def test_a_run_checks_its_gpu_before_it_stores_anything(
+    workdir: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, free_gb: list[int], message: str
+) -> None:
+    report_gpus(monkeypatch, free_gb, capability=(7, 0))
+    assert call("--set", "run.device=cuda", "--out", "other") == 2
+    error = capsys.readouterr().err
+    assert message in error
+    assert "pass --set run.device=cpu" in error
+    assert not Path("other").exists()
 
 
 def test_new_folder_points_to_a_run_with_reusable_videos(

@@ -9,7 +9,7 @@ import pytest
 
 from bench.cli import main
 from bench.execution.executors import scaling
-from bench.execution.executors.processes import Footprint
+from bench.execution.executors.budget import Footprint, WorkerBudget
 from bench.planning import time_estimate
 from bench.planning.video_shapes import FRAME_OVERHEAD_PIXELS
 from bench.store.ffv1 import VideoWriter
@@ -101,8 +101,7 @@ def test_a_plugin_that_cannot_load_in_a_worker_stays_serial(worthwhile, capfd, p
         (["--executor", "serial", "--workers", "3"], "this process"),
         (["--profile", "serial.toml"], "this process"),
         (["--profile", "inherits.toml"], "up to 2 processes on this machine"),
-        (["--device", "mps"], "this process"),
-        (["--set", "metrics.clip.device=mps"], "this process"),
+        (["--device", "mps", "--metrics", "scuts,stagnation"], "up to 2 processes on this machine"),
     ],
 )
 def test_options_determine_the_worker_count(worthwhile, capsys, options, expected):
@@ -143,12 +142,16 @@ def test_the_estimate_precedes_the_first_video(monkeypatch, capsys):
     assert "note: scoring will take about" in capsys.readouterr().err.partition("[1/4 videos]")[0]
 
 
-@pytest.mark.parametrize(("options", "threads"), [([], 2), (["--set", "run.threads=1"], 1), (["--workers", "2"], 1)])
-def test_torch_has_no_more_threads_than_its_worker_has_cores_and_they_sleep(monkeypatch, options, threads):
+@pytest.mark.parametrize(
+    ("options", "library", "threads"),
+    [([], "torch", 2), (["--set", "run.threads=1"], "torch", 1), (["--workers", "2"], "cv2", 1)],
+)
+def test_a_worker_has_no_more_threads_than_cores_and_they_sleep(monkeypatch, options, library, threads):
     monkeypatch.setattr("bench.execution.worker.count_usable_cores", lambda: 2)
     monkeypatch.setattr("bench.cli.stop_busy_waiting", lambda: None)  # as in the Python API
     monkeypatch.delenv("OMP_WAIT_POLICY", raising=False)
-    state = "f\"{__import__('torch').get_num_threads()} {os.environ['OMP_WAIT_POLICY']}\""
+    getter = "get_num_threads" if library == "torch" else "getNumThreads"  # A new process imports torch slowly.
+    state = f"str(__import__('{library}').{getter}()) + ' ' + os.environ['OMP_WAIT_POLICY']"
     Path("plugin.py").write_text(REPORTS_PROCESS.replace("os.getpid()", state))
     assert processes(score("clips", *options)) == {f"{threads} PASSIVE"}
     assert "OMP_WAIT_POLICY" not in os.environ
@@ -163,7 +166,7 @@ def test_long_prompts_do_not_make_long_lines(capsys):
 
 
 def test_memory_and_networks_limit_the_workers():
-    budget = scaling.WorkerBudget(100, False, cores=32, memory=64 * GIGABYTE, frame_pixels=832 * 480)
+    budget = WorkerBudget(100, False, cores=32, memory=64 * GIGABYTE, frame_pixels=832 * 480)
     network = Footprint(GIGABYTE, uses_torch=True)
     assert budget.count_workers() == 32
     assert budget.count_workers(network) == 18

@@ -1,16 +1,25 @@
 """Networks stay within the limits of a real GPU, as far as the simulated GPU models them."""
 
+from unittest.mock import Mock
+
 import numpy as np
 import pytest
 import torch
 from transformers import Dinov2Config, Dinov2Model
 
+from bench.planning import network_cost
+from generators.transfer import copy_to
 from metrics.features.buffers import DeviceRows
 from metrics.features.dino import load_dino
+from metrics.features.flow_statistics import FRAMES_PER_BATCH
+from metrics.features.preprocessing import to_device
 from metrics.flow import raft_streaming
 from metrics.flow.raft import RAFT_MINI, build_raft
+from metrics.motion.mawe import Mawe
+from metrics.scoring import VideoScorer
 from tests.support import fake_cuda as simulation
 from tests.support.fake_cuda import simulated_gpu
+from tests.support.small_metrics import RAFT
 
 
 @pytest.mark.parametrize(
@@ -55,3 +64,24 @@ def test_rows_on_a_gpu_do_not_share_memory_with_the_tensor_they_were_cut_from():
         rows.append(tokens[:, 0])
         tokens.zero_()
         np.testing.assert_array_equal(rows.array((0, 3)), np.ones((2, 3)))
+
+
+def test_mawe_stays_within_the_limits_of_apples_gpus():
+    frames = np.random.default_rng(0).integers(0, 256, (FRAMES_PER_BATCH, 48, 80, 3), np.uint8)
+    with simulated_gpu() as gpu:
+        gpu.is_apple = True
+        scorer = VideoScorer({"mawe": Mawe(flow="mini", flow_weights=RAFT, size=64, device="cuda")}, "", 8.0)
+        scorer.read(iter([frames]))  # Another thread prepares this full batch.
+        assert scorer.compute()["mawe"].value is not None
+
+
+@pytest.mark.parametrize("upload", [to_device, copy_to])
+def test_only_uploads_to_cuda_are_asynchronous(upload):
+    tensor = Mock()
+    upload(tensor, "mps")
+    assert not tensor.to.call_args.kwargs.get("non_blocking")
+
+
+def test_the_memory_estimate_knows_rafts_batches():
+    batch = (raft_streaming.CELL_SIDE**2, raft_streaming.PAIRS_PER_BATCH, raft_streaming.MAX_SAMPLER_BATCH)
+    assert batch == (network_cost.FLOW_CELL_PIXELS, network_cost.FLOW_BATCH_PAIRS, network_cost.FLOW_BATCH_CELLS)

@@ -14,7 +14,7 @@ from bench.config.profile import RunSettings, load_profile
 from bench.config.prompt import Prompt
 from bench.errors import BenchError, ConfigError, StoreError, TransientStorageError
 from bench.execution.cost import describe_machine
-from bench.execution.executors import worker_slots
+from bench.execution.executors import describe_workers, worker_slots
 from bench.execution.executors.gpus import VISIBLE_DEVICES_VARIABLE, assign_gpus, check_gpu_index, visible_gpus
 from bench.execution.executors.pool import Pool, WorkerLost, record_lost_task
 from bench.execution.executors.processes import describe_exit
@@ -24,6 +24,11 @@ from bench.planning.task import Outcome, Task
 from bench.store.cell import Cell
 from bench.store.records import Record, write_record
 from bench.store.store import Store, open_store
+
+
+@pytest.fixture(autouse=True)
+def ample_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("bench.execution.executors.available_memory", lambda: 10**12)
 
 
 def task(method: str, key: str = "key") -> Task:
@@ -216,6 +221,23 @@ def test_workers_that_do_not_fit_are_refused(gpus: str, per_worker: float, worke
 
 def run_of(*overrides: str) -> RunSettings:
     return load_profile("mini", [f"run.{text}" for text in overrides]).run
+
+
+def test_a_run_fits_its_workers_into_the_available_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("bench.execution.executors.count_usable_cores", lambda: 32)
+    assert describe_workers(run_of(), 64) == (32, "32 processes on this machine")
+    monkeypatch.setattr("bench.execution.executors.available_memory", lambda: 8 * 10**9)
+    assert describe_workers(run_of(), 64) == (
+        5,
+        "5 processes on this machine, as many as fit into the available memory",
+    )
+    assert describe_workers(run_of("workers=16"), 64) == (16, "16 processes on this machine")
+
+
+def test_workers_share_a_gpu_that_is_named_by_its_index() -> None:
+    assert worker_slots(run_of("device=cuda:1", "gpus_per_worker=0.25"), tuple) == [None] * 4
+    with pytest.raises(ConfigError, match="cuda:1 is a single GPU"):
+        worker_slots(run_of("device=cuda:1", "gpus_per_worker=2"), tuple)
 
 
 def test_gpus_are_asked_for_only_where_the_run_uses_them() -> None:

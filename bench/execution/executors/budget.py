@@ -1,0 +1,119 @@
+"""Count the workers that fit into the cores, the memory of the host, and the free memory of each GPU."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+BYTES_PER_PIXEL = 600
+"""Memory for the chunks that a worker decodes and scores at one time, per pixel of one frame."""
+
+ACTIVATION_BYTES = 1_500_000_000
+"""Memory reserved for a network's activations on the CPU, in addition to its weights."""
+
+GENERATING_WORKER_BYTES = 1_200_000_000
+"""The peak memory of a worker that runs the toy models. Larger models add their weights."""
+
+CUDA_CONTEXT_BYTES = 600_000_000
+"""GPU memory reserved for each process that uses a GPU, before it loads anything."""
+
+USABLE_MEMORY = 0.8
+"""The fraction of the available memory that workers may take, on the host and on each GPU."""
+
+
+class Footprint(NamedTuple):
+    """The resources that a worker process uses once it has loaded its metrics."""
+
+    resident_bytes: int
+    uses_torch: bool
+    gpu_bytes: int = 0
+
+
+WITHOUT_NETWORKS = Footprint(resident_bytes=200_000_000, uses_torch=False)
+"""The footprint that is assumed until a worker has reported its own."""
+
+WITH_TORCH = Footprint(resident_bytes=1_500_000_000, uses_torch=True)
+"""The same for a job that is known to run a network in torch."""
+
+WITH_GPU = Footprint(resident_bytes=2_000_000_000, uses_torch=True, gpu_bytes=700_000_000)
+"""The same for networks on a GPU. CUDA's libraries take additional memory on the host."""
+
+
+class Gpu(NamedTuple):
+    """A GPU that workers may share.
+
+    Attributes:
+        slot: The value of `CUDA_VISIBLE_DEVICES` for its workers, or None to leave that unchanged.
+        free_bytes: Its free memory, before any worker has started.
+        is_exclusive: Whether it takes only one worker, however much memory is free.
+    """
+
+    slot: str | None
+    free_bytes: int
+    is_exclusive: bool = False
+
+    def count_workers(self, worker_bytes: int) -> int:
+        """Return how many workers of this size fit."""
+        count = int(USABLE_MEMORY * self.free_bytes / worker_bytes)
+        return min(count, 1) if self.is_exclusive else count
+
+
+@dataclass(frozen=True)
+class WorkerBudget:
+    """The limits on the number of workers that score external videos.
+
+    Attributes:
+        max_workers: The most workers that the work can keep busy, or the number that the user chose.
+        fixed: Whether the user chose the number. The host's cores and memory do not limit it then.
+        cores: Cores that this job may use.
+        memory: Available memory in bytes, before any worker has started.
+        frame_pixels: Pixels in a frame of the largest video.
+        expected: The footprint of a worker, as far as it is known before one has started.
+        gpus: The GPUs that run the networks, in order of preference. Empty if they run on the CPU.
+        gpu_activation_bytes: The GPU memory that a worker's networks need in addition to their weights.
+    """
+
+    max_workers: int
+    fixed: bool
+    cores: int
+    memory: int
+    frame_pixels: int
+    expected: Footprint = WITHOUT_NETWORKS
+    gpus: tuple[Gpu, ...] = ()
+    gpu_activation_bytes: int = 0
+
+    def count_workers(self, footprint: Footprint | None = None) -> int:
+        """Return how many workers with this footprint, or the expected one, to use, at least one."""
+        return len(self.assign_slots(footprint))
+
+    def assign_slots(self, footprint: Footprint | None = None) -> list[str | None]:
+        """Return the `Gpu.slot` of each worker. Workers are spread evenly over the GPUs that have room for them."""
+        footprint = footprint or self.expected
+        count = self._count_on_host(footprint)
+        if not self.gpus:
+            return [None] * count
+        capacities = [gpu.count_workers(self.estimate_gpu_bytes(footprint)) for gpu in self.gpus]
+        if not any(capacities):  # The estimate is generous, and RAFT halves its batches if memory runs out.
+            capacities = [1] * len(self.gpus)
+        slots = []
+        for turn in range(max(capacities)):
+            slots += [gpu.slot for gpu, capacity in zip(self.gpus, capacities, strict=True) if turn < capacity]
+        return slots[:count]
+
+    def estimate_gpu_bytes(self, footprint: Footprint) -> int:
+        """Return the GPU memory that one worker needs."""
+        weights = max(footprint.gpu_bytes, self.expected.gpu_bytes)  # A network may load its weights on first use.
+        return CUDA_CONTEXT_BYTES + weights + self.gpu_activation_bytes
+
+    def _count_on_host(self, footprint: Footprint) -> int:
+        if self.fixed:
+            return self.max_workers
+        worker_bytes = footprint.resident_bytes + BYTES_PER_PIXEL * self.frame_pixels
+        if footprint.uses_torch and not self.gpus:
+            worker_bytes += ACTIVATION_BYTES
+        return min(self.max_workers, self.cores, count_fitting_workers(self.memory, worker_bytes))
+
+
+def count_fitting_workers(memory: int, worker_bytes: int) -> int:
+    """Return how many workers of this size fit into the available memory of the host, at least one."""
+    return max(1, int(USABLE_MEMORY * memory / worker_bytes))
