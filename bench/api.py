@@ -395,7 +395,7 @@ def load(*folders: str | Path, methods: Names = "") -> Scores:
 
     if not folders:
         raise ConfigError('pass at least one results folder, such as load("results/table1")')
-    return load_scores(folders, ",".join(_split_names(methods)))
+    return load_scores(folders, ",".join(_split_names(methods)), warns=True)
 
 
 def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[PreparedWork, RunSummary | None]:

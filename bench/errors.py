@@ -235,7 +235,8 @@ def _describe_exception(cause: BaseException) -> str:
     """Return "Class: message" for an exception, even if its `__str__` raises."""
     lines = traceback.format_exception_only(cause)
     line = lines[-1] if isinstance(cause, SyntaxError) else lines[0]
-    text = line.partition(": ")[2].strip()
+    notes = [note for note in getattr(cause, "__notes__", ()) if isinstance(note, str)]
+    text = ". ".join([line.partition(": ")[2].strip().removesuffix("." if notes else ""), *notes])
     return f"{type(cause).__name__}: {sanitize(text)}"
 
 

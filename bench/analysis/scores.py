@@ -203,12 +203,13 @@ def _summarize_rows(rows: pd.DataFrame, sources: Sources) -> pd.DataFrame:
     return table.astype(dict.fromkeys(("mean", "median", "std", "low", "high"), "float64"))
 
 
-def load_scores(folders: Sequence[str | Path], methods: str = "") -> Scores:
+def load_scores(folders: Sequence[str | Path], methods: str = "", *, warns: bool = False) -> Scores:
     """Load the scores of one or more runs, for the same videos that their report shows.
 
     Args:
         folders: Results folders, object storage URLs or bundles.
         methods: Comma-separated names of the models to load. Empty for all.
+        warns: Whether to log a warning if a model or metric occurs with different versions of its files.
 
     Raises:
         ConfigError: A model is not in any of the runs.
@@ -216,6 +217,8 @@ def load_scores(folders: Sequence[str | Path], methods: str = "") -> Scores:
     """
     stores = tuple(open_records(str(folder)) for folder in folders)
     sources = with_time_to_failure(gather(stores, methods))
+    for warning in sources.describe_versions() if warns else ():
+        log_message(f"warning: {warning}")
     if note := describe_limiting_scores(sources.records):
         log_message(f"warning: {note}")
     table = build_tidy_scores(sources)

@@ -18,19 +18,19 @@ import dataclasses
 import difflib
 import hashlib
 import re
-import sys
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from importlib.metadata import EntryPoint
 from pathlib import Path
-from types import ModuleType
 from typing import Any, Generic, TypeVar
 
 from bench._system.console import split_commas, to_one_line
 from bench.config.discovery import UserModule, list_user_modules
 from bench.config.environment import PACKAGE_ROOT
+from bench.config.importing.loading import import_entry_point, import_plugin_file, import_user_module
+from bench.config.importing.scopes import forget_outdated_modules
 from bench.config.profile import Profile, Settings, convert_setting, load_profile, packaged_profiles, packaged_sections
-from bench.errors import ConfigError, PluginError, wrap_errors
+from bench.errors import ConfigError, PluginError
 from generators.api import NAME_PATTERN, MethodInfo
 from metrics.api import MetricInfo
 from metrics.registry import GROUPS, RESERVED_METRICS, find_entry_points, metric_entry_points
@@ -245,6 +245,7 @@ class Catalog:
 @withhold_stdin()
 def find_plugins(files: Sequence[str] = ()) -> Catalog:
     """Return a catalog of the installed methods and metrics, the methods in `baselines/`, and those in `files`."""
+    forget_outdated_modules()
     broken: dict[str, str] = {}
     entries: dict[str, EntryPoint] = {}
     for entry in find_entry_points("bench.methods"):
@@ -273,8 +274,6 @@ def _add_user_modules(methods: dict[str, Plugin[MethodInfo]], broken: dict[str, 
             modules.append(UserModule(path))
         except PluginError as error:
             broken[f"method {path.stem}"] = str(error)
-    for module in modules:  # They may import each other, so this precedes all imports.
-        module.forget_outdated_code()
     for module in modules:
         try:
             found = _load_user_module(module, methods)
@@ -293,7 +292,7 @@ def _add_user_modules(methods: dict[str, Plugin[MethodInfo]], broken: dict[str, 
 def _load_user_module(module: UserModule, known: Mapping[str, Plugin[MethodInfo]]) -> dict[str, Plugin[MethodInfo]]:
     """Return a module's methods by name. Raise PluginError if one is invalid or conflicts with a `known` method."""
     found: dict[str, Plugin[MethodInfo]] = {}
-    for cls in module.import_methods():
+    for cls in import_user_module(module):
         info = _validate_info(cls.info, module.origin)
         _require_functions(cls, ["generate"], module.origin)
         if other := known.get(info.name) or found.get(info.name):
@@ -321,18 +320,7 @@ def load_plugin_file(file: str) -> tuple[list[Plugin[MethodInfo]], list[Plugin[M
         with contextlib.suppress(OSError):  # Without the marker, the user must pass the file to `report`.
             marker.parent.mkdir(parents=True, exist_ok=True)
             marker.touch()
-    name = f"bench_plugin_{digest[:16]}"
-    module = ModuleType(name)
-    module.__file__ = str(path)
-    sys.modules[name] = module  # dataclasses and pickle look up a class's module there.
-    search_dirs = (str(path.resolve().parent), str(Path.cwd()))
-    sys.path += [
-        folder for folder in dict.fromkeys(search_dirs) if folder not in sys.path
-    ]  # For the file's own imports.
-    with contextlib.chdir(Path.cwd()), wrap_errors(PluginError, f"plugin {file}: import"):
-        exec(compile(source, str(path), "exec"), vars(module))  # noqa: S102 - cached bytecode can be stale
-    classes = dict.fromkeys(cls for cls in vars(module).values() if isinstance(cls, type) and cls.__module__ == name)
-    described = [(cls, vars(cls).get("info")) for cls in classes]
+    described = [(cls, vars(cls).get("info")) for cls in import_plugin_file(file, source, digest)]
     methods = [
         Plugin(cls, _validate_info(info, file), file, digest) for cls, info in described if isinstance(info, MethodInfo)
     ]
@@ -397,8 +385,7 @@ def _load_entry_points(kind: str, entries: Iterable[EntryPoint], broken: dict[st
     classes = {}
     for entry in sorted(entries, key=lambda entry: entry.name):
         try:
-            with wrap_errors(PluginError, f"entry point {entry.value}: import"):
-                classes[entry.name] = entry.load()
+            classes[entry.name] = import_entry_point(entry)
         except PluginError as error:
             broken[f"{kind} {entry.name}"] = str(error)
     return classes

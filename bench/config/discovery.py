@@ -7,14 +7,11 @@ start with an underscore or a dot are ignored.
 from __future__ import annotations
 
 import ast
-import contextlib
 import hashlib
 import importlib
 import re
-import sys
 import warnings
-from collections.abc import Mapping
-from importlib.util import cache_from_source
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -36,9 +33,6 @@ METHOD_DECORATOR = re.compile(rb"^[ \t]*@[\w.]*method\s*\(", re.MULTILINE)
 
 DECLARED_NAME = re.compile(rb"""method\s*\([^@]*?\bname\s*=\s*["'](\w+)["']""")
 
-_imported_digests: dict[Path, str] = {}
-"""The hash that each module had when this process imported it."""
-
 
 def list_user_modules() -> list[Path]:
     """Return the Python files and the folders in `baselines/` that are neither built in nor have an entry point."""
@@ -59,12 +53,6 @@ def _list_installed_names() -> frozenset[str]:
             is_file = not submodules and any(Path(folder, f"{name}.py").is_file() for folder in baselines.__path__)
             names.add(f"{name}.py" if is_file else name)
     return SHARED_MODULES | names
-
-
-def find_user_package(module: str) -> Path | None:
-    """Return the user's folder in `baselines/` that contains the module with this dotted name, if there is one."""
-    folders = filter(Path.is_dir, list_user_modules())
-    return next((path for path in folders if f"{module}.".startswith(f"baselines.{path.name}.")), None)
 
 
 def format_origin(path: Path) -> str:
@@ -120,35 +108,23 @@ class UserModule:
         statement = re.compile(rf"^[ \t]*(from|import)\b.*\b{re.escape(other.name)}\b".encode(), re.MULTILINE)
         return other is not self and any(map(statement.search, self.sources.values()))
 
-    def forget_outdated_code(self) -> None:
-        """Make the next import run the current source, which is what the keys of the videos describe."""
-        if self._explain_invalid_name() or _imported_digests.get(self.path) == self.digest:
-            return
-        if sys.modules.pop(self._name_module(self.path), None):
-            vars(baselines).pop(self.name, None)
-        for file in self.sources:
-            sys.modules.pop(self._name_module(file), None)
-            # Python trusts bytecode after an edit that keeps the file's size and falls within the same second.
-            with contextlib.suppress(OSError):
-                Path(cache_from_source(str(file))).unlink()
-        importlib.invalidate_caches()
-        _imported_digests[self.path] = self.digest
-
-    def import_methods(self) -> list[type[Any]]:
-        """Import the files that use `@method`, and return the decorated classes.
+    def list_method_files(self) -> list[Path]:
+        """Return the files that use `@method`.
 
         Raises:
-            PluginError: A file cannot be imported.
+            PluginError: The module cannot be imported under its name.
         """
         if self.sources and (problem := self._explain_invalid_name()):
             raise PluginError(f"{self.origin}: {problem}")
+        return [file for file, source in self.sources.items() if _declares_method(source)]
+
+    def import_methods(self, files: Sequence[Path]) -> list[type[Any]]:
+        """Import some of the files, and return their decorated classes."""
         classes = []
-        with contextlib.chdir(Path.cwd()), wrap_errors(PluginError, f"{self.origin}: import"):
-            for file, source in self.sources.items():
-                if _declares_method(source):
-                    module = importlib.import_module(self._name_module(file))
-                    members = [value for value in vars(module).values() if isinstance(value, type)]
-                    classes += [cls for cls in members if cls.__module__ == module.__name__]
+        for file in files:
+            module = importlib.import_module(self._name_module(file))
+            members = [value for value in vars(module).values() if isinstance(value, type)]
+            classes += [cls for cls in members if cls.__module__ == module.__name__]
         return [cls for cls in dict.fromkeys(classes) if isinstance(vars(cls).get("info"), MethodInfo)]
 
     def _explain_invalid_name(self) -> str:

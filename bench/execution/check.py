@@ -10,13 +10,16 @@ from typing import Any
 
 import numpy as np
 
+from bench._system.console import log_message
 from bench.config.catalog import Plugin, find_plugins, strip_description
 from bench.config.discovery import find_origin
+from bench.config.importing.scopes import use_modules_of
 from bench.config.profile import Profile, Settings, VideoSettings
 from bench.config.settings import construct, resolve_settings, shared_settings, with_local_weights
 from bench.errors import BenchError, MethodFailure, MetricFailure, PluginError, wrap_errors
 from bench.execution.contracts import NO_REASON, generate_checked_chunks, validate_score
 from bench.execution.isolation import isolated_state, plugin_step
+from bench.identity.plugin import Identity
 from generators.api import Frames, InitialChunk, Method, MethodInfo, Request
 from generators.weights import MissingWeightsError
 from metrics.api import Metric, MetricInfo, Score
@@ -71,20 +74,23 @@ def check_plugins(file: str, profile: Profile, num_frames: int = NUM_FRAMES) -> 
     for method in methods:
         yield from check_method(method, profile, num_frames)
     for metric in metrics:
-        yield from _run_checks(metric.info, _metric_checks(metric, profile))
+        yield from _run_checks(metric, _metric_checks(metric, profile))
 
 
 def check_method(method: Plugin[MethodInfo], profile: Profile, num_frames: int = NUM_FRAMES) -> Iterator[Check]:
     """Run all checks on one method."""
-    return _run_checks(method.info, _method_checks(method, profile, num_frames))
+    return _run_checks(method, _method_checks(method, profile, num_frames))
 
 
 Requirement = tuple[str, Callable[[], object]]
 """The description of a requirement, and a function that raises BenchError if the plugin violates it."""
 
 
-def _run_checks(info: MethodInfo | MetricInfo, checks: Iterable[Requirement]) -> Iterator[Check]:
+def _run_checks(plugin: Plugin[Any], checks: Iterable[Requirement]) -> Iterator[Check]:
     """Yield one result per requirement, then one on whether the plugin changed the state of the process."""
+    info = plugin.info
+    for warning in Identity(plugin.cls, {}).check_imports():
+        log_message(f"warning: {info.name}: {warning}")
 
     def check_title() -> None:
         if not info.title.strip():
@@ -94,7 +100,7 @@ def _run_checks(info: MethodInfo | MetricInfo, checks: Iterable[Requirement]) ->
     for description, check in (("its title is not empty", check_title), *checks):
         detail = ""
         folder = Path.cwd()
-        with withhold_stdin(), isolated_state(0, threads=1, warned=side_effects):
+        with withhold_stdin(), isolated_state(0, threads=1, warned=side_effects), use_modules_of(plugin.cls):
             try:
                 with plugin_step() as changed, wrap_errors(MethodFailure, info.name, passing=SELF_EXPLANATORY_ERRORS):
                     check()

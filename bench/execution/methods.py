@@ -9,16 +9,14 @@ from __future__ import annotations
 import ctypes
 import gc
 import sys
-from collections.abc import Collection
-from pathlib import Path
+from contextlib import AbstractContextManager
 from typing import Any
 
 from bench.config.profile import Settings
 from bench.config.settings import OFFLOAD, construct
 from bench.errors import ConfigError, MethodFailure
 from bench.execution.cost import CostMeter
-from bench.planning.fingerprints import find_method_files, fingerprint_files
-from bench.planning.local_imports import list_new_modules
+from bench.identity.plugin import Identity
 from generators.pipelines import OFFLOADS
 
 
@@ -27,13 +25,12 @@ class LoadedMethod:
 
     Attributes:
         memory: The offloading that was enabled and why, or "" if the method never ran out of memory.
-        fingerprints: The method's local files as they were when it was loaded. See `bench.planning.fingerprints`.
+        identity: The method's local files, as it has loaded them.
     """
 
     def __init__(self, name: str, cls: type[Any], settings: Settings) -> None:
         self.memory = ""
-        self.fingerprints: dict[str, str] = {}
-        self._files: set[Path] = set()
+        self.identity = Identity(cls, settings)
         self._name = name
         self._cls = cls
         self._settings = settings
@@ -43,20 +40,17 @@ class LoadedMethod:
         self._meter: CostMeter | None = None
         self._has_failed_attempt = False
 
+    def activate(self, warnings: list[str]) -> AbstractContextManager[None]:
+        """Return the context in which the method's code runs. Its files are recorded before each construction."""
+        if self._instance is None:
+            warnings += self.identity.start()
+        return self.identity.activate()
+
     def instance(self) -> Any:
         """Return the method object, and construct it on first use. It loads its weights lazily."""
         if self._instance is None:
-            files = find_method_files(self._cls, self._settings)
-            self._files.update(path.absolute() for path in files.values())
-            self.fingerprints |= fingerprint_files(files)
             self._instance = construct(self._cls, self._settings, self._name)
         return self._instance
-
-    def add_late_imports(self, known_modules: Collection[str]) -> None:
-        """Fingerprint the modules that the running method loaded, for example after extending `sys.path`."""
-        paths = [path for path in list_new_modules(known_modules) if path not in self._files]
-        self._files.update(paths)
-        self.fingerprints |= fingerprint_files({str(path): path for path in paths})
 
     def meter(self, *, counts: bool = False) -> CostMeter:
         """Return the cost meter, reset for a new attempt. If `counts` is true, count FLOPs where possible."""

@@ -14,11 +14,13 @@ from contextlib import closing
 from dataclasses import replace
 from typing import NamedTuple
 
+from bench._system.console import log_message
 from bench.config.catalog import Catalog
 from bench.config.settings import construct, score_settings, with_local_weights
 from bench.errors import BenchError, MetricFailure, TransientStorageError, format_traceback, wrap_errors
 from bench.execution.contracts import validate_score
 from bench.execution.scorer import MISSING_WEIGHTS_ERRORS
+from bench.identity.plugin import Identity
 from bench.inputs.references import VideoIdentity, match_all_models
 from bench.planning.grid import Grid
 from bench.planning.task import Outcome, Task
@@ -50,15 +52,20 @@ class PairScorer:
         self._catalog = catalog
         self._store = store
         self._metrics: dict[str, Fidelity] = {}
+        self._identities: dict[str, Identity] = {}
         self._skip_reasons: dict[str, str] = {}
 
     def load(self, names: Iterable[str]) -> None:
         """Load metrics with their networks. A metric whose weights are missing is skipped later."""
         for name in set(names) - self._metrics.keys() - self._skip_reasons.keys():
+            cls = self._catalog.metrics[name].cls
+            identity = self._identities[name] = Identity(cls, self._grid.metrics[name])
+            for warning in identity.start():
+                log_message(f"warning: {warning}")
             try:
                 settings = with_local_weights(name, self._grid.metrics[name], self._grid.profile.run.weights_dir)
-                metric: Fidelity = construct(self._catalog.metrics[name].cls, settings, name)
-                with explain_missing_packages(name):
+                with identity.activate(), explain_missing_packages(name):
+                    metric: Fidelity = construct(cls, settings, name)
                     metric.beside(None, 1.0)  # Starting a comparison loads the network.
                 self._metrics[name] = metric
             except MISSING_WEIGHTS_ERRORS as missing:
@@ -93,7 +100,7 @@ class PairScorer:
             video = DecodedVideo(record, _until_stopped(self._store.frames(record, conversion), stop))
             reference_video = DecodedVideo(reference, self._store.frames(reference, conversion))
             try:
-                with wrap_errors(MetricFailure, name, passing=(CancelledError,)):
+                with self._identities[name].activate(), wrap_errors(MetricFailure, name, passing=(CancelledError,)):
                     score = compare(self._metrics[name], video, reference_video)
                     scores[name] = empty.with_score(validate_score(score, name))
             except CancelledError:
@@ -102,6 +109,7 @@ class PairScorer:
                 raise
             except BenchError as error:
                 scores[name] = replace(empty, status="failed", reason=str(error), traceback=format_traceback(error))
+            scores[name] = replace(scores[name], fingerprints=self._identities[name].get_fingerprints())
         return scores
 
     def empty_score(self, name: str, reference: str, color_conversion: str = "exact") -> StoredScore:

@@ -24,7 +24,7 @@ from bench.execution.executors.scaling import open_scaled_pool, plan_work
 from bench.execution.interim_saves import describe_interim_saves
 from bench.execution.reference_phase import compare_with_reference
 from bench.execution.summary import RunSummary, summarize_run
-from bench.planning.changed_files import describe_changed_files
+from bench.planning.changed_files import describe_changed_files, describe_mixed_files
 from bench.planning.devices import require_needed_devices
 from bench.planning.grid import Grid, empty_record, run_info
 from bench.planning.prepare import PreparedWork
@@ -107,6 +107,8 @@ def execute(work: PreparedWork, progress: Progress | None = None) -> RunSummary:
     summary = summarize_run(shard, records, outcomes, [*corruption_notes, *pending.damage], warnings)
     if any(cell.external is None for cell in shard.cells):
         summary = replace(summary, reused=pending.reused, changed_files=describe_changed_files(shard, catalog, store))
+    if any(record.fingerprints or any(score.fingerprints for score in record.scores.values()) for record in records):
+        summary = replace(summary, mixed_files=describe_mixed_files(store, summary.outdated_methods))
     store.save_index()
     return summary
 

@@ -22,10 +22,13 @@ from bench.config.settings import construct, reads_frame_rate, score_settings, w
 from bench.errors import MetricFailure, format_traceback, wrap_errors
 from bench.execution.contracts import validate_score
 from bench.execution.isolation import changed_state_warnings, plugin_step
+from bench.identity.plugin import Identity
+from bench.planning.grid import content_key
 from bench.store.records import StoredScore
 from generators.weights import MissingWeightsError
 from metrics.api import Frames, Metric
 from metrics.errors import WeightsError, explain_missing_packages
+from metrics.features.base import Arrays, Feature, FeatureReader
 from metrics.features.cache import CachedFeatures
 from metrics.features.flow_statistics import DisStatisticsPass
 from metrics.runtime.availability import OMITTED, HasOptionalPart
@@ -51,6 +54,7 @@ class Scorer:
         self._weights_dir = weights_dir
         self._profile = profile
         self._metrics: dict[tuple[str, str], Metric] = {}
+        self._identities: dict[tuple[str, str], Identity] = {}
 
     def begin(
         self,
@@ -78,7 +82,8 @@ class Scorer:
                 profile=self._profile,
                 switches=serialize_switches(prompt) if "switches" in metric.info.inputs else "",
             )
-        video = IsolatedVideoScorer(unscored, prompt, fps, self.warnings, features)
+        identities = {name: self._identity(name, settings) for name, settings in metrics.items()}
+        video = IsolatedVideoScorer(unscored, identities, prompt, fps, self.warnings, features)
         video.single_core = self.single_core
         num_loaded = len(self._metrics)
         for name, settings in metrics.items():
@@ -89,6 +94,13 @@ class Scorer:
         if len(self._metrics) > num_loaded:
             video.seconds.clear()  # The time so far was spent on loading, not scoring.
         return video
+
+    def _identity(self, name: str, settings: Settings) -> Identity:
+        key = (name, repr(sorted(settings.items())))
+        if key not in self._identities:
+            self._identities[key] = Identity(self._catalog.metrics[name].cls, settings)
+            self.warnings += self._identities[key].start()
+        return self._identities[key]
 
     def _metric(self, name: str, settings: Settings) -> Metric:
         key = (name, repr(sorted(settings.items())))
@@ -111,6 +123,7 @@ class IsolatedVideoScorer(VideoScorer):
     def __init__(
         self,
         unscored: Mapping[str, StoredScore],
+        identities: Mapping[str, Identity],
         prompt: str,
         fps: float,
         warnings: list[str],
@@ -119,8 +132,10 @@ class IsolatedVideoScorer(VideoScorer):
         super().__init__({}, prompt, fps)
         self.single_core = False
         self._scores = dict(unscored)
+        self._identities = identities
         self._warnings = warnings
         self._features = features
+        self._caches: dict[Feature, CachedFeatures] = {}  # Where a feature is cached, if not in `features`.
 
     @property
     def active(self) -> bool:
@@ -131,13 +146,26 @@ class IsolatedVideoScorer(VideoScorer):
         """Add a metric, and load its features from the cache if they are there."""
         if self._features is not None:
             with self.step(name), explain_missing_packages(name):
-                self.tables |= self._features.find({name: metric}, self._fps)
+                self.tables |= self._find_cached_features(name, metric, self._features)
         if name not in self.failed:
             super().add(name, metric)
         if isinstance(metric, HasOptionalPart) and metric.optional_part.changes_value and metric.omits_optional_part():
             # Scores are compared only if their stored settings are equal.
             score = self._scores[name]
             self._scores[name] = replace(score, settings={**score.settings, OMITTED: metric.optional_part.name})
+
+    def _find_cached_features(self, name: str, metric: Metric, shared: CachedFeatures) -> dict[Feature, Arrays]:
+        """Read a metric's features from the cache. Those that a plugin defines are valid only for its current files."""
+        fingerprints = self._identities[name].get_fingerprints()
+        if not fingerprints or not isinstance(metric, FeatureReader):
+            return shared.find({name: metric}, self._fps)
+        own = replace(shared, content=f"{shared.content} {content_key(fingerprints)}")
+        found = {}
+        for feature in metric.features_at(self._fps):
+            cache = self._caches[feature] = shared if type(feature).__module__.startswith("metrics.") else own
+            if (arrays := cache.cache.get(cache.content, feature.identity(cache.prompt))) is not None:
+                found[feature] = arrays
+        return found
 
     def read(self, chunks: Iterator[Frames]) -> int:
         """Score all frames of a video and return their number.
@@ -165,8 +193,12 @@ class IsolatedVideoScorer(VideoScorer):
         for name, returned in self.compute(seams).items():
             with self.step(name):
                 self._scores[name] = self._scores[name].with_score(validate_score(returned, name))
+                self._warnings += [f"{name}: {warning}" for warning in self._identities[name].check_new_imports()]
         if self._features is not None:
-            self._features.keep(self.tables, cached)
+            for feature, arrays in self.tables.items():
+                self._caches.get(feature, self._features).keep({feature: arrays}, cached)
+        for name, identity in self._identities.items():
+            self._scores[name] = replace(self._scores[name], fingerprints=identity.get_fingerprints())
         return self._scores
 
     @contextmanager
@@ -175,6 +207,7 @@ class IsolatedVideoScorer(VideoScorer):
         changed: dict[str, object] = {}
         try:
             with (
+                self._identities[names[0]].activate(),
                 super().step(*names),
                 plugin_step(changed),
                 wrap_errors(MetricFailure, names[0], passing=MISSING_WEIGHTS_ERRORS),

@@ -42,6 +42,7 @@ class RunSummary:
         without_torch: The number of skipped videos whose method needs torch. `models_note` covers them.
         reused: The number of finished videos that the command did not generate again. None for external videos.
         changed_files: A warning for each method whose local files have changed since it generated its videos.
+        mixed_files: A warning for each other model or metric of the results folder that mixes versions of a file.
     """
 
     planned: int
@@ -60,6 +61,7 @@ class RunSummary:
     without_torch: int = 0
     reused: int | None = None
     changed_files: Mapping[str, str] = field(default_factory=dict)
+    mixed_files: tuple[str, ...] = ()
 
     @property
     def exit_code(self) -> int:
@@ -116,7 +118,7 @@ class RunSummary:
             lines.append("To retry the failures, pass --redo failed.")
         if self.reused is not None:
             lines.append(f"Reused {self.reused} of {count_noun(self.planned, 'video')}.")
-        lines += [f"warning: {warning}" for warning in self.changed_files.values()]
+        lines += [f"warning: {warning}" for warning in (*self.mixed_files, *self.changed_files.values())]
         if self.outdated_methods:
             call = f'call run with methods="{",".join(self.outdated_methods)}", redo="all" and this folder as out'
             lines.append(f"To generate these videos again: {redo_command or call}")

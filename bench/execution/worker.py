@@ -6,7 +6,6 @@ released, so memory does not grow with the length of the video. A method's error
 
 from __future__ import annotations
 
-import sys
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -24,6 +23,7 @@ from bench.errors import (
     CorruptFileError,
     MethodFailure,
     MetricFailure,
+    PluginError,
     StoreError,
     format_traceback,
     interruptible,
@@ -214,7 +214,7 @@ class Worker:
             chunks=meter.chunks,
             lossy=meter.lossy,
             follows_prompts=info.follows_prompts,
-            fingerprints=dict(self._methods[cell.method].fingerprints),
+            fingerprints=self._methods[cell.method].identity.get_fingerprints(),
         )
 
     def _chunks(self, cell: Cell, start: InitialChunk, shared: Frames, meter: CostMeter) -> Iterator[Frames]:
@@ -225,18 +225,26 @@ class Worker:
             yield shared
         if len(shared) == request.num_frames:
             return
-        known_modules = set(sys.modules)
+        method = self._methods[name]
         settings: dict[str, Any] = {}  # The torch and NumPy settings that the method's last step left.
-        with plugin_step(settings), wrap_errors(MethodFailure, name, passing=SKIP_ERRORS):
-            chunks = generate_checked_chunks(self._methods[name].instance(), name, request, start, len(shared))
+        with method.activate(self._warnings), plugin_step(settings), wrap_errors(MethodFailure, name, SKIP_ERRORS):
+            chunks = generate_checked_chunks(method.instance(), name, request, start, len(shared))
         while True:
-            with meter.step(), plugin_step(settings), wrap_errors(MethodFailure, name, passing=SKIP_ERRORS):
+            with (
+                method.activate(self._warnings),
+                meter.step(),
+                plugin_step(settings),
+                wrap_errors(MethodFailure, name, passing=SKIP_ERRORS),
+            ):
                 chunk = next(chunks, None)
             if chunk is None:
                 break
             meter.add(chunk)
             yield np.asarray(chunk)  # An ndarray subclass could override arithmetic.
-        self._methods[name].add_late_imports(known_modules)
+        try:
+            self._warnings += [f"{name}: {warning}" for warning in method.identity.check_new_imports()]
+        except PluginError as conflict:
+            raise MethodFailure(f"{name}: {conflict}") from None
         self._warnings += changed_state_warnings(name, settings)
 
     def _request(self, cell: Cell) -> Request:
@@ -286,7 +294,12 @@ class Worker:
             seed_generators(self._seed)
             meter = model.meter()
             try:
-                with meter.step(), plugin_step(), wrap_errors(MethodFailure, name, passing=(MissingWeightsError,)):
+                with (
+                    model.activate(self._warnings),
+                    meter.step(),
+                    plugin_step(),
+                    wrap_errors(MethodFailure, name, passing=(MissingWeightsError,)),
+                ):
                     generated: InitialChunk = model.instance().draw(request)
                     start = InitialChunk(np.asarray(validate_frames(generated.frames, request, name)), generated.base)
             except MissingWeightsError as missing:
@@ -294,7 +307,8 @@ class Worker:
             except MethodFailure as error:
                 model.prepare_retry(error)
         meter.add(start.frames)
-        self.store.save_start(cell.start_key, start, request.fps, meter.finish(0.0), model.memory, model.fingerprints)
+        cost = meter.finish(0.0)
+        self.store.save_start(cell.start_key, start, request.fps, cost, model.memory, model.identity.get_fingerprints())
 
     def _load_first_chunk(self, cell: Cell) -> tuple[InitialChunk, str]:
         """Return the first chunk and its hash, or an empty chunk if the method needs none. Regenerate it if corrupt."""
@@ -321,7 +335,9 @@ class Worker:
             cls, settings = first_chunk_class(self._catalog, self.grid.profile), self.grid.first_chunk
         else:
             cls, settings = self._catalog.methods[name].cls, self.grid.methods[name]
-        return self._methods.setdefault(name, LoadedMethod(name, cls, settings))
+        if name not in self._methods:
+            self._methods[name] = LoadedMethod(name, cls, settings)
+        return self._methods[name]
 
     @cached_property
     def _planner(self) -> TaskPlanner:

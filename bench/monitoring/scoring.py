@@ -99,6 +99,8 @@ def _score(request: Request, videos: Sequence[VideoEntry], *, explain: bool = Fa
     summary = execute(work)
     if explain and summary.exit_code:
         log_message("\n".join(summary.remarks()))
+    elif explain and summary.mixed_files:
+        log_message(f"warning: {' '.join(summary.mixed_files)}")
     records = tuple(filter(None, map(work.store.find_without_series, work.grid.cells)))
     metrics = tuple(metric for metric in work.store.info().metrics if metric.name in work.grid.metrics)
     names = [*work.grid.metrics]

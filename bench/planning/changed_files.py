@@ -1,23 +1,39 @@
-"""Find the finished videos whose checkpoint or source files have changed since they were generated."""
+"""Describe the finished videos and scores whose code or checkpoint has changed. See `bench.identity`."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from pathlib import Path
+from collections.abc import Collection, Iterator, Sequence
 
 from bench._system.console import abbreviate, count_noun, escape_text
 from bench.config.catalog import Catalog
-from bench.planning.fingerprints import (
-    find_method_files,
-    find_package_files,
-    fingerprint_files,
-    has_same_hash,
-    is_checkpoint,
-    is_unchanged,
-)
+from bench.errors import PluginError
+from bench.identity.mixtures import describe_mixed_scores, describe_mixed_videos
+from bench.identity.plugin import Identity
 from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
-from bench.store.records import Record
 from bench.store.store import Store
+
+
+def check_plugin_imports(grid: Grid, catalog: Catalog) -> list[str]:
+    """Return a warning for each plugin file that is not used, and for each module that a plugin may not get.
+
+    Raises:
+        PluginError: A selected plugin would certainly run other code than its own.
+    """
+    generated = dict.fromkeys(cell.method for cell in grid.cells if cell.external is None)
+    selected = [(name, catalog.methods[name].cls, grid.methods[name]) for name in generated]
+    selected += [(name, catalog.metrics[name].cls, settings) for name, settings in grid.metrics.items()]
+    warnings = [
+        f"{escape_text(file)} is not used, because another plugin file is a copy of it. To compare the two, give their "
+        "methods different names."
+        for file in grid.plugins
+        if file not in grid.plugin_hashes
+    ]
+    for name, cls, settings in selected:
+        try:
+            warnings += [f"{name}: {warning}" for warning in Identity(cls, settings).check_imports()]
+        except PluginError as error:
+            raise PluginError(f"{name}: {error}") from None
+    return warnings
 
 
 def describe_changed_files(grid: Grid, catalog: Catalog, store: Store) -> dict[str, str]:
@@ -31,25 +47,15 @@ def describe_changed_files(grid: Grid, catalog: Catalog, store: Store) -> dict[s
 
 
 def _check_method(method: str, grid: Grid, catalog: Catalog, store: Store) -> str:
-    files = find_method_files(catalog.methods[method].cls, grid.methods[method])
-    if not files:
+    identity = Identity(catalog.methods[method].cls, grid.methods[method])
+    if not identity.may_have_files:
         return ""
     keys = {cell.key for cell in grid.cells if cell.method == method}
-    records = [record for record in store.records_without_series() if record.key in keys and record.status == "ok"]
-    # Modules that only a running method can find are stored under their absolute paths.
-    stored_names = {name for record in records for name in record.fingerprints or ()}
-    late_imports = {name: Path(name) for name in stored_names if Path(name).is_absolute() and name.endswith(".py")}
-    current = fingerprint_files(late_imports | files)
     changes = []
-    for record in records:
-        if record.fingerprints is None:
-            change = _list_newer_files(files, store.video_path(record))
-        else:
-            # Release 0.7.0 did not fingerprint the checkpoints that a configuration names.
-            stored = record.fingerprints
-            checkpoints = {name: path for name, path in files.items() if is_checkpoint(name) and name not in stored}
-            change = _list_changes(stored, current, files) or _list_newer_files(checkpoints, store.video_path(record))
-        changes.append(change)
+    for record in store.records_without_series():
+        if record.key in keys and record.status == "ok":
+            change = identity.list_changes(record.fingerprints or {})
+            changes.append(change or identity.list_newer_files(store.video_path(record), record.fingerprints))
     names = sorted({name for change in changes for name in change})
     if not names:
         return ""
@@ -61,11 +67,10 @@ def _check_method(method: str, grid: Grid, catalog: Catalog, store: Store) -> st
 
 
 def _check_first_chunks(keys: Sequence[str], grid: Grid, catalog: Catalog, store: Store) -> str:
-    files = find_method_files(first_chunk_class(catalog, grid.profile), grid.first_chunk)
-    current = fingerprint_files(files)
-    if not current:
+    identity = Identity(first_chunk_class(catalog, grid.profile), grid.first_chunk)
+    if not identity.may_have_files:
         return ""
-    names = sorted({name for key in keys for name in _list_changes(store.load_start_fingerprints(key), current, files)})
+    names = sorted({name for key in keys for name in identity.list_changes(store.load_start_fingerprints(key))})
     if not names:
         return ""
     return escape_text(
@@ -77,63 +82,46 @@ def _check_first_chunks(keys: Sequence[str], grid: Grid, catalog: Catalog, store
 def note_changed_packages(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
     """Yield a note for each package in `baselines/` whose videos are about to be replaced because its code changed."""
     planned = {cell.key for cell in grid.cells}
-    for method in grid.methods:
+    for method, settings in grid.methods.items():
         plugin = catalog.methods[method]
-        files = find_package_files(plugin.cls)
-        if not files:
+        if not plugin.is_discovered:
             continue
         finished = [record for record in store.records_without_series() if record.status == "ok"]
         replaced = [record for record in finished if record.method == method and record.key not in planned]
-        if replaced and (names := _list_changed_sources(replaced[-1], plugin.origin, files, store)):
+        if not replaced:
+            continue
+        identity = Identity(plugin.cls, settings)
+        if names := identity.list_package_changes(store.video_path(replaced[-1]), replaced[-1].fingerprints or {}):
             yield escape_text(
                 f"{abbreviate(names)} changed, so {grid.titles[method]} generates its videos again. Every Python file "
                 f"in {plugin.origin} counts as its code. To keep the old videos, undo the change"
             )
 
 
-def _list_changed_sources(record: Record, package: str, files: Mapping[str, Path], store: Store) -> list[str]:
-    """Return the Python files of a package that were edited, added or removed since a video was generated."""
-    stored, current = record.fingerprints or {}, fingerprint_files(files)
-    if package not in stored:  # Release 0.7.0 stored only the imported files.
-        return _list_newer_files(files, store.video_path(record))
-    sources = {name for name in (*stored, *current) if name.startswith(f"{package}/") and name.endswith(".py")}
-    return [_name_change(name, stored, current) for name in sorted(sources) if stored.get(name) != current.get(name)]
+def describe_unverified_scores(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
+    """Yield a warning for each plugin metric whose files are newer than scores that have no fingerprints.
 
-
-def _list_changes(stored: Mapping[str, str], current: Mapping[str, str], files: Mapping[str, Path]) -> list[str]:
-    """Return the files that differ. A file or a folder that is not on this machine cannot be compared.
-
-    A new file in a folder counts only if it is a checkpoint, because programs also write their outputs there.
+    Call this before any record is written, because the time of the record stands for the time of its scores.
     """
-    names = {name for name in stored if name in current and not is_unchanged(stored[name], current[name])}
-    folders = {name: path for name, path in files.items() if name in stored and name not in names and path.is_dir()}
-    for folder, path in folders.items():
-        for name in stored.keys() ^ current.keys():
-            if Path(name).is_relative_to(folder):
-                is_new = name in current and is_checkpoint(name)
-                is_removed = name in stored and not (path / Path(name).relative_to(folder)).exists()
-                if is_new or is_removed:
-                    names.add(name)
-    return [_name_change(name, stored, current) for name in names]
+    for metric, settings in grid.metrics.items() if grid.redo != "all" else ():
+        plugin = catalog.metrics[metric]
+        identity = Identity(plugin.cls, settings)
+        if plugin.is_built_in or not identity.files:
+            continue
+        names = set()
+        for record in store.records_without_series():
+            score = record.scores.get(metric)
+            if score and score.status == "ok" and score.version == plugin.info.version and not score.fingerprints:
+                names.update(identity.list_newer_files(store.record_path(record), None))
+        if names:
+            yield escape_text(
+                f"{abbreviate(sorted(names))} changed after an earlier release computed {metric}. The old scores are "
+                "kept. To compute them again, raise the metric's `version`."
+            )
 
 
-def _name_change(name: str, stored: Mapping[str, str], current: Mapping[str, str]) -> str:
-    if name not in stored:
-        return f"{name} (new)"
-    if name not in current:
-        return f"{name} (removed)"
-    return _name_timestamp(name) if has_same_hash(stored[name], current[name]) else name
-
-
-def _list_newer_files(files: Mapping[str, Path], video: Path) -> list[str]:
-    """Return the files that were modified after a video. Earlier releases stored no fingerprints."""
-    if not video.is_file():  # It is in object storage.
-        return []
-    generated = video.stat().st_mtime
-    return [
-        _name_timestamp(name) for name, path in files.items() if path.is_file() and path.stat().st_mtime > generated
-    ]
-
-
-def _name_timestamp(name: str) -> str:
-    return f"the modification time of {name}"
+def describe_mixed_files(store: Store, outdated_methods: Collection[str]) -> tuple[str, ...]:
+    """Return a warning for each model and metric of a folder that mixes versions. Outdated methods have their own."""
+    records = list(store.records_without_series())
+    others = [record for record in records if record.method not in outdated_methods]
+    return (*describe_mixed_videos(others), *describe_mixed_scores(records))

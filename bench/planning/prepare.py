@@ -26,7 +26,7 @@ from bench.config.profile import Profile, is_set_by_user, load_profile, merge_ov
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.reference_paths import select_reference_videos
-from bench.planning.changed_files import note_changed_packages
+from bench.planning.changed_files import check_plugin_imports, describe_unverified_scores, note_changed_packages
 from bench.planning.external import note_replaced_videos, plan_external
 from bench.planning.grid import Grid, metric_settings, parse_shard, plan, select_shard, with_plugin_metrics
 from bench.planning.options import RunOptions, ScoreOptions
@@ -114,6 +114,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     reuse_notes = note_reusable_run(grid, store) if not out and redo != "all" else ()
     for note in (*notes, *note_if_too_short(grid, catalog), *release_notes, *reuse_notes):
         log_message(f"note: {note}")
+    _check_plugins(grid, catalog, store)
     return PreparedWork(grid, catalog, store, shard)
 
 
@@ -151,7 +152,13 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
         log_message(f"note: {note}")
     reference = find_external_reference(grid, store.info_or_none(), options.reference)
     grid = replace(grid, reference=reference, redo=options.redo, named_metrics=catalog.named_metrics(metrics))
+    _check_plugins(grid, catalog, store)
     return PreparedWork(grid, catalog, store, shard, scale_workers)
+
+
+def _check_plugins(grid: Grid, catalog: Catalog, store: Store) -> None:
+    for warning in (*check_plugin_imports(grid, catalog), *describe_unverified_scores(grid, catalog, store)):
+        log_message(f"warning: {warning}")
 
 
 def _is_result(record: Record) -> bool:

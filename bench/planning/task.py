@@ -12,13 +12,14 @@ from itertools import chain
 from pathlib import Path
 from typing import Any, Literal
 
-from bench._system.console import count_noun
+from bench._system.console import abbreviate, count_noun, escape_text
 from bench._system.garbage_collection import gc_disabled
 from bench.config.catalog import Catalog
 from bench.config.profile import Settings
 from bench.config.prompt import serialize_prompt, serialize_switches
 from bench.config.settings import get_color_conversion, matches_settings, reads_frame_rate, score_settings
 from bench.errors import CorruptFileError
+from bench.identity.plugin import Identity
 from bench.planning.grid import FIRST_CHUNK, Grid, empty_record, external_key
 from bench.planning.metric_weights import can_compute_optional_part
 from bench.planning.readiness import skip_reasons
@@ -106,6 +107,7 @@ class TaskPlanner:
         self._color_conversion = color_conversion
         self._infos = {name: catalog.metrics[name].info for name in metrics}
         self.settings = {name: score_settings(catalog.metrics[name], settings) for name, settings in metrics.items()}
+        self._identities = {name: Identity(catalog.metrics[name].cls, settings) for name, settings in metrics.items()}
         self._series_revisions = {
             name: getattr(catalog.metrics[name].cls, SERIES_REVISION, 0)
             for name, info in self._infos.items()
@@ -159,6 +161,8 @@ class TaskPlanner:
                     reasons[name] = f"{name} {score.status} before"
             elif score.version != info.version:
                 reasons[name] = f"{name} changed from version {score.version} to {info.version}"
+            elif changes := self._list_changed_files(name, score):
+                reasons[name] = escape_text(f"{abbreviate(changes)} of {name} changed")
             elif not self.has_color_conversion(score, record):
                 reasons[name] = f"the color conversion of {name} changed to {self._color_conversion}"
             elif (
@@ -179,9 +183,14 @@ class TaskPlanner:
         revision = self._series_revisions.get(metric, 0)
         return bool(revision) and score.value is not None and int(score.parts.get(SERIES_REVISION) or 0) < revision
 
+    def _list_changed_files(self, metric: str, score: StoredScore) -> list[str]:
+        return self._identities[metric].list_changes(score.fingerprints) if score.fingerprints else []
+
     def is_current(self, metric: str, score: StoredScore) -> bool:
-        """Return whether a score was computed with the metric's current version and settings."""
-        return score.version == self._infos[metric].version and matches_settings(score.settings, self.settings[metric])
+        """Return whether a score was computed with the metric's current version, settings and files."""
+        if score.version != self._infos[metric].version or self._list_changed_files(metric, score):
+            return False
+        return matches_settings(score.settings, self.settings[metric])
 
     def has_color_conversion(self, score: StoredScore, *videos: Record) -> bool:
         """Return whether a score of these videos has the current color conversion. Generated videos need none."""

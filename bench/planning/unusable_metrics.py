@@ -15,6 +15,7 @@ from types import MappingProxyType
 
 from bench._system.portability import quote_argument
 from bench.config.catalog import Catalog, Plugin
+from bench.config.importing.scopes import use_modules_of
 from bench.config.pretrained_weights import list_named_weights
 from bench.config.profile import Settings, load_profile
 from bench.config.provenance import installed_version
@@ -93,7 +94,11 @@ def _try_loading(plugin: Plugin[MetricInfo], settings: Settings, weights_dir: st
     on_cpu = {**settings, "device": "cpu"} if "device" in settings else settings
     weights_errors = (MissingWeightsError, WeightsError)
     try:
-        with wrap_errors(MetricFailure, name, passing=weights_errors), explain_missing_packages(name):
+        with (
+            use_modules_of(plugin.cls),
+            wrap_errors(MetricFailure, name, passing=weights_errors),
+            explain_missing_packages(name),
+        ):
             construct(plugin.cls, with_local_weights(name, on_cpu, weights_dir), name).begin("a prompt", DEFAULT_FPS)
     except (MetricFailure, *weights_errors) as error:
         return str(error)

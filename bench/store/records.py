@@ -95,7 +95,7 @@ class StoredScore:
         parts: Named scalar details of the score.
         series: Per-frame, per-pair or per-event values. See also `Record.with_packed_series`.
         reason: The explanation if there is no value.
-        settings: The metric's settings, including fingerprints of its weights.
+        settings: The metric's settings, including the hashes of bundled weights.
         status: "ok" (even if the value is undefined), "failed" if the metric raised an error, or "skipped" if its
             weights are missing.
         traceback: The formatted traceback if the metric failed.
@@ -104,6 +104,7 @@ class StoredScore:
         profile: The name of the profile that supplied the settings, or "" in records of earlier releases.
         reference: The key and SHA-256 of the reference video that this one was compared with, or "".
         switches: The switch frames and cuts that the metric used (`bench.config.prompt.serialize_switches`), or "".
+        fingerprints: The metric's local files (see `bench.identity`). It is empty in records of earlier releases.
     """
 
     value: float | None
@@ -119,6 +120,7 @@ class StoredScore:
     profile: str = ""
     reference: str = ""
     switches: str = ""
+    fingerprints: Mapping[str, str] = field(default_factory=dict)
 
     def with_score(self, score: Score) -> Self:
         """Return a copy with the value, parts, series and reason of a computed score. Packed series stay packed."""
@@ -174,7 +176,7 @@ class Record:
         broken: How the video is broken from its start (see `metrics.content`), "" if it is not, or None if unchecked.
         suspect, blank_spans: The findings of that check that change no score. See `metrics.content.ContentFindings`.
         check_version: The version of that check.
-        fingerprints: The method's local files (see `bench.planning.fingerprints`), or None if they were not recorded.
+        fingerprints: The method's local files (see `bench.identity`), or None if they were not recorded.
     """
 
     key: Key
@@ -319,7 +321,8 @@ def with_finished_scores(record: Record, earlier: Record) -> Record:
     if not record.chunks:
         record = replace(record, chunks=earlier.chunks, timed_on=earlier.timed_on)
     # The earlier scores may have been computed on different frames.
-    if record.reader_revision != earlier.reader_revision:
+    is_regenerated = not record.source and record.video_sha256 != earlier.video_sha256
+    if is_regenerated or record.reader_revision != earlier.reader_revision:
         return record
     failed = [name for name, score in record.scores.items() if score.status != "ok"]
     kept = {name: earlier.scores[name] for name in failed if name in earlier.scores}

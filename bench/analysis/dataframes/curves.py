@@ -12,6 +12,7 @@ from bench.analysis.broken import fail_if_broken
 from bench.analysis.records.variants import with_common_variant
 from bench.analysis.temporal.windows import can_read_series, restore_metric
 from bench.config.catalog import find_plugins, is_trusted_plugin
+from bench.config.importing.scopes import use_modules_of
 from bench.errors import ConfigError
 from bench.store.records import read_record
 from bench.store.store import Store
@@ -58,7 +59,8 @@ def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]
 def _compute_curves(rows: pd.DataFrame, metric_class: type[Any]) -> list[pd.DataFrame]:
     """Return the curve of each video that has one, with the columns `VIDEO_COLUMNS` added."""
     try:
-        curves = [curve for curve in _read_curves(rows, metric_class) if len(curve)]
+        with use_modules_of(metric_class):
+            curves = [curve for curve in _read_curves(rows, metric_class) if len(curve)]
     except SettingError as error:
         raise ConfigError(str(error)) from None
     if not curves:

@@ -24,6 +24,7 @@ from bench.analysis.temporal.windows import (
     video_layout,
 )
 from bench.analysis.titles import display_title
+from bench.config.importing.scopes import use_modules_of
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
 from metrics.packed_series import count_values, is_complete
@@ -52,7 +53,9 @@ def score_windows(
     prefixes = prefix_lengths(min(lengths, default=0), max(lengths, default=0))
     for batch, videos in _group_into_batches(records, metric_class.info, count_shared_frames).items():
         scores = [records[video].scores[metric] for video in videos]
-        for reading, windows, values in _score_batch(batch, scores, metric_class, prefixes, readings):
+        with use_modules_of(metric_class):
+            batch_readings = _score_batch(batch, scores, metric_class, prefixes, readings)
+        for reading, windows, values in batch_readings:
             yield ScoreBlock(metric, reading, videos, windows, values)
 
 

@@ -19,7 +19,9 @@ from typing import Any, NamedTuple
 
 from bench.analysis.metric_names import DURATION_METRICS
 from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_reading
+from bench.config.importing.file_versions import list_hashes
 from bench.config.settings import COLOR_CONVERSION, UNRECORDED_VERSIONS, get_color_conversion
+from bench.identity.comparison import list_mixed_files
 from bench.planning.common_format import nearly_equal
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
@@ -161,13 +163,23 @@ def settings_labels(records: Sequence[Record], metric: str) -> list[str]:
 
 
 def _list_scores(records: Sequence[Record], metric: str) -> list[tuple[Record, StoredScore]]:
-    """Return the finished videos on which a metric ran successfully, each with its score."""
+    """Return the finished videos on which a metric ran successfully, each with its score.
+
+    If the scores come from different versions of a file, its hash is added to their settings.
+    """
     scored = []
     for record in records:
         score = record.scores.get(metric)
         if record.status == "ok" and score is not None and score.status == "ok":
             scored.append((record, score))
+    if mixed := list_mixed_files(score.fingerprints for _, score in scored):
+        return [(record, _add_file_hashes(score, mixed)) for record, score in scored]
     return scored
+
+
+def _add_file_hashes(score: StoredScore, names: Sequence[str]) -> StoredScore:
+    hashes = {name: list_hashes(score.fingerprints[name])[-1] for name in names if name in score.fingerprints}
+    return replace(score, settings={**score.settings, **hashes})
 
 
 def find_other_settings(records: Sequence[Record], metric: str) -> frozenset[str]:

@@ -20,6 +20,7 @@ from bench.analysis.temporal import switch_scores
 from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE_LONG
 from bench.analysis.temporal.windows import can_read_series, restore_metric
 from bench.analysis.titles import display_title
+from bench.config.importing.scopes import use_modules_of
 from bench.errors import ConfigError, PluginError, wrap_errors
 from bench.execution.contracts import validate_score
 from bench.planning.common_format import nearly_equal
@@ -198,7 +199,7 @@ def _shorten_score(score: StoredScore, cls: type[Any] | None, record: Record, fr
         return undefined
     whole_series = dict(score.series)
     series = _cut_series(whole_series, record.num_frames, frames)
-    with wrap_errors(PluginError, f"metric {cls.info.name} on its own series"):
+    with use_modules_of(cls), wrap_errors(PluginError, f"metric {cls.info.name} on its own series"):
         metric = restore_metric(score, cls)
         value = _score_first_frames(metric, score.series, frames)
         if value is None:

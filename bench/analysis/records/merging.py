@@ -7,10 +7,12 @@ from dataclasses import replace
 from functools import reduce
 from typing import Any
 
+from bench._system.console import abbreviate, escape_text
 from bench.analysis.inline_code import without_backticks
+from bench.analysis.records.model_versions import is_other_part, list_different_files, select_videos, separate_versions
 from bench.analysis.records.results_folder import RunRecords
 from bench.config.prompt import Prompt
-from bench.store.run_info import RunInfo, column_order, settings_of_runs
+from bench.store.run_info import RunInfo, column_order
 
 
 def merge_runs(runs: Sequence[RunRecords]) -> RunRecords:
@@ -23,6 +25,7 @@ def merge_runs(runs: Sequence[RunRecords]) -> RunRecords:
 
 def _merge_two_runs(first: RunRecords, other: RunRecords) -> RunRecords:
     """Merge two runs. If two different models have the same name, the second one gets its run's name as a suffix."""
+    other = separate_versions(first, other)
     matches = _match_models(first, other)
     names: dict[str, str] = {}  # The name in the merged run of each model of `other`.
     for method in other.info.methods:
@@ -48,8 +51,29 @@ def _merge_two_runs(first: RunRecords, other: RunRecords) -> RunRecords:
         places[record.key] = other.places[record.key]
 
     info = _merge_run_info(first.info, other.info, names)
-    notes = (*first.notes, *other.notes, *_describe_merge(first, other, names))
-    return RunRecords(info, tuple(records.values()), places, notes)
+    warnings = tuple(_describe_other_versions(first, other, matches))
+    notes = (*first.notes, *other.notes, *warnings, *_describe_merge(first, other, names))
+    return RunRecords(info, tuple(records.values()), places, notes, merge_warnings=(*first.merge_warnings, *warnings))
+
+
+def _describe_other_versions(first: RunRecords, other: RunRecords, matches: Collection[str]) -> Iterator[str]:
+    """Yield a warning for each model of the second run whose files or videos differ from those in the first run."""
+    first_hashes = {record.key: record.video_sha256 for record in first.records if record.fingerprints}
+    for method in other.info.methods:
+        videos = select_videos(other, method)
+        if method not in matches and (names := list_different_files(select_videos(first, method), videos)):
+            warning = (
+                f"{videos[0].title} comes from different versions of {abbreviate(names)} in {first.info.name} and "
+                f"{other.info.name}, so each version has its own row."
+            )
+        elif any(first_hashes.get(video.key, video.video_sha256) != video.video_sha256 for video in videos):
+            warning = (
+                f"{videos[0].title} has different videos in {first.info.name} and {other.info.name}, although its "
+                f"known files are the same. Only those of {first.info.name} are shown."
+            )
+        else:
+            continue
+        yield without_backticks(escape_text(warning))
 
 
 def _describe_merge(first: RunRecords, other: RunRecords, names: Mapping[str, str]) -> Iterator[str]:
@@ -78,7 +102,7 @@ def _match_models(first: RunRecords, other: RunRecords) -> dict[str, str]:
     """Map the models of the second run that also occur in the first run to their names there.
 
     Two models match if their grids share a video, as shards do. They also match if they have the same method and
-    settings but disjoint prompts or seeds, as when a table is generated in parts.
+    settings and files but disjoint prompts or seeds, as when a table is generated in parts.
     """
     first_methods = {key: method for method, key in _planned_videos(first.info)}
     matches = {}
@@ -86,27 +110,10 @@ def _match_models(first: RunRecords, other: RunRecords) -> dict[str, str]:
         if key in first_methods:
             matches[method] = first_methods[key]
 
-    overlap = _list_contents(first) & _list_contents(other)
-    excluded = {method for method, _, _ in overlap}
-    excluded |= {record.method for record in (*first.records, *other.records) if not record.prompt.text}
     for method in first.info.methods:
-        settings = _generation_settings(first.info, method)
-        if method not in excluded and settings is not None and settings == _generation_settings(other.info, method):
+        if method not in matches and is_other_part(first, other, method):
             matches[method] = method
     return matches
-
-
-def _list_contents(run: RunRecords) -> set[tuple[str, str, int]]:
-    """Return the method, prompt and seed of every video."""
-    return {(record.method, record.prompt_key, record.seed) for record in run.records}
-
-
-def _generation_settings(info: RunInfo, method: str) -> Sequence[object] | None:
-    """Return all settings of a run that determine a method's videos, or None if they were not recorded."""
-    for settings in settings_of_runs(info):
-        if method in settings.get("methods", {}):
-            return settings["methods"][method], settings.get("video"), settings.get("first_chunk")
-    return None
 
 
 def _planned_videos(info: RunInfo) -> Iterator[tuple[str, str]]:

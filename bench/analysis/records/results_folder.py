@@ -7,12 +7,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from bench._system.console import pluralize, to_one_line
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.protocols.table_1 import upgrade_table_1
 from bench.execution.reference_scoring import drop_outdated_scores
+from bench.identity.comparison import without_local_paths
 from bench.inputs.known_lists import identify_known_list
 from bench.store.records import Record
 from bench.store.renaming import restore_former_models
@@ -35,23 +36,25 @@ class RunRecords:
         records: The existing records, grouped by model.
         places: For each record key, its store and the record as stored there, where the model may have another name.
         notes: Notes on omitted or corrupt records.
+        merge_warnings: The notes on models that were not merged because their files differ.
     """
 
     info: RunInfo
     records: tuple[Record, ...]
     places: Mapping[str, tuple[Store, Record]]
     notes: tuple[str, ...] = ()
+    merge_warnings: tuple[str, ...] = field(default=(), kw_only=True)
 
 
 def read_results_folder(store: Store) -> RunRecords:
     """Return the records of a folder that belong in its table, with notes on the others."""
-    # Only planning needs the folders and fingerprints. Their local paths must not reach a report or a bundle.
+    # Only planning needs the folders, and the locations of files. Local paths must not reach a report or a bundle.
     info = replace(_upgrade_run_info(store.info()), folders={})
     listed, corruption_notes = store.load_records()
     restored, former_models = restore_former_models(store)
     info = replace(info, former_models=former_models)
     unlisted = [*store.unlisted_records(), *_with_current_prompt_ids(restored, info)]
-    records = [replace(_upgrade_record(record, info.profile), fingerprints=None) for record in (*listed, *unlisted)]
+    records = [_without_local_paths(_upgrade_record(record, info.profile)) for record in (*listed, *unlisted)]
     records, outdated_notes = drop_outdated_scores(records, info.reference)
     foreign = _find_foreign_records(info, records) if generated_methods(info) else {}
     shown = tuple(record for record in records if record.key not in foreign)
@@ -86,6 +89,18 @@ def _upgrade_record(record: Record, profile: str) -> Record:
         if not score.profile:
             scores[name] = replace(score, profile=profile)
     return replace(record, title=to_one_line(record.title), scores=scores)
+
+
+def _without_local_paths(record: Record) -> Record:
+    """Return a record whose fingerprints have the same names on every machine."""
+    scores = {
+        name: replace(score, fingerprints=without_local_paths(score.fingerprints))
+        for name, score in record.scores.items()
+        if score.fingerprints
+    }
+    if scores:
+        record = replace(record, scores={**record.scores, **scores})
+    return replace(record, fingerprints=without_local_paths(record.fingerprints)) if record.fingerprints else record
 
 
 def _with_current_prompt_ids(records: Sequence[Record], info: RunInfo) -> Iterator[Record]:

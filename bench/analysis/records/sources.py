@@ -30,6 +30,7 @@ from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.analysis.temporal.switch_scores import describe_excused_metrics, with_switch_scores
 from bench.errors import StoreError
 from bench.execution.interim_saves import describe_interim_saves
+from bench.identity.mixtures import describe_mixed_scores, describe_mixed_videos
 from bench.store.files import path_exists
 from bench.store.records import Record
 from bench.store.store import Store
@@ -81,9 +82,13 @@ class Sources(RunRecords):
         info, records = with_switch_scores(info, records)
         return replace(self, info=info, records=records)
 
+    def describe_versions(self) -> list[str]:
+        """Return a warning for each model and metric that occurs with different versions of its code or weights."""
+        return [*self.merge_warnings, *describe_mixed_videos(self.records), *describe_mixed_scores(self.records)]
+
     def log_warnings(self) -> None:
-        """Warn about imported results, interim saves, and external videos that were overwritten after scoring."""
-        for warning in (*self.import_warnings, *describe_interim_saves(self.records)):
+        """Warn about imported results, mixed versions, interim saves, and videos overwritten after scoring."""
+        for warning in (*self.import_warnings, *self.describe_versions(), *describe_interim_saves(self.records)):
             log_message(f"warning: {warning}")
         places = [self.places[record.key] for record in self.records]
         if paths := [escape_text(stored.source) for store, stored in places if store.is_overwritten(stored)]:
@@ -147,7 +152,7 @@ def gather(
     if imported is not None:
         run = replace(run, info=imported.info, records=imported.records)
     sources = Sources(run.info, run.records, run.places, (*run.notes, *import_warnings), imported, import_warnings)
-    sources = sources.with_derived_scores()
+    sources = replace(sources, merge_warnings=run.merge_warnings).with_derived_scores()
     sources = replace(sources, notes=(*sources.notes, *describe_excused_metrics(sources.info.metrics, sources.records)))
     if methods:
         info, records = select_models(sources.info, sources.records, methods)

@@ -25,6 +25,7 @@ from bench.analysis.stats.intervals import is_defined
 from bench.config.catalog import find_plugins
 from bench.config.settings import COLOR_CONVERSION, get_color_conversion
 from bench.errors import ConfigError, StoreError
+from bench.identity.mixtures import describe_mixed_videos
 from bench.store.bundles import open_records
 from bench.store.files import CREATE_RUN_HINT
 from bench.store.records import Record
@@ -137,7 +138,7 @@ def combine_versions(*versions: tuple[Sources, str, str], named: Collection[str]
         cells=tuple(cells),
         method_infos={side: external_method_info(side, title) for side, title in titles.items()},
     )
-    notes = tuple(note for run in runs for note in run.notes)
+    notes = (*map(without_backticks, describe_mixed_videos(records)), *(note for run in runs for note in run.notes))
     return Sources(info, flag_outdated(records), places, notes).with_common_variant()
 
 

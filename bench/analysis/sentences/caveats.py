@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from bench._system.console import join_words
 from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos, describe_suspect_videos
+from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import GUARD_METRICS
 from bench.analysis.ranking.flags import FlagKind, detect_static
 from bench.analysis.ranking.mismatches import (
@@ -24,6 +25,7 @@ from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list,
 from bench.analysis.sentences.scope import describe_toys
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
+from bench.identity.mixtures import describe_mixed_videos
 from bench.planning.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
@@ -77,6 +79,7 @@ def warn_about_scores(
     models = [row for row in rows if row.block == "systems" and row.ok]
     methods = {row.method for row in models}
     finished = [record for record in records if record.status == "ok" and record.method in methods]
+    yield from map(without_backticks, describe_mixed_videos(records, advise=advise))
     broken_sentences = list(describe_broken_videos(records))
     if broken_sentences:
         yield " ".join(broken_sentences) if advise else HOW_BROKEN_VIDEOS_COUNT

@@ -21,6 +21,7 @@ from tqdm import tqdm
 from bench._system.devices import VISIBLE_DEVICES_VARIABLE
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
 from bench.config.environment import BLAS_THREADS_VARIABLE, safe_path_env, temporary_env
+from bench.config.importing.scopes import list_plugin_folders, mark_plugin_folders
 from bench.errors import BenchError
 from bench.execution.executors.budget import Footprint
 from bench.execution.executors.pool import WorkerLost
@@ -57,7 +58,9 @@ class ProcessWorker:
         # See `import_single_threaded_numpy`. Methods may compute with large matrices, and keep their threads.
         self._variables = ALLOCATOR_VARIABLES | ({BLAS_THREADS_VARIABLE: "1"} if self.only_scores else {})
         with safe_path_env():  # This also starts Python's resource tracker process.
-            self._pool = ProcessPoolExecutor(1, self._context, _initialize_process, (grid, location))
+            self._pool = ProcessPoolExecutor(
+                1, self._context, _initialize_process, (grid, location, list_plugin_folders())
+            )
 
     def submit(self, task: Task | None) -> Future[Any]:
         """Send a task, or start the process if `task` is None. If the process has died, `result` reports it."""
@@ -147,7 +150,8 @@ WORKERS: list[Worker | BenchError] = []
 """The worker of a spawned process, or the error that prevented its creation."""
 
 
-def _initialize_process(grid: Grid, location: str) -> None:
+def _initialize_process(grid: Grid, location: str, plugin_folders: Sequence[str]) -> None:
+    mark_plugin_folders(plugin_folders)
     os.environ.pop(BLAS_THREADS_VARIABLE, None)  # NumPy is loaded by now, and other libraries must not read it.
     collect_less_often()
     keep_freed_memory()

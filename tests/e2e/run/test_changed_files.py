@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from baselines.adapters.program.command import Command
-from bench.analysis.records.sources import gather
 from bench.cli import cli
-from bench.planning import fingerprints, local_imports
+from bench.config.importing import file_versions, local_imports
+from bench.identity.comparison import list_differences
+from bench.identity.named_files import find_program_files
 from bench.store.store import Store
 from generators.weights import resolve_weights
 
@@ -98,29 +98,28 @@ def test_touched_and_unrelated_files_are_no_change():
     for name in ("unused.py", "latest/train.log", "latest/notes.txt"):
         Path(name).write_text("3")
     assert "changed after" not in run()
-    assert gather([Store("my run")]).records[0].fingerprints is None, "local paths must not reach a bundle"
 
 
-def test_a_large_file_is_compared_by_samples_and_time(monkeypatch):
-    monkeypatch.setattr(fingerprints, "BLOCK_BYTES", 1)
+def test_a_large_file_is_compared_by_its_content(monkeypatch):
+    monkeypatch.setattr(file_versions, "BLOCK_BYTES", 1)
     Path("last.ckpt").write_bytes(bytes(10_000))
     run()
+    os.utime("last.ckpt", (2**32, 2**32))
+    assert "changed after" not in run()
     Path("last.ckpt").write_bytes(b"\0\1" + bytes(9_998))
-    assert "the modification time of last.ckpt changed" in run()
-    Path("last.ckpt").write_bytes(bytes(9_999) + b"\1")
     assert "warning: last.ckpt changed" in run()
 
 
 @pytest.mark.parametrize("rounded_ns", [10**18, 10**18 + 10**9, 10**18 + 2 * 10**9, 10**18 + 723_456_000])
-def test_a_copy_that_rounds_the_modification_time_is_no_change(monkeypatch, rounded_ns):
-    monkeypatch.setattr(fingerprints, "BLOCK_BYTES", 1)
-    Path("last.ckpt").write_bytes(bytes(10_000))
-    os.utime("last.ckpt", ns=(0, 10**18 + 723_456_789))
-    run()
-    os.utime("last.ckpt", ns=(0, rounded_ns))
-    assert "changed after" not in run()
-    os.utime("last.ckpt", ns=(0, rounded_ns + 5 * 10**9))
-    assert "the modification time of last.ckpt changed" in run()
+def test_samples_of_an_earlier_release_are_compared_with_a_rounded_time(rounded_ns):
+    stored = {"last.ckpt": f"samples/{10**18 + 723_456_789}"}
+
+    def list_changes(fingerprint):
+        return list_differences(stored, {"last.ckpt": fingerprint}, file_versions.is_unchanged)
+
+    assert list_changes(f"samples/{rounded_ns}/whole") == []
+    assert list_changes(f"samples/{rounded_ns + 5 * 10**9}/whole") == ["the modification time of last.ckpt"]
+    assert list_changes(f"others/{rounded_ns}/whole") == ["last.ckpt"]
 
 
 def test_added_and_removed_checkpoints_in_a_folder_are_named():
@@ -199,7 +198,7 @@ def test_the_files_that_a_configuration_names(name, text, expected):
     Path("configs").mkdir()
     Path("configs/b.yaml").write_text(f"load: last.ckpt\ncycle: ../configs/{name}")
     Path("configs", name).write_text(text)
-    files = fingerprints.find_method_files(Command, {"argv": ["run", f"configs/{name}"], "cwd": "", "env": {}})
+    files = find_program_files({"argv": ["run", f"configs/{name}"], "cwd": "", "env": {}})
     assert set(files) == {f"configs/{name}", *expected}
 
 
@@ -215,7 +214,7 @@ def test_videos_of_earlier_releases_are_compared_by_time():
 @pytest.mark.parametrize("script", [["my_model/sampler.py"], ["-m", "my_model.sampler"]])
 def test_the_files_of_an_external_program(script):
     argv = [sys.executable, *script, "--checkpoint=last.ckpt", "a long prompt " * 100, "."]
-    files = fingerprints.find_method_files(Command, {"argv": argv, "cwd": "", "env": {"VAE": "step-2/other.bin"}})
+    files = find_program_files({"argv": argv, "cwd": "", "env": {"VAE": "step-2/other.bin"}})
     assert {path.name for path in files.values()} == {"sampler.py", "noise.py", "last.ckpt", "other.bin"}
     assert "$VAE" in files
 
@@ -228,7 +227,7 @@ def test_a_users_helper_in_baselines_is_local_but_built_in_code_is_not(tmp_path,
         (folder / name).touch()
     monkeypatch.setattr("baselines.__path__", [str(folder)])
     monkeypatch.setattr(local_imports, "PACKAGE_ROOT", tmp_path)
-    assert list(local_imports.find_local_imports(folder / "mine.py", tmp_path)) == ["baselines/_util.py"]
+    assert list(local_imports.find_script_imports(folder / "mine.py", tmp_path)) == ["baselines/_util.py"]
 
 
 @pytest.mark.slow

@@ -1,8 +1,12 @@
-"""Whatever happens to the folders of videos, a model's scores stay reachable under every name that was printed."""
+"""Whatever happens to the folders of videos, a model's scores stay reachable under every name that was printed.
+
+Whatever happens to the code and the checkpoints, every number is that of a fresh run, or a message names the file.
+"""
 
 import json
 import random
 import shutil
+import sys
 from pathlib import Path
 
 import numpy as np
@@ -15,6 +19,7 @@ from bench.store.renaming import Rename, rename_models
 from bench.store.run_info import list_aliases
 from bench.store.store import Store
 from tests.e2e.score.scoring import get_brightness, score
+from tests.support.repositories import define_method, define_metric, get_means, run, write
 
 pytestmark = pytest.mark.usefixtures("here")
 
@@ -191,3 +196,58 @@ def test_no_stored_score_becomes_unreachable(seed):
         for folder, (name, expected) in project.scored.items():
             assert levels.get(aliases.get(name, name)) == expected, f"{folder} was scored as {name}"
             assert folder not in project.chosen_names or name in levels
+
+
+class Lab:
+    """A baseline, its fork and a metric, whose plugins, modules and checkpoints are edited at random.
+
+    A score is the sum of the numbers in the files of its model and of the metric. No edit repeats an earlier number.
+    """
+
+    def __init__(self, seed):
+        self.random = random.Random(seed)
+        self.numbers = {}
+        for folder in ("base", "fork", "scoring"):
+            for name in ("plugin.py", f"{folder}.ckpt", "utils.py"):
+                self.edit(f"{folder}/{name}")
+
+    def edit(self, file):
+        folder, name = file.split("/")
+        number = self.numbers[file] = self.numbers.get(file, 4) + self.random.randint(1, 5)
+        total = f"{number} + importlib.import_module('utils').NUMBER + int((HERE / self.weights).read_text())"
+        fields = f"weights: str = '{folder}.ckpt'"
+        if name != "plugin.py":
+            write({file: f"NUMBER = {number}" if name == "utils.py" else number})
+        elif folder == "scoring":
+            write({"scoring/level.py": define_metric(f"levels += {total}", fields=fields)})
+        else:
+            write({file: define_method(folder, f"level = {total}", fields=fields)})
+
+    def list_files(self, method):
+        return [file for file in self.numbers if file.startswith((method, "scoring"))]
+
+    def step(self):
+        """Edit some files, run a command, and return the means of the methods that it has selected."""
+        for file in self.random.sample(sorted(self.numbers), self.random.choice([0, 1, 1, 2])):
+            self.edit(file)
+        methods = self.random.choice(["base", "fork", "base,fork"])
+        options = {
+            "out": self.random.choice(["a", "b"]),
+            "prompts": self.random.choice([1, 2]),
+            "redo": self.random.choice(["", "", "all"]),
+        }
+        means = get_means(run(methods, "base/plugin.py", "fork/plugin.py", **options))
+        return {method: means[method] for method in methods.split(",")}
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_every_number_is_that_of_a_fresh_run_or_the_changed_file_is_named(seed, capsys, monkeypatch):
+    monkeypatch.setattr(sys, "path", [*sys.path])
+    lab = Lab(seed)
+    for _ in range(10):
+        means = lab.step()
+        messages = capsys.readouterr().err
+        for method, mean in means.items():
+            is_fresh = mean == sum(lab.numbers[file] for file in lab.list_files(method))
+            is_named = any(f"{name} changed after {method}" in messages for name in ("utils.py", f"{method}.ckpt"))
+            assert is_fresh != is_named, messages

@@ -1,0 +1,113 @@
+"""Tell the versions of a model apart when runs are merged. Their videos have the same keys if only a file differs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from itertools import count
+
+from bench.analysis.records.results_folder import RunRecords
+from bench.identity.comparison import list_differences, list_mixed_files, shorten_outside_path
+from bench.store.records import Record
+from bench.store.run_info import settings_of_runs
+
+
+def separate_versions(first: RunRecords, other: RunRecords) -> RunRecords:
+    """Return the second run with keys that equal those of the first exactly where the model is the same."""
+    owners = {key: method for method in first.info.methods for key in _list_keys(first, method)}
+    new_keys: dict[str, str] = {}
+    for method in other.info.methods:
+        new_keys |= _align_copies(first, other, method) or _choose_keys(first, other, method, owners)
+    if all(key == new_key for key, new_key in new_keys.items()):
+        return other
+    cells = []
+    for cell in other.info.cells:
+        method, _, key = cell.partition("/")
+        cells.append(f"{method}/{new_keys.get(key, key)}")
+    return replace(
+        other,
+        info=replace(other.info, cells=tuple(cells)),
+        records=tuple(replace(record, key=new_keys.get(record.key, record.key)) for record in other.records),
+        places={new_keys.get(key, key): place for key, place in other.places.items()},
+    )
+
+
+def _choose_keys(first: RunRecords, other: RunRecords, method: str, owners: Mapping[str, str]) -> dict[str, str]:
+    """Return the keys for a model of the second run. Its n-th version has the suffix "-n" in all runs."""
+    keys = _list_keys(other, method)
+    taken = {cell.partition("/")[2] for cell in other.info.cells}
+    for number in count(1):
+        new_keys = {key: key if number == 1 else f"{key}-{number}" for key in keys}
+        if number > 1 and not taken.isdisjoint(new_keys.values()):
+            continue
+        renamed = [replace(record, key=new_keys.get(record.key, record.key)) for record in select_videos(other, method)]
+        rivals = {owners[key] for key in new_keys.values() if key in owners}
+        if not any(list_different_files(select_videos(first, rival), renamed) for rival in rivals):
+            break
+    return new_keys
+
+
+def _align_copies(first: RunRecords, other: RunRecords, method: str) -> dict[str, str]:
+    """Return the first run's key for each video, if both are shards and name copies of a file by different paths."""
+    keys, first_keys = _list_keys(other, method), _list_keys(first, method)
+    has_same_grid = (first.info.prompts, first.info.seeds) == (other.info.prompts, other.info.seeds)
+    if not has_same_grid or len(keys) != len(first_keys) or not set(keys).isdisjoint(first_keys):
+        return {}
+    has_fingerprints = select_videos(first, method) and select_videos(other, method)
+    return dict(zip(keys, first_keys, strict=True)) if has_fingerprints and is_other_part(first, other, method) else {}
+
+
+def is_other_part(first: RunRecords, other: RunRecords, method: str) -> bool:
+    """Return whether two runs have a model with the same settings and files, for different prompts or seeds."""
+    settings = _describe_settings(first, method)
+    if settings is None or settings != _describe_settings(other, method):
+        return False
+    first_records, other_records = ([r for r in run.records if r.method == method] for run in (first, other))
+    if not all(record.prompt.text for record in (*first_records, *other_records)):
+        return False
+    contents = {(record.prompt_key, record.seed) for record in first_records}
+    if any((record.prompt_key, record.seed) in contents for record in other_records):
+        return False
+    return not list_different_files(select_videos(first, method), select_videos(other, method))
+
+
+def _describe_settings(run: RunRecords, method: str) -> Sequence[object] | None:
+    """Return all settings of a run that determine a method's videos, or None if they were not recorded.
+
+    The folder of a file that has a fingerprint is left out, because the fingerprint identifies the file.
+    """
+    names = {name for record in select_videos(run, method) for name in record.fingerprints or ()}
+
+    def shorten(value: object) -> object:
+        if isinstance(value, Mapping):
+            return {key: shorten(item) for key, item in value.items()}
+        if isinstance(value, list | tuple):
+            return [shorten(item) for item in value]
+        return shorten_outside_path(value) if isinstance(value, str) and shorten_outside_path(value) in names else value
+
+    for settings in settings_of_runs(run.info):
+        if method in settings.get("methods", {}):
+            return shorten(settings["methods"][method]), settings.get("video"), settings.get("first_chunk")
+    return None
+
+
+def list_different_files(first: Sequence[Record], other: Sequence[Record]) -> list[str]:
+    """Return the files in which two lists of videos differ. A repeated video differs only if its own files do."""
+    stored = {record.key: record.fingerprints or {} for record in first}
+    new = []
+    for record in other:
+        if record.key not in stored or list_differences(stored[record.key], record.fingerprints or {}):
+            new.append(record)
+    if not first or not new:
+        return []
+    return list_mixed_files(record.fingerprints for record in (*first, *new))
+
+
+def select_videos(run: RunRecords, method: str) -> list[Record]:
+    """Return the videos of a model that have fingerprints."""
+    return [record for record in run.records if record.method == method and record.fingerprints]
+
+
+def _list_keys(run: RunRecords, method: str) -> list[str]:
+    """Return the key of every video of a model in the grid, whether or not it was generated."""
+    return [cell.partition("/")[2] for cell in run.info.cells if cell.startswith(f"{method}/")]

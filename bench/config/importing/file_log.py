@@ -1,0 +1,112 @@
+"""Record the local files that a plugin runs and reads, as they are at that moment.
+
+Python reports both through audit events. Files that compiled libraries open, as `safetensors` does, raise no event.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from bench.config.importing.file_versions import FileVersion, read_state
+from bench.config.importing.local_imports import is_local
+
+LOG_EXTENSIONS = frozenset({".err", ".log", ".out"})
+OUTPUT_EXTENSIONS = LOG_EXTENSIONS | {".csv", ".gif", ".jpg", ".jsonl", ".mkv", ".mp4", ".png", ".pyc"}
+"""Extensions of the files that training or generation writes, and that do not define the model."""
+
+WEIGHT_EXTENSIONS = frozenset({".ckpt", ".gguf", ".onnx", ".pt", ".pth", ".safetensors"})
+"""Extensions of the files that count wherever they are. Compilers keep their caches in .bin and .pkl files."""
+
+MAX_DATA_FILES = 256
+"""The number of files other than code that are recorded. A model reads fewer; a dataset takes too long."""
+
+
+class FileLog:
+    """The files of one plugin.
+
+    Attributes:
+        source: The plugin's own file or package, or None for an installed plugin.
+        used: The files that it has run or read.
+        named: The files that its settings and import statements name, as they were when it was constructed.
+        written: The files that it has written. They are outputs or caches, and no part of its identity.
+    """
+
+    def __init__(self, source: Path | None) -> None:
+        self.source = source
+        self.used: dict[Path, FileVersion] = {}
+        self.named: dict[Path, FileVersion] = {}
+        self.written: set[Path] = set()
+        self._started_ns = time.time_ns()
+        self._num_data_files = 0
+
+    def inherit(self, other: FileLog) -> None:
+        """Add the files of another log. A module that is imported only once may have cached their content."""
+        self.used = {path: version for path, version in other.used.items() if path != self.source} | self.used
+        self.named = other.named | self.named
+        self.written |= other.written
+
+    def is_current(self) -> bool:
+        """Return whether all files are unchanged. The plugin's own file does not count: it is always run again."""
+        versions = (*self.named.values(), *self.used.values())
+        ignored = {self.source, *self.written}
+        return all(version.is_current() for version in versions if version.path not in ignored)
+
+    def add_code(self, path: Path) -> None:
+        """Record a module that is about to run."""
+        self.used[path] = FileVersion(path)
+
+    def add_event(self, event: str, arguments: tuple[Any, ...], folders: Sequence[Path]) -> None:
+        """Record the file of an "exec" or "open" audit event. Outside `folders`, only code and checkpoints count."""
+        name = getattr(arguments[0], "co_filename", None) if event == "exec" else arguments[0]
+        if not isinstance(name, str | bytes | os.PathLike):
+            return
+        path = normalize_path(os.fsdecode(name))
+        if event == "exec":
+            if path.suffix == ".py" and path not in self.used and self._is_input(path):
+                self.add_code(path)
+        elif arguments[2] & (os.O_WRONLY | os.O_CREAT):
+            self.written.add(path)
+        elif path.suffix != ".py" and path not in self.written:  # Tracebacks read the source of any caller.
+            self._add_data(path, folders)
+
+    def _add_data(self, path: Path, folders: Sequence[Path]) -> None:
+        if path in self.used:
+            if not self.used[path].is_current():
+                self.used[path] = FileVersion(path)
+        elif path in self.named:
+            self.used[path] = self.named[path] if self.named[path].is_current() else FileVersion(path)
+        elif self._num_data_files < MAX_DATA_FILES and _may_define_model(path, folders) and self._is_input(path):
+            self._num_data_files += 1
+            self.used[path] = FileVersion(path)
+            if path.name == "config.json":  # `from_pretrained` goes on to open these, which raises no event.
+                self.used |= {file: FileVersion(file) for file in path.parent.glob("*.safetensors")}
+
+    def _is_input(self, path: Path) -> bool:
+        """Return whether a file is local and not the plugin's own product, as a file from `torch.save` would be."""
+        state = read_state(path)
+        if state is None or not state.size or not is_local(path):
+            return False
+        return path in self.named or state.changed_ns < self._started_ns
+
+
+def _may_define_model(path: Path, folders: Sequence[Path]) -> bool:
+    """Return whether a file is a checkpoint, or is a visible part of the plugin's project."""
+    if path.suffix in WEIGHT_EXTENSIONS:
+        return True
+    if path.suffix in OUTPUT_EXTENSIONS or path.parent.suffix in (".dist-info", ".egg-info"):
+        return False
+    for folder in folders:
+        is_part_of_python = path.is_relative_to(sys.prefix) and not folder.is_relative_to(sys.prefix)
+        if path.is_relative_to(folder) and folder != folder.parent and not is_part_of_python:
+            return not any(part.startswith(".") for part in path.relative_to(folder).parts)
+    return False
+
+
+def normalize_path(path: str | Path) -> Path:
+    """Return an absolute path without "..". Links stay, so that a moved link counts as a change."""
+    return Path(os.path.abspath(path))  # noqa: PTH100 - `Path.resolve` would follow links

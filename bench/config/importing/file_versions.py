@@ -1,0 +1,165 @@
+"""Compute the fingerprint of a file.
+
+A file of up to 16 MiB has the fingerprint "HASH". A larger one has "SAMPLES/TIME/HASH": the hash of evenly spaced
+blocks, the modification time, and the hash of the whole file. The last hash is kept in the user's cache, so a
+checkpoint is read only once. Releases up to 0.8.0 stored "SAMPLES/TIME".
+"""
+
+from __future__ import annotations
+
+import hashlib
+import stat
+import time
+from contextlib import suppress
+from functools import cached_property
+from pathlib import Path
+from typing import BinaryIO, NamedTuple
+
+from bench._system.console import escape_text, log_message
+
+BLOCK_BYTES = 2**16
+MAX_BLOCKS = 256
+"""The number of blocks that are sampled from a large file."""
+
+HASH_DIGITS = 16
+
+ANNOUNCED_BYTES = 2**32
+"""The size from which hashing a file takes long enough to deserve a note."""
+
+SETTLING_NS = 2 * 10**9
+"""A file that is younger could change again without getting a new timestamp."""
+
+TIME_RESOLUTIONS_NS = (1, 100, 10**3, 10**6, 10**9, 2 * 10**9)
+"""The steps to which file systems, archives and copying tools round a modification time."""
+
+UNKNOWN = "unknown"
+"""The fingerprint of content that was used, but was overwritten before it could be hashed."""
+
+
+class FileState(NamedTuple):
+    """The attributes of a file that change whenever it is written or replaced."""
+
+    size: int
+    modified_ns: int
+    changed_ns: int
+    inode: int
+
+
+def read_state(path: Path) -> FileState | None:
+    """Return the state of a regular file, or None if there is no such file."""
+    try:
+        status = path.stat()
+    except (OSError, ValueError):
+        return None
+    if not stat.S_ISREG(status.st_mode):
+        return None
+    return FileState(status.st_size, status.st_mtime_ns, status.st_ctime_ns, status.st_ino)
+
+
+class FileVersion:
+    """The content that a file had when this object was created.
+
+    A small file is hashed at once. A large one is hashed on first use, which keeps that time out of a method's cost.
+
+    Args:
+        path: The file.
+        samples_only: Whether to leave out the hash of the whole of a large file.
+    """
+
+    def __init__(self, path: Path, *, samples_only: bool = False) -> None:
+        self.path = path
+        self._samples_only = samples_only
+        self._state = read_state(path)
+        self._is_settled = self._state is None or time.time_ns() - self._state.changed_ns > SETTLING_NS
+        if self._state is None or self._state.size <= MAX_BLOCKS * BLOCK_BYTES:
+            self.fingerprint = self._compute_fingerprint()
+
+    @cached_property
+    def fingerprint(self) -> str:
+        """The fingerprint, or "" if the file cannot be read. The plugin reports that error if it uses the file."""
+        return self._compute_fingerprint()
+
+    def is_current(self) -> bool:
+        """Return whether the file still has this content."""
+        if self._is_settled and read_state(self.path) == self._state:
+            return True
+        now = FileVersion(self.path, samples_only=self._samples_only)
+        if not is_unchanged(self.fingerprint, now.fingerprint):
+            return False
+        self._state, self._is_settled = now._state, now._is_settled
+        return True
+
+    def _compute_fingerprint(self) -> str:
+        state = self._state
+        if state is None:
+            return ""
+        try:
+            with self.path.open("rb") as file:
+                if state.size <= MAX_BLOCKS * BLOCK_BYTES:
+                    return hashlib.sha256(file.read(state.size)).hexdigest()[:HASH_DIGITS]
+                parts = [_hash_samples(file, state.size), str(state.modified_ns)]
+                if not self._samples_only:
+                    parts.append(self._hash_whole_file(file, state))
+        except OSError:
+            return ""
+        return "/".join(parts) if read_state(self.path) == state else UNKNOWN
+
+    def _hash_whole_file(self, file: BinaryIO, state: FileState) -> str:
+        """Return the hash from the user's cache, or compute and cache it."""
+        entry = _locate_cache_entry(self.path)
+        stamp = "-".join(map(str, state))
+        if entry is not None:
+            with suppress(OSError):
+                cached_stamp, _, digest = entry.read_text("ascii", errors="replace").partition(" ")
+                if cached_stamp == stamp and len(digest) == HASH_DIGITS:
+                    return digest
+        if state.size >= ANNOUNCED_BYTES:
+            log_message(f"note: hashing {escape_text(self.path.name)} ({state.size / 1e9:.0f} GB) to identify it")
+        file.seek(0)
+        whole = hashlib.sha256()
+        while block := file.read(2**20):
+            whole.update(block)
+        digest = whole.hexdigest()[:HASH_DIGITS]
+        if entry is not None and self._is_settled:
+            with suppress(OSError):  # Without the entry, the next command reads the file again.
+                entry.parent.mkdir(parents=True, exist_ok=True)
+                entry.write_text(f"{stamp} {digest}", "ascii")
+        return digest
+
+
+def _hash_samples(file: BinaryIO, size: int) -> str:
+    digest = hashlib.sha256(str(size).encode())
+    for block in range(MAX_BLOCKS):
+        file.seek((size - BLOCK_BYTES) * block // (MAX_BLOCKS - 1))
+        digest.update(file.read(BLOCK_BYTES))
+    return digest.hexdigest()[:HASH_DIGITS]
+
+
+def _locate_cache_entry(path: Path) -> Path | None:
+    """Return the file in the user's cache that holds the hash of `path`, or None without a cache directory."""
+    from metrics.features.cache import default_folder
+
+    features = default_folder()
+    name = hashlib.sha256(str(path.resolve()).encode(errors="surrogateescape")).hexdigest()
+    return None if features is None else features.parent / "fingerprints" / name
+
+
+def list_hashes(fingerprint: str) -> list[str]:
+    """Return the parts of a fingerprint that depend only on the content, the most reliable one last."""
+    return fingerprint.split("/")[::2]
+
+
+def has_same_content(first: str, second: str) -> bool:
+    """Return whether two fingerprints agree in all hashes that both have. A copy of a file always does."""
+    return all(own == other for own, other in zip(list_hashes(first), list_hashes(second), strict=False))
+
+
+def is_unchanged(first: str, second: str) -> bool:
+    """Return whether two fingerprints of one file agree. If one has only samples, the modification time counts too."""
+    if not has_same_content(first, second):
+        return False
+    parts = [first.split("/"), second.split("/")]
+    if min(map(len, parts)) != 2:
+        return True
+    times = [int(own[1]) for own in parts if own[1].isdecimal()]
+    return any(max(times) - min(times) < step and time % step == 0 for step in TIME_RESOLUTIONS_NS for time in times)

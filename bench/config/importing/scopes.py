@@ -1,0 +1,508 @@
+"""Give each plugin its own local modules, so that a baseline and its fork can both import `sampler`.
+
+While a plugin runs, `sys.path` has its own entries, and `sys.modules` has no local modules but its own. Installed
+packages are always shared. A loaded module is not run again if it would import the same files as before, and if none
+of the files that were used with it has changed. An edit therefore takes effect in a running notebook.
+
+Outside a scope, the calling program has its own modules back. A plugin's modules and folders remain available there
+unless their names are taken, for example for a thread that the plugin has started.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import threading
+from collections import Counter
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from dataclasses import dataclass, field
+from importlib.machinery import ExtensionFileLoader, ModuleSpec, PathFinder, SourceFileLoader
+from importlib.util import cache_from_source
+from pathlib import Path
+from types import CodeType, ModuleType
+from typing import Any
+from weakref import WeakSet
+
+from bench._system.console import escape_text, log_message
+from bench.config.discovery import list_python_files
+from bench.config.importing.file_log import FileLog, normalize_path
+from bench.config.importing.file_versions import FileVersion, read_state
+from bench.config.importing.local_imports import find_local_imports, is_local
+from bench.config.importing.modules import (
+    RESERVED_PACKAGES,
+    LocalModules,
+    changed_since_start,
+    get_file,
+    is_local_spec,
+    is_shared_name,
+)
+
+SCOPE_ATTRIBUTE = "__import_scope__"
+"""The attribute of a plugin's class that holds the scope in which the class was imported."""
+
+SECOND_COPY_NOTE = (
+    "Another copy of the module `{}` was imported earlier, by another plugin or before an edit. If it can be imported "
+    "only once, run each plugin in its own command, or restart Python"
+)
+
+
+class ImportScope:
+    """The search path, the local modules and the used files of one plugin.
+
+    Args:
+        source: The plugin's file or package, or None for an installed plugin.
+        folders: The folders whose modules take precedence over other local modules.
+        key: Identifies the plugin across the commands of one process.
+        searches_working_directory: Whether to look there last. Only a user who names a plugin file agrees to that.
+
+    Attributes:
+        packages: Further top-level packages by name, such as the one that contains the plugin file.
+        prepended, appended: The entries that the plugin has added to `sys.path`.
+    """
+
+    def __init__(
+        self, source: Path | None, folders: Sequence[Path], key: Hashable, *, searches_working_directory: bool = False
+    ) -> None:
+        self.key = key
+        self.files = FileLog(source)
+        self.folders = tuple(folders)
+        self.working_directory = Path.cwd()
+        self._last_folders = [self.working_directory] if searches_working_directory else []
+        self.packages: dict[str, Path] = {}
+        self.prepended: list[str] = []
+        self.appended: list[str] = []
+        self.modules: dict[str, ModuleType] = {}
+        self._base_path: list[str] = []
+
+    def copy(self, key: Hashable) -> ImportScope:
+        """Return a scope for one instance. Two methods of one file may put different repositories on `sys.path`."""
+        scope = ImportScope(self.files.source, self.folders, (self.key, key))
+        scope.working_directory = self.working_directory
+        scope._last_folders = self._last_folders
+        scope.packages = dict(self.packages)
+        scope.prepended = list(self.prepended)
+        scope.appended = list(self.appended)
+        scope.modules = dict(self.modules)
+        scope.files.used = dict(self.files.used)
+        scope.files.written = set(self.files.written)
+        return scope
+
+    def register(self) -> None:
+        """Tie the scope's modules to its files. They may cache a checkpoint, and must run again if it changes."""
+        with _PROCESS.lock:
+            _PROCESS.add_user(self, self.modules)
+
+    def attach(self, cls: type[Any]) -> None:
+        """Mark a class as imported in this scope."""
+        setattr(cls, SCOPE_ATTRIBUTE, self)
+
+    @property
+    def own_folders(self) -> list[Path]:
+        """The plugin's folders and the entries that it has added to `sys.path`, in order of precedence."""
+        if _PROCESS.scope is self:
+            self._read_search_path()
+        return list(dict.fromkeys([*map(Path, self.prepended), *self.folders, *map(Path, self.appended)]))
+
+    @property
+    def roots(self) -> list[Path]:
+        """All folders in which the plugin finds local modules, in order of precedence."""
+        return list(dict.fromkeys([*self.own_folders, *_PROCESS.list_program_roots(), *self._last_folders]))
+
+    @contextmanager
+    def activate(self) -> Iterator[None]:
+        """Run the plugin's code inside the block. Inside another scope, that scope stays active."""
+        with _PROCESS.lock:
+            if _PROCESS.scope is not None:
+                yield
+                return
+            outer_path = sys.path
+            outer_modules = _PROCESS.local_modules.replace(self.modules)
+            program_path = _PROCESS.list_program_path()
+            defaults = dict.fromkeys(map(str, (*self.folders, *self._last_folders)))
+            self._base_path = [*program_path, *(folder for folder in defaults if folder not in program_path)]
+            sys.path = [*self.prepended, *self._base_path, *self.appended]
+            _PROCESS.enter(self, outer_modules, outer_path)
+            try:
+                yield
+            finally:
+                self._read_search_path()
+                _PROCESS.leave()
+                self.modules = _PROCESS.local_modules.restore(outer_modules)
+                sys.path = outer_path
+                _PROCESS.lend_folders([*self.own_folders, *self._last_folders])
+
+    def _read_search_path(self) -> None:
+        """Update `prepended` and `appended` from `sys.path`. An entry is prepended if it precedes Python's own."""
+        unseen = Counter(self._base_path)
+        standard_library = str(Path(os.__file__).parent)
+        prepended: list[str] = []
+        appended: list[str] = []
+        added = appended if standard_library in sys.path else prepended
+        for entry in reversed(sys.path):
+            if unseen[entry]:
+                unseen[entry] -= 1
+            elif isinstance(entry, str):
+                added.insert(0, str(normalize_path(entry)))
+            if entry == standard_library:
+                added = prepended
+        self.prepended = list(dict.fromkeys(prepended))
+        self.appended = list(dict.fromkeys(appended))
+
+    def find_own_spec(self, name: str, default: ModuleSpec | None) -> ModuleSpec | None:
+        """Return a top-level module of this plugin. `default` is the local module that Python would import."""
+        own = PathFinder.find_spec(name, list(map(str, self.own_folders)))
+        if own is not None and own.loader is not None:
+            return own
+        if name in self.packages:
+            return _describe_package(name, [str(self.packages[name])])
+        if own is None:
+            return default or _PROCESS.borrow_spec(name, self.files.source)
+        portions = list(own.submodule_search_locations or ())
+        if default is not None and default.loader is None:
+            portions += default.submodule_search_locations or ()
+        elif default is not None and not any(next(Path(portion).rglob("*.py"), None) for portion in portions):
+            return default  # The plugin's folder of this name holds only data.
+        return _describe_package(name, list(dict.fromkeys(portions)))
+
+
+def _describe_package(name: str, folders: list[str]) -> ModuleSpec:
+    """Return the spec of a regular package in the first folder, or else of a namespace package in all folders."""
+    initializer = str(Path(folders[0], "__init__.py"))
+    spec = ModuleSpec(name, None, is_package=True)
+    if Path(initializer).is_file():
+        spec = ModuleSpec(name, SourceFileLoader(name, initializer), origin=initializer, is_package=True)
+        spec.has_location = True
+    spec.submodule_search_locations = folders
+    return spec
+
+
+def get_scope(cls: type[Any]) -> ImportScope | None:
+    """Return the scope in which a plugin's class was imported, or None for a built-in class."""
+    scope: ImportScope | None = vars(cls).get(SCOPE_ATTRIBUTE)
+    return scope
+
+
+def use_modules_of(cls: type[Any]) -> AbstractContextManager[None]:
+    """Return a context for a short call of a method or metric whose result is not stored."""
+    scope = get_scope(cls)
+    return nullcontext() if scope is None else scope.copy(cls.__qualname__).activate()
+
+
+def forget_outdated_modules() -> None:
+    """Make the next import of a module run it again if a file that was used with it has changed."""
+    with _PROCESS.lock:
+        imports = [loaded for copies in _PROCESS.imports.values() for loaded in copies]
+        logs = {log for loaded in imports for log in loaded.users.values()}
+        outdated_logs = {log for log in logs if not log.is_current()}
+        for loaded in imports:
+            is_edited = not all(version.is_current() for version in loaded.files.values())
+            if is_edited or not outdated_logs.isdisjoint(loaded.users.values()):
+                _PROCESS.outdated.add(loaded.module)
+                _PROCESS.imports[loaded.name].remove(loaded)
+
+
+def list_plugin_folders() -> list[str]:
+    """Return the entries of `sys.path` that plugins have left there."""
+    return [entry for entry in sys.path if _PROCESS.lent_folders.get(entry) is entry]
+
+
+def mark_plugin_folders(folders: Collection[str]) -> None:
+    """Mark the entries of `sys.path` that a new process has inherited from the plugins of its parent."""
+    _PROCESS.lent_folders |= {entry: entry for entry in sys.path if entry in folders}
+
+
+def find_first_importer(name: str) -> Path | None:
+    """Return the plugin that first imported an installed package in this process, or None if it was no plugin."""
+    return _PROCESS.first_importers.get(name)
+
+
+# -- importing ---------------------------------------------------------------------------------------------------------
+
+
+@dataclass(eq=False)
+class _Import:
+    """A local module that has been run.
+
+    Attributes:
+        parent: Its package, unless that is a namespace package.
+        before: The search path with which it ran, or None if the calling program imported it.
+        after: `sys.path` after it ran, or None if it did not change that.
+        roots: The `ImportScope.roots` in which it found its own imports.
+        modules, files: The modules and files that it loaded while it ran, including itself.
+        users: The files of each scope that uses it, by the scope's key.
+    """
+
+    name: str
+    file: Path
+    module: ModuleType
+    parent: ModuleType | None
+    before: list[Path] | None
+    after: list[str] | None
+    roots: list[Path]
+    modules: dict[str, ModuleType]
+    files: dict[Path, FileVersion]
+    users: dict[Hashable, FileLog] = field(default_factory=dict)
+
+    def add_user(self, scope: ImportScope) -> None:
+        """Register a scope, which takes over from the same plugin's scope in an earlier command."""
+        earlier = self.users.get(scope.key)
+        if earlier is not None and earlier is not scope.files:
+            scope.files.inherit(earlier)
+        self.users[scope.key] = scope.files
+
+    def is_valid_in(self, scope: ImportScope) -> bool:
+        """Return whether running the module again in the active scope would give the same result."""
+        if self.parent is not _get_regular_parent(self.name):
+            return False
+        for name, module in self.modules.items():
+            is_replaced = name != self.name and sys.modules.get(name, module) is not module
+            if get_file(module) is not None and (is_replaced or module in _PROCESS.outdated):
+                return False
+        if self.before == _describe_search_path(scope):
+            return True
+        if self.before is None:  # The check of a package covers its modules.
+            return self.parent is not None or self._imports_same_files(scope)
+        return self.after is None and self._imports_same_files(scope)
+
+    def _imports_same_files(self, scope: ImportScope) -> bool:
+        """Return whether the module, or any part of the package, would import the same files in another scope."""
+        files = list_python_files(self.file.parent) if self.file.name == "__init__.py" else [self.file]
+        imported = set(find_local_imports(files, self.roots, RESERVED_PACKAGES).values())
+        if imported != set(find_local_imports(files, scope.roots, RESERVED_PACKAGES).values()):
+            return False
+        if self.before is not None:
+            return True
+        # Nothing is known about the source from which the calling program imported a module, except its age.
+        needed = {*files, *imported}
+        loaded = [module for module in _PROCESS.outer_modules.values() if get_file(module) in needed]
+        return not any(module in _PROCESS.outdated or changed_since_start(module) for module in loaded)
+
+
+def _get_regular_parent(name: str) -> ModuleType | None:
+    """Return the local package that contains a module, unless it is a namespace package."""
+    parent_name = name.rpartition(".")[0]
+    parent = sys.modules.get(parent_name)
+    if parent is None or is_shared_name(parent_name) or get_file(parent) is None:
+        return None
+    return parent
+
+
+def _describe_search_path(scope: ImportScope) -> list[Path]:
+    return [*scope.folders, *scope.packages.values(), *map(normalize_path, sys.path)]
+
+
+class _SourceLoader(SourceFileLoader):
+    """Runs a local module, unless the active scope can use a copy that is already loaded."""
+
+    def get_code(self, fullname: str) -> CodeType | None:
+        """Ignore bytecode that is older than the source. Python misses an edit that keeps the size and the second."""
+        source = read_state(Path(self.path))
+        bytecode = read_state(Path(cache_from_source(self.path)))
+        if source is not None and bytecode is not None and bytecode.modified_ns <= source.changed_ns:
+            return self.source_to_code(self.get_data(self.path), self.path)
+        return super().get_code(fullname)
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Run the module, or put a loaded copy into `sys.modules`, from which the import statement takes it."""
+        scope = _PROCESS.scope
+        is_import_statement = getattr(module.__spec__, "_initializing", False)  # It is false for `importlib.reload`.
+        if scope is None or not is_import_statement:
+            super().exec_module(module)
+            return
+        file = normalize_path(self.path)
+        loaded = next((loaded for loaded in _PROCESS.find_copies(self.name, file) if loaded.is_valid_in(scope)), None)
+        if loaded is None:
+            loaded = self._run(module, file, scope)
+        else:
+            _reuse(loaded, scope)
+        copies = _PROCESS.imports.setdefault(self.name, [])
+        if loaded not in copies:
+            copies.append(loaded)
+        _PROCESS.add_user(scope, loaded.modules)
+
+    def _run(self, module: ModuleType, file: Path, scope: ImportScope) -> _Import:
+        before = _describe_search_path(scope)
+        known_modules = set(_PROCESS.local_modules.list_loaded()) - {self.name}
+        known_files = set(scope.files.used) - {file}
+        scope.files.add_code(file)
+        try:
+            super().exec_module(module)
+        except (AssertionError, KeyError, RuntimeError, ValueError) as error:  # Registries raise these for duplicates.
+            if self.name in _PROCESS.outer_modules and not getattr(error, "__notes__", None):
+                error.add_note(SECOND_COPY_NOTE.format(self.name))
+            raise
+        loaded = _PROCESS.local_modules.list_loaded()
+        return _Import(
+            self.name,
+            file,
+            sys.modules.get(self.name, module),  # A module may put another object in its place.
+            _get_regular_parent(self.name),
+            before,
+            after=None if _describe_search_path(scope) == before else list(sys.path),
+            roots=scope.roots,
+            modules={name: other for name, other in loaded.items() if name not in known_modules},
+            files={path: version for path, version in scope.files.used.items() if path not in known_files},
+        )
+
+
+def _reuse(loaded: _Import, scope: ImportScope) -> None:
+    """Repeat the effects that importing a module had on `sys.modules`, `sys.path` and the log of files."""
+    if loaded.after is not None:
+        sys.path[:] = loaded.after
+    sys.modules[loaded.name] = loaded.module
+    _PROCESS.local_modules.add(loaded.modules)
+    scope.files.used = loaded.files | scope.files.used
+
+
+class _ExtensionLoader(ExtensionFileLoader):
+    """Loads a compiled module only once, because many do not support more."""
+
+    def create_module(self, spec: ModuleSpec) -> ModuleType:
+        """Return the module that was loaded from this file before, or load it."""
+        loaded = _PROCESS.extensions.get(self.path) or _PROCESS.outer_modules.get(self.name)
+        if loaded is None or get_file(loaded) != normalize_path(self.path):
+            loaded = super().create_module(spec)
+            super().exec_module(loaded)
+        _PROCESS.extensions[self.path] = loaded
+        return loaded
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Do nothing, because `create_module` has initialized the module."""
+
+
+class _Process:
+    """The state that all scopes share. It is also the import hook while a scope is active.
+
+    Attributes:
+        scope: The active scope, or None.
+        outer_modules: The local modules that the active scope hides.
+        imports: The loaded copies of each local module.
+        outdated: The modules that must not be used again.
+        lent_folders: The entries that plugins have left on `sys.path`. An equal string object is the program's own.
+    """
+
+    def __init__(self) -> None:
+        self.lock = threading.RLock()
+        self.local_modules = LocalModules()
+        self.scope: ImportScope | None = None
+        self.outer_modules: dict[str, ModuleType] = {}
+        self.imports: dict[str, list[_Import]] = {}
+        self.outdated: WeakSet[ModuleType] = WeakSet()
+        self.extensions: dict[str, ModuleType] = {}
+        self.first_importers: dict[str, Path | None] = {}
+        self._outer_path: list[str] = []
+        self.lent_folders: dict[str, str] = {}
+        self._borrowed: set[tuple[Path | None, str]] = set()
+        self._audited_thread: int | None = None
+        self._has_audit_hook = False
+
+    def enter(self, scope: ImportScope, outer_modules: dict[str, ModuleType], outer_path: list[str]) -> None:
+        """Start to serve the imports of a scope, and to record its files."""
+        if not self._has_audit_hook:
+            sys.addaudithook(self._audit)
+            self._has_audit_hook = True
+        self.scope = scope
+        self.outer_modules = outer_modules
+        self._outer_path = outer_path
+        sys.meta_path.insert(sys.meta_path.index(PathFinder), self)
+        self._audited_thread = threading.get_ident()
+
+    def leave(self) -> None:
+        """Undo `enter`."""
+        self._audited_thread = None
+        sys.meta_path.remove(self)
+        self.scope = None
+        self.outer_modules = {}
+
+    def _audit(self, event: str, arguments: tuple[Any, ...]) -> None:
+        if event not in ("exec", "open") or self._audited_thread != threading.get_ident() or self.scope is None:
+            return
+        self._audited_thread = None  # Hashing a file opens it.
+        try:
+            self.scope.files.add_event(event, arguments, [*self.scope.own_folders, self.scope.working_directory])
+        finally:
+            self._audited_thread = threading.get_ident()
+
+    def list_program_path(self) -> list[str]:
+        """Return `sys.path` without the folders of plugins."""
+        entries = sys.path if self.scope is None else self._outer_path
+        return [entry for entry in entries if self.lent_folders.get(entry) is not entry]
+
+    def list_program_roots(self) -> list[Path]:
+        """Return the folders in which the calling program finds local modules."""
+        return list(filter(is_local, map(normalize_path, self.list_program_path())))
+
+    def lend_folders(self, folders: Sequence[Path]) -> None:
+        """Keep the folders of a plugin on `sys.path` outside its scope."""
+        for folder in map(str, folders):
+            if folder not in sys.path:
+                sys.path.append(self.lent_folders.setdefault(folder, folder))
+
+    def borrow_spec(self, name: str, source: Path | None) -> ModuleSpec | None:
+        """Return a module from the folder of another plugin, if only one has it. A fork may lack it by mistake."""
+        folders = [entry for entry in self._outer_path if self.lent_folders.get(entry) is entry]
+        specs = [spec for folder in folders if (spec := PathFinder.find_spec(name, [folder]))]
+        if len(specs) != 1:
+            return None
+        (spec,) = specs
+        if spec.loader is None:
+            return _describe_package(name, list(spec.submodule_search_locations or ()))
+        if source is not None and (source, name) not in self._borrowed:
+            self._borrowed.add((source, name))
+            log_message(
+                escape_text(f"warning: {source} has no module `{name}`, and gets {spec.origin} of another plugin")
+            )
+        return spec
+
+    def add_user(self, scope: ImportScope, modules: Mapping[str, ModuleType]) -> None:
+        """Register a scope as a user of some modules."""
+        for name, module in modules.items():
+            for loaded in self.imports.get(name, ()):
+                if loaded.module is module:
+                    loaded.add_user(scope)
+
+    def find_copies(self, name: str, file: Path) -> list[_Import]:
+        """Return the loaded copies of a file, including the one that the calling program has imported."""
+        copies = [loaded for loaded in self.imports.get(name, ()) if loaded.file == file]
+        module = self.outer_modules.get(name)
+        if module is None or get_file(module) != file or any(loaded.module is module for loaded in copies):
+            return copies
+        if module in self.outdated or changed_since_start(module):
+            return copies
+        package = self.outer_modules.get(name.rpartition(".")[0])
+        parent = package if package is not None and get_file(package) else None
+        files = {file: FileVersion(file)}
+        return [
+            *copies,
+            _Import(name, file, module, parent, None, None, self.list_program_roots(), {name: module}, files),
+        ]
+
+    def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
+        """Return the spec of a local module, or None to leave the module to Python."""
+        scope = self.scope
+        if scope is None:
+            return None
+        if path is None:
+            self.first_importers.setdefault(name, scope.files.source)
+        if is_shared_name(name):
+            return None
+        if path is None:
+            finders = sys.meta_path[sys.meta_path.index(self) + 1 :]
+            default = next(filter(None, (finder.find_spec(name, None, target) for finder in finders)), None)
+            spec = scope.find_own_spec(name, default) if default is None or is_local_spec(default) else None
+        elif self.local_modules.may_be_local(name):
+            spec = PathFinder.find_spec(name, path, target)
+        else:
+            return None
+        if spec is None or not is_local_spec(spec):
+            return None
+        if isinstance(spec.loader, SourceFileLoader):
+            spec.loader = _SourceLoader(name, spec.loader.path)
+        elif isinstance(spec.loader, ExtensionFileLoader):
+            spec.loader = _ExtensionLoader(name, spec.loader.path)
+        return spec
+
+
+_PROCESS = _Process()
+"""Like `sys.modules`, this state belongs to the process."""

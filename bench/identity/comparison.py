@@ -1,0 +1,124 @@
+"""Compare the stored fingerprints of methods and metrics.
+
+Fingerprints are stored by the name of the file, as a setting or an import statement gives it. A folder has its real
+name as its fingerprint, which shows that a link has moved. If only the running plugin could find a file, its name is
+"LOCATION/./NAME". Only NAME is compared, because the location may differ between machines.
+
+Example:
+    >>> list_differences({"repo/./sampler.py": "1a", "last.ckpt": "2b"}, {"sampler.py": "3c", "last.ckpt": "2b"})
+    ['sampler.py']
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping
+from functools import lru_cache
+from pathlib import PurePosixPath, PureWindowsPath
+
+from bench.config.importing.file_versions import has_same_content
+
+Fingerprints = Mapping[str, str]
+"""The fingerprints of a method's or metric's files, by name."""
+
+LOCATION_SEPARATOR = "/./"
+
+OUTPUT = "output"
+"""Stands in for the fingerprint of a named file or folder to which the plugin writes. It is never compared."""
+
+CHECKPOINT_EXTENSIONS = frozenset(
+    {".bin", ".ckpt", ".distcp", ".gguf", ".h5", ".msgpack", ".npz", ".onnx", ".pkl", ".pt", ".pth", ".safetensors"}
+)
+
+
+def is_checkpoint(name: str) -> bool:
+    """Return whether a file name has an extension of model weights."""
+    return PurePosixPath(name).suffix in CHECKPOINT_EXTENSIONS
+
+
+def strip_location(name: str) -> str:
+    """Return a stored name without its location."""
+    return name.rpartition(LOCATION_SEPARATOR)[2]
+
+
+def shorten_outside_path(name: str) -> str:
+    """Reduce a path that leads out of the working directory to its last part."""
+    path = PureWindowsPath(name)  # It accepts the separators of all platforms.
+    is_outside = bool(path.anchor) or name.startswith(("..", "~"))
+    return path.name if is_outside else name
+
+
+def without_local_paths(fingerprints: Fingerprints) -> Fingerprints:
+    """Return the fingerprints under names that are the same on every machine, and that may be published."""
+    return _shorten_names(tuple(fingerprints.items()))
+
+
+@lru_cache(maxsize=256)  # Most records of a model have the same fingerprints, and then share one result.
+def _shorten_names(items: tuple[tuple[str, str], ...]) -> Fingerprints:
+    fingerprints = dict(items)
+    by_name: dict[str, set[str]] = defaultdict(set)
+    folders = sorted(_list_folders(fingerprints), key=len)
+    for stored_name, fingerprint in fingerprints.items():
+        name = strip_location(stored_name)
+        named = next((folder for folder in folders if is_inside(name, folder)), name)
+        short_name = shorten_outside_path(named)
+        if name != named:
+            short_name = (PurePosixPath(short_name) / PurePosixPath(name).relative_to(named)).as_posix()
+        elif short_name != name and name.endswith(".py"):  # Many modules of a repository have the same file name.
+            short_name += f" ({hashlib.sha256(name.encode(errors='replace')).hexdigest()[:4]})"
+        by_name[short_name].add(fingerprint)
+    shortened = {}
+    for name, values in by_name.items():
+        for number, fingerprint in enumerate(sorted(values), 1):
+            shortened[name if number == 1 else f"{name} ({number})"] = fingerprint
+    return shortened
+
+
+def list_differences(
+    first: Fingerprints, second: Fingerprints, is_same: Callable[[str, str], bool] = has_same_content
+) -> list[str]:
+    """Return the files in which two sets of fingerprints differ.
+
+    A file that only one side has cannot be compared, unless it is a checkpoint in a folder that both sides have. Other
+    files in a folder may be outputs.
+    """
+    first = {strip_location(name): fingerprint for name, fingerprint in first.items()}
+    second = {strip_location(name): fingerprint for name, fingerprint in second.items()}
+    if first == second:
+        return []
+    shared = {name for name in first.keys() & second.keys() if OUTPUT not in (first[name], second[name])}
+    folders = (_list_folders(first) | _list_folders(second)) & shared
+    labels = {name: name for name in shared - folders if not is_same(first[name], second[name])}
+    for name in labels.keys() & {name for name in shared if has_same_content(first[name], second[name])}:
+        labels[name] = f"the modification time of {name}"
+    for name in first.keys() ^ second.keys():
+        if is_checkpoint(name) and any(is_inside(name, folder) for folder in folders):
+            labels[name] = f"{name} (new)" if name in second else f"{name} (removed)"
+    for folder in folders:
+        content = [name for name in labels if is_inside(name, folder)]
+        if content and first[folder] != second[folder]:  # The link points to another folder.
+            labels = {name: label for name, label in labels.items() if name not in content} | {folder: folder}
+    return sorted(labels.values())
+
+
+def list_mixed_files(versions: Iterable[Fingerprints | None]) -> list[str]:
+    """Return the files in which any two sets of fingerprints differ. None stands for a record that has none."""
+    distinct = {frozenset(fingerprints.items()): fingerprints for fingerprints in versions if fingerprints}
+    seen: dict[str, str] = {}
+    names = set()
+    for fingerprints in distinct.values():
+        names.update(list_differences(seen, fingerprints))
+        seen = {**{strip_location(name): value for name, value in fingerprints.items()}, **seen}
+    return sorted({name.removesuffix(" (new)").removesuffix(" (removed)") for name in names})
+
+
+def _list_folders(fingerprints: Fingerprints) -> set[str]:
+    """Return the names that contain other names."""
+    parents = {parent for name in fingerprints for parent in PurePosixPath(name).parents}
+    return {name for name in fingerprints if PurePosixPath(name) in parents}
+
+
+def is_inside(name: str, folder: str) -> bool:
+    """Return whether a name is that of a file below a folder."""
+    return PurePosixPath(folder) in PurePosixPath(name).parents

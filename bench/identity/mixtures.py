@@ -1,0 +1,43 @@
+"""Describe the rows and columns of a table that mix several versions of a checkpoint or a module."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+
+from bench._system.console import abbreviate, escape_text
+from bench.identity.comparison import Fingerprints, list_mixed_files
+from bench.store.records import Record
+
+
+def describe_mixed_videos(records: Iterable[Record], *, advise: bool = True) -> list[str]:
+    """Return a warning for each model whose videos come from different versions of a file."""
+    versions: dict[tuple[str, str], list[Fingerprints]] = defaultdict(list)
+    for record in records:
+        if record.fingerprints:
+            versions[record.method, record.title].append(record.fingerprints)
+    warnings = []
+    for (_, title), fingerprints in versions.items():
+        if names := list_mixed_files(fingerprints):
+            files = abbreviate(names) if advise else "its code or weights"
+            warning = f"The videos of {title} come from different versions of {files}, and its means mix them."
+            warnings.append(escape_text(f"{warning} Generate them again with --redo all." if advise else warning))
+    return warnings
+
+
+def describe_mixed_scores(records: Iterable[Record]) -> list[str]:
+    """Return a warning for each metric whose scores come from different versions of a file."""
+    versions: dict[str, list[Fingerprints]] = defaultdict(list)
+    for record in records:
+        for metric, score in record.scores.items():
+            if score.fingerprints and score.status == "ok":
+                versions[metric].append(score.fingerprints)
+    warnings = []
+    for metric, fingerprints in versions.items():
+        if names := list_mixed_files(fingerprints):
+            warning = (
+                f"The scores of {metric} come from different versions of {abbreviate(names)}. Repeat the command of "
+                "each model, which scores its videos with the current version."
+            )
+            warnings.append(escape_text(warning))
+    return warnings

@@ -1,0 +1,265 @@
+"""Collect the files that identify a method or metric with given settings, and compare them with stored fingerprints."""
+
+from __future__ import annotations
+
+import dataclasses
+import os
+import sys
+from collections.abc import Mapping
+from contextlib import AbstractContextManager, nullcontext
+from functools import cached_property
+from pathlib import Path, PurePosixPath
+from typing import Any
+
+from baselines.adapters.program.command import Command
+from bench._system.console import abbreviate, escape_text
+from bench.config.discovery import format_origin, list_python_files
+from bench.config.importing.conflicts import find_conflicts, list_local_libraries
+from bench.config.importing.file_log import FileLog, normalize_path
+from bench.config.importing.file_versions import UNKNOWN, FileVersion, is_unchanged, read_state
+from bench.config.importing.local_imports import find_local_imports, list_strings
+from bench.config.importing.modules import RESERVED_PACKAGES, changed_since_start, get_file
+from bench.config.importing.scopes import get_scope
+from bench.config.profile import Settings
+from bench.errors import PluginError
+from bench.identity.comparison import (
+    LOCATION_SEPARATOR,
+    OUTPUT,
+    Fingerprints,
+    is_checkpoint,
+    is_inside,
+    list_differences,
+    strip_location,
+)
+from bench.identity.named_files import find_program_files, find_setting_files
+from metrics.api import MetricInfo
+
+MAX_HASHED_BYTES = 2**37
+"""If the named files are larger in total, as a folder with all steps of a training run is, only samples are hashed."""
+
+
+class Identity:
+    """The local code and files of a method, a metric or the first-chunk model. Built-in code is left out.
+
+    The planner calls `list_changes`. A worker calls `start` before it constructs the class, runs the instance inside
+    `activate`, and stores `get_fingerprints` with each result.
+    """
+
+    def __init__(self, cls: type[Any], settings: Settings) -> None:
+        self._cls = cls
+        self._settings = settings
+        scope = get_scope(cls)
+        self._scope = None if scope is None else scope.copy((cls.__qualname__, repr(sorted(settings.items()))))
+        self._log = FileLog(None) if self._scope is None else self._scope.files
+        self._started: dict[str, Path] = {}  # The result of `find_files` when the class was constructed.
+        self._folder_names: dict[str, str] = {}
+        self._current: dict[Path, str] = {}  # Fingerprints of the files as they are now.
+        self._changes: dict[frozenset[tuple[str, str]], list[str]] = {}
+        self._checked_state: object = (None if scope is None else scope.own_folders, {})
+
+    def activate(self) -> AbstractContextManager[None]:
+        """Return the context in which the plugin imports its own modules, and in which its files are recorded."""
+        return nullcontext() if self._scope is None else self._scope.activate()
+
+    # -- the files that are known before the plugin runs ---------------------------------------------------------------
+
+    @cached_property
+    def files(self) -> dict[str, Path]:
+        """The files and folders that the plugin's import statements and settings name, by their names in messages."""
+        return self._find_files()
+
+    @property
+    def may_have_files(self) -> bool:
+        """False for a built-in class whose settings name no file."""
+        return self._scope is not None or bool(self.files)
+
+    def _find_files(self) -> dict[str, Path]:
+        if issubclass(self._cls, Command):
+            files = find_program_files(self._settings)
+        else:
+            own_folders = [] if self._scope is None else self._scope.own_folders
+            files = find_setting_files({**self._settings, "": self._list_literal_weights()}, own_folders)
+        if self._scope is not None:
+            files |= {source.name: source for source in self._sources}
+            files |= find_local_imports(self._sources, self._scope.roots, RESERVED_PACKAGES)
+            files |= self._list_package_files()
+        elif isinstance(getattr(self._cls, "info", None), MetricInfo) and not any(map(is_checkpoint, files)):
+            return {}  # An option of a built-in metric, such as "crop", matches a folder by chance.
+        return {name: normalize_path(path) for name, path in files.items()}
+
+    @cached_property
+    def _sources(self) -> list[Path]:
+        """The local file that defines the class, if there is one."""
+        file = None if self._scope is None else get_file(self._scope.modules.get(self._cls.__module__))
+        return [] if file is None else [file]
+
+    def _list_literal_weights(self) -> list[str]:
+        """Return the safetensors files that the source names, except as defaults. Opening them raises no event."""
+        literals = [text for source in self._sources for text in list_strings(source) if text.endswith(".safetensors")]
+        defaults = [field.default for field in dataclasses.fields(self._cls)] if literals and self._settings else []
+        return [text for text in literals if text not in defaults]
+
+    def _list_package_files(self) -> dict[str, Path]:
+        """Return the user's package in `baselines/` that defines the method, followed by its Python files."""
+        package = self._log.source
+        if package is None or not package.is_dir():
+            return {}
+        origin = PurePosixPath(format_origin(package))
+        paths = (package, *list_python_files(package))
+        return {str(origin / path.relative_to(package).as_posix()): path for path in paths}
+
+    def check_imports(self) -> list[str]:
+        """Return a warning for each of the plugin's modules that its import statements may not get.
+
+        Raises:
+            PluginError: The plugin would certainly run other code than its own.
+        """
+        if self._scope is None:
+            return []
+        conflicts = find_conflicts(self._scope, self._sources)
+        for conflict in conflicts:
+            if conflict.is_certain:
+                raise PluginError(conflict.message)
+        self._checked_state = (self._scope.own_folders, list_local_libraries())
+        return [conflict.message for conflict in conflicts]
+
+    def check_new_imports(self) -> list[str]:
+        """Call `check_imports` if the running plugin has changed its search path, or a local library was loaded."""
+        if self._scope is None or (self._scope.own_folders, list_local_libraries()) == self._checked_state:
+            return []
+        return self.check_imports()
+
+    # -- the files that were loaded ------------------------------------------------------------------------------------
+
+    def start(self) -> list[str]:
+        """Record the named files as they are now. Return a warning if this process cannot load their current code."""
+        self._started = self._find_files()
+        if self._scope is not None:
+            self._scope.register()
+        versions = _read_versions(self._started)
+        # Large files are hashed now, because training may overwrite them while the first video is generated.
+        self._log.named |= {path: version for path, version in versions.items() if version.fingerprint}
+        self._folder_names = {name: path.resolve().name for name, path in self._started.items() if path.is_dir()}
+        outdated = self._list_outdated_code()
+        for path in outdated:
+            self._log.used[path] = FileVersion(path)
+            self._log.used[path].fingerprint = UNKNOWN
+        if not outdated:
+            return []
+        names = abbreviate([name for name, path in self._started.items() if path in outdated] or [outdated[0].name])
+        return [escape_text(f"{names} changed, but cannot be imported again. Restart Python to run the new code.")]
+
+    def _list_outdated_code(self) -> list[Path]:
+        """Return the edited files of compiled modules and of libraries, which a process loads only once."""
+        if self._scope is None:
+            return []
+        modules = [module for module in self._scope.modules.values() if (get_file(module) or Path()).suffix == ".so"]
+        for library in list_local_libraries():
+            modules += [module for name, module in sys.modules.copy().items() if name.partition(".")[0] == library]
+        files = [get_file(module) for module in modules if changed_since_start(module)]
+        return [file for file in files if file is not None]
+
+    def get_fingerprints(self) -> dict[str, str]:
+        """Return the fingerprints of the files as the plugin has loaded them so far."""
+        log = self._log
+        names = {name: path for name, path in self._started.items() if path in log.named}
+        for path in sorted(log.used.keys() - set(names.values()) - log.written - {log.source}):
+            name = self._name_used_file(path)
+            namesake = next((other for other in names if strip_location(other) == strip_location(name)), None)
+            if namesake is None:
+                names[name] = path
+            elif names[namesake] in log.used and names[namesake] != log.source:
+                names[path.as_posix()] = path
+            else:  # The plugin has used this file instead of the expected one.
+                del names[namesake]
+                names[name] = path
+        fingerprints = dict(self._folder_names)
+        for name in self._folder_names:
+            if any(path.is_relative_to(self._started[name]) and is_checkpoint(path.name) for path in log.written):
+                fingerprints[name] = OUTPUT
+        for name, path in names.items():
+            fingerprints[name] = OUTPUT if path in log.written else (log.used.get(path) or log.named[path]).fingerprint
+        return {name: fingerprints[name] for name in sorted(fingerprints) if fingerprints[name]}
+
+    def _name_used_file(self, path: Path) -> str:
+        """Return "LOCATION/./NAME" for a file that only the running plugin has revealed."""
+        assert self._scope is not None
+        roots = [root for root in self._scope.roots if path.is_relative_to(root)]
+        if not roots:  # The folder's name tells apart the files of several models, but a user's name must not appear.
+            is_in_home = str(path.parent) == os.path.expanduser("~")  # noqa: PTH111 - `Path.home` may raise
+            roots = [path.parent if is_in_home else path.parent.parent]
+        root = max(roots, key=lambda root: len(root.parts))
+        location = root.relative_to(self._home) if root.is_relative_to(self._home) else root
+        return f"{location.as_posix()}{LOCATION_SEPARATOR}{path.relative_to(root).as_posix()}"
+
+    @property
+    def _home(self) -> Path:
+        """The folder to which stored locations are relative, so that they stay valid if the project is moved."""
+        return self._sources[0].parent if self._sources else Path.cwd()
+
+    # -- the files as they are now -------------------------------------------------------------------------------------
+
+    def list_changes(self, stored: Fingerprints) -> list[str]:
+        """Return the files that differ from stored fingerprints. A file that is not on this machine is skipped."""
+        key = frozenset(stored.items())
+        if key not in self._changes:
+            self._changes[key] = list_differences(stored, self._compute_current(stored), is_unchanged)
+        return self._changes[key]
+
+    def _compute_current(self, stored: Fingerprints) -> dict[str, str]:
+        """Return the fingerprints that the named files and the files in `stored` have now."""
+        files = dict(self.files)
+        for name in stored:
+            if LOCATION_SEPARATOR in name and name not in self.files:
+                files[strip_location(name)] = normalize_path(self._home / name)
+            elif name not in files:  # An earlier release has found it in another way.
+                candidates = [normalize_path(folder / name) for folder in (self._home, Path())]
+                files[name] = next(filter(read_state, candidates), candidates[0])
+        missing = {name: path for name, path in files.items() if path not in self._current}
+        self._current |= {path: version.fingerprint for path, version in _read_versions(missing).items()}
+        self._current |= {path: path.resolve().name for path in missing.values() if path.is_dir()}
+        return {name: self._current[path] for name, path in files.items() if self._current.get(path)}
+
+    def list_newer_files(self, result: Path, stored: Fingerprints | None) -> list[str]:
+        """Return the files without a stored fingerprint that were modified after the file of a result was written.
+
+        Releases before 0.7.0 stored no fingerprints, 0.7.0 none of the checkpoints that a configuration names, and
+        0.8.0 none for metrics. The plugin's own source needs none, because its hash is part of the key.
+        """
+        source = self._log.source
+        files = {name: path for name, path in self.files.items() if path != source}
+        if stored is not None:
+            recorded = set(map(strip_location, stored))
+            outputs = [name for name in stored if stored[name] == OUTPUT]
+            unrecorded = [name for name in files if is_checkpoint(name) and name not in recorded]
+            files = {name: files[name] for name in unrecorded if not any(is_inside(name, output) for output in outputs)}
+        return _list_newer_files(files, result)
+
+    def list_package_changes(self, result: Path, stored: Fingerprints) -> list[str]:
+        """Return the Python files of the user's package that were edited, added or removed since a result."""
+        files = self._list_package_files()
+        package = next(iter(files), "")
+        if package not in stored:  # Release 0.7.0 stored only the imported files.
+            return _list_newer_files(files, result)
+        current = self._compute_current({})
+        changes = []
+        for name in sorted({*stored, *current}):
+            if name.startswith(f"{package}/") and name.endswith(".py") and stored.get(name) != current.get(name):
+                remark = " (new)" if name not in stored else " (removed)" if name not in current else ""
+                changes.append(name + remark)
+        return changes
+
+
+def _list_newer_files(files: Mapping[str, Path], result: Path) -> list[str]:
+    written = read_state(result)
+    if written is None:  # It is in object storage.
+        return []
+    states = {name: state for name, path in files.items() if (state := read_state(path))}
+    return [f"the modification time of {name}" for name in states if states[name].modified_ns > written.modified_ns]
+
+
+def _read_versions(files: Mapping[str, Path]) -> dict[Path, FileVersion]:
+    """Return the version of each regular file."""
+    sizes = {path: state.size for path in files.values() if (state := read_state(path))}
+    samples_only = sum(sizes.values()) > MAX_HASHED_BYTES
+    return {path: FileVersion(path, samples_only=samples_only) for path in sizes}
