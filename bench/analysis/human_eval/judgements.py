@@ -17,7 +17,7 @@ from typing import Any
 from bench.analysis.human_eval.bradley_terry import Strength, estimate_strengths
 from bench.errors import ConfigError, StoreError
 from bench.inputs.tables.columns import TableSchema
-from bench.inputs.tables.reader import read_table
+from bench.inputs.tables.reader import UnknownColumnsError, read_table
 from bench.store.files import check_format, list_visible, write_json
 from bench.store.records import Record
 
@@ -77,7 +77,10 @@ def read_judgements(path: Path, records: Sequence[Record]) -> list[Judgement]:
 
 def _read_export(path: Path, quiet: bool = False) -> dict[str, Any]:
     """Read an export in any table format. See `read_table` for `quiet`."""
-    table = read_table(path, COLUMNS, quiet)
+    try:
+        table = read_table(path, COLUMNS, quiet)
+    except UnknownColumnsError as error:
+        raise ConfigError(f"{error}. Or pass a file that the page's blind review or comparison exported") from error
     check_format(path, table.beside, JUDGEMENT_FORMAT)
     if table.beside.get("format", JUDGEMENT_FORMAT) != JUDGEMENT_FORMAT:
         raise ConfigError(f"{path}: not judgements of version {JUDGEMENT_FORMAT!r}; export them from the page again")

@@ -237,7 +237,7 @@ EXPORT = {"format": REVIEW_FORMAT, "reviewer": "ann", "answers": [ANSWER]}
     ("content", "message"),
     [
         ("", "has no answers"),
-        ({"name": "a package"}, "bad.json"),
+        ({"name": "a package"}, "pass a file that the page"),
         ({**EXPORT, "answers": []}, "has no answers"),
         ({**EXPORT, "reviewer": " "}, "does not name its reviewer"),
         ({**EXPORT, "format": "longvideo-bench review 2"}, "Update longvideo-bench"),
