@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 from types import MappingProxyType
-from typing import Annotated, Any
+from typing import Annotated
 
 import msgspec
 from msgspec import Meta
@@ -26,6 +27,9 @@ from metrics.failures.rules import FAILURE_KINDS
 
 REVIEW_FORMAT = "longvideo-bench review 1"
 """The value of an export's `format` field."""
+
+_FORMAT_FIELD = re.compile(r'"format"\s*:\s*"longvideo-bench review ')
+"""Identifies an export of any version, even one that is cut off."""
 
 REVIEW_FOLDER = "reviews"
 """The subfolder of a results folder or bundle that has the answers."""
@@ -98,27 +102,31 @@ def identify_video(record: Record) -> str:
 
 
 def read_review(path: Path) -> Review | None:
-    """Read an export of the blind review. Return None for any other file, including one that is missing or not JSON.
+    """Read an export of the blind review. Return None for any other file, or if it cannot be read.
 
     Raises:
-        ConfigError: The file is an export, but has no answers or an invalid one.
+        ConfigError: The file is an export, but is invalid or has no answers.
         StoreError: A later release wrote it.
     """
     try:
-        content = json.loads(path.read_bytes())  # This also detects UTF-16 and a byte order mark.
-    except (OSError, ValueError, RecursionError):
+        content = path.read_bytes()
+    except OSError:
         return None
-    format_name, _, _ = REVIEW_FORMAT.rpartition(" ")
-    if not isinstance(content, dict) or not str(content.get("format")).startswith(format_name):
+    text = content.decode(json.detect_encoding(content), errors="replace")
+    if not _FORMAT_FIELD.search(text):
         return None
     try:
-        return _parse_review(path, content)
+        return _parse_review(path, text)
     except ValueError as cause:
         raise ConfigError(f"{escape_text(str(path))}: {cause}. Export the review from the page again.") from cause
 
 
-def _parse_review(path: Path, content: Any) -> Review:
-    """Convert the JSON of a review. Raise ValueError if it is invalid."""
+def _parse_review(path: Path, text: str | bytes) -> Review:
+    """Parse the JSON of a review. Raise ValueError if it is invalid."""
+    try:
+        content = json.loads(text)
+    except (ValueError, RecursionError) as cause:
+        raise ValueError(f"invalid JSON ({cause})") from cause
     if isinstance(content, dict):
         check_format(path, content, REVIEW_FORMAT)
     try:
@@ -165,8 +173,8 @@ def load_reviews(folders: Iterable[Path]) -> list[Review]:
 
 def _read_stored_review(path: Path) -> Review:
     try:
-        return _parse_review(path, json.loads(read_bytes(path)))
-    except (ValueError, RecursionError) as cause:
+        return _parse_review(path, read_bytes(path))
+    except ValueError as cause:
         raise StoreError(f"{path}: corrupt ({cause}). Delete it, and import the review again with `judge`.") from cause
 
 

@@ -237,6 +237,7 @@ EXPORT = {"format": REVIEW_FORMAT, "reviewer": "ann", "answers": [ANSWER]}
     ("content", "message"),
     [
         ("", "has no answers"),
+        (json.dumps(EXPORT)[:-9], "Export the review from the page again"),
         ({"name": "a package"}, "pass a file that the page"),
         ({**EXPORT, "answers": []}, "has no answers"),
         ({**EXPORT, "reviewer": " "}, "does not name its reviewer"),
@@ -252,7 +253,7 @@ def test_judge_stores_nothing_if_one_file_is_invalid(study, tmp_path, capsys, co
     store.open(study.info)
     store.save(replace(study.records[0], source="0.mp4"))
     (tmp_path / "good.json").write_text(json.dumps(EXPORT), encoding="utf-16")
-    (tmp_path / "bad.json").write_text(content and json.dumps(content))
+    (tmp_path / "bad.json").write_text(content if isinstance(content, str) else json.dumps(content))
     with pytest.raises(SystemExit):
         main(["judge", str(tmp_path / "good.json"), str(tmp_path / "bad.json"), "--run", str(store.path)])
     assert message in capsys.readouterr().err
