@@ -9,23 +9,37 @@ permissions:
   contents: read
 
 jobs:
-  tox:
-    name: ${{ matrix.environment }} on Python ${{ matrix.python }}
+  full:
+    name: All tests on Linux
     runs-on: ubuntu-latest
-    container: python:${{ matrix.python }} # Debian, which tests/browser/install needs
+    container: python:3.11 # Debian, which tests/browser/install needs
     timeout-minutes: 90
-    strategy:
-      fail-fast: false
-      matrix:
-        environment: [light]
-        python: ["3.11", "3.12", "3.13", "3.14"]
-        include:
-          - environment: py
-            python: "3.11"
     steps:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: bash tests/browser/install
-        if: matrix.environment == 'py'
       - run: pip install -c constraints.txt tox-uv
-      - run: tox -e ${{ matrix.environment }}
+      # On the workspace's mount, uv links packages from its cache. Copying them would fill the runner's disk.
+      - run: UV_CACHE_DIR="$GITHUB_WORKSPACE/.tox/uv-cache" tox -e py
+
+  light:
+    name: Light installation on ${{ matrix.os }} with Python ${{ matrix.python }}
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest]
+        python: ["3.11", "3.12", "3.13", "3.14"]
+        include:
+          - os: windows-latest
+            python: "3.12"
+          - os: macos-latest
+            python: "3.12"
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: ${{ matrix.python }}
+      - run: pip install -c constraints.txt tox-uv
+      - run: tox -e light

@@ -42,6 +42,7 @@ def finished_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "out"
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="injects faults with LD_PRELOAD and /proc")
 def test_failing_system_calls_lose_no_results(finished_run: Path, extent: SuiteSize) -> None:
     if shutil.which("cc") is None:
         pytest.skip("there is no C compiler")

@@ -27,11 +27,15 @@ from bench.cli import main
 main()
 """
 
+needs_posix = pytest.mark.skipif(sys.platform == "win32", reason="generating videos needs WSL")
+
 
 def command(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
     line = [sys.executable, "-c", WITHOUT_NETWORKS, *words]
     environment = {**os.environ, "HF_HUB_CACHE": str(folder / "hub"), "XDG_CACHE_HOME": str(folder / "cache")}
-    return subprocess.run(line, cwd=folder, env=environment, capture_output=True, text=True, timeout=300, check=False)
+    return subprocess.run(
+        line, cwd=folder, env=environment, capture_output=True, encoding="utf-8", timeout=300, check=False
+    )
 
 
 @pytest.fixture(scope="module")
@@ -90,8 +94,8 @@ def test_default_metrics_are_scored_unless_they_need_torch(videos: Path) -> None
 @pytest.mark.parametrize(
     ("line", "skipped"),
     [
-        ("run --methods still,freenoise --prompts 2", "4 videos"),
-        ("run --methods still,freenoise --prompts 2 --dry-run", "4 videos"),
+        pytest.param("run --methods still,freenoise --prompts 2", "4 videos", marks=needs_posix),
+        pytest.param("run --methods still,freenoise --prompts 2 --dry-run", "4 videos", marks=needs_posix),
         ("score new --dry-run", "mawe, clip, seams and the motion floor of stillness"),
         ("score new --flow dis --dry-run", "clip"),
     ],
@@ -105,12 +109,14 @@ def test_one_note_names_torch_as_the_cause(videos: Path, tmp_path: Path, line: s
     assert "--redo" not in output
 
 
+@needs_posix
 def test_a_dry_run_still_explains_videos_that_a_run_has_skipped(videos: Path) -> None:
     line = ["run", "--methods", "still", "--prompts", "1", "--out", "skipped"]
     assert command(videos, *line).returncode == 1
     assert "note: skipped 1 video: the light installation" in command(videos, *line, "--dry-run").stdout
 
 
+@needs_posix
 def test_doctor_does_not_claim_that_a_network_can_run(videos: Path) -> None:
     output = command(videos, "doctor", "still", "truth").stdout
     assert "still: cannot run here\n  needs PyTorch" in output
@@ -128,7 +134,7 @@ def test_flow_metrics_are_scored_with_dis(videos: Path) -> None:
 def test_missing_weights_are_detected_without_importing_torch(videos: Path, tmp_path: Path) -> None:
     environment = {**os.environ, "TORCH_HOME": str(tmp_path), "HF_HUB_CACHE": str(tmp_path)}
     line = [sys.executable, "-X", "importtime", "-m", "bench", "score", "new", "--prompts", "a fox", "--out", "full"]
-    scored = subprocess.run(line, cwd=videos, env=environment, capture_output=True, text=True, check=True)
+    scored = subprocess.run(line, cwd=videos, env=environment, capture_output=True, encoding="utf-8", check=True)
     imported = {line.rpartition("|")[2].strip() for line in scored.stderr.splitlines()}
     assert "metrics.runtime.availability" in imported
     assert "torch" not in imported

@@ -58,6 +58,8 @@ print(json.dumps({
 }))
 """
 
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="reads peak memory from /proc")
+
 
 def measure_phase(folder: Path, phase: str) -> dict[str, float]:
     command = [sys.executable, "-c", SCRIPT, str(folder), str(NUM_VIDEOS), phase]

@@ -291,7 +291,9 @@ def test_files_are_synced_before_renaming_and_videos_before_records(
     real_fsync, real_replace = os.fsync, os.replace
 
     def fsync(descriptor: int) -> None:
-        done.append(("fsync", Path(f"/proc/self/fd/{descriptor}").readlink().name))
+        inode = os.fstat(descriptor).st_ino
+        (name,) = [path.name for path in (Path("out"), *Path("out").rglob("*")) if path.stat().st_ino == inode]
+        done.append(("fsync", name))
         real_fsync(descriptor)
 
     def replace(source: Any, target: Any, **options: Any) -> None:

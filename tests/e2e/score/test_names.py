@@ -6,6 +6,7 @@ import csv
 import json
 import os
 import shutil
+import sys
 from pathlib import Path
 
 import numpy as np
@@ -26,6 +27,7 @@ def test_a_folder_named_as_the_output_is_rejected_before_any_work(here: Path) ->
     assert not Path("results").exists()
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="macOS rejects file names that are not UTF-8")
 def test_names_that_cannot_be_printed_are_scored_and_escaped(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     name = os.fsdecode(b"caf\xe9\n\x1b[31m.mkv")
     shutil.copy("a.mkv", name)

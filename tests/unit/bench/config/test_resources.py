@@ -28,7 +28,7 @@ from bench.execution.executors import worker_slots
 def test_cpu_quota_limits_the_core_count(
     files: Mapping[str, str], expected: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(os, "sched_getaffinity", lambda process: set(range(8)))
+    monkeypatch.setattr(os, "sched_getaffinity", lambda process: set(range(8)), raising=False)
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
@@ -37,7 +37,7 @@ def test_cpu_quota_limits_the_core_count(
 
 def test_there_is_a_worker_for_every_core_of_the_job(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "cpu_count", lambda: 128)
-    monkeypatch.setattr(os, "sched_getaffinity", lambda process: {17})
+    monkeypatch.setattr(os, "sched_getaffinity", lambda process: {17}, raising=False)
     assert worker_slots(load_profile("mini").run, lambda: ()) == [None]
 
 
@@ -48,7 +48,7 @@ def write_files(root, files):
 
 
 def test_cgroup_v1_quota_is_read(tmp_path, monkeypatch):
-    monkeypatch.setattr(os, "sched_getaffinity", lambda process: set(range(8)))
+    monkeypatch.setattr(os, "sched_getaffinity", lambda process: set(range(8)), raising=False)
     quotas = {"job/cpu.cfs_quota_us": "300000", "job/cpu.cfs_period_us": "100000"}
     quotas |= {"cpu.cfs_quota_us": "-1", "cpu.cfs_period_us": "100000"}
     write_files(tmp_path / "sys/fs/cgroup/cpu", quotas)
@@ -77,7 +77,7 @@ def test_memory_is_limited_by_control_groups(tmp_path, monkeypatch, group, files
 
 
 def test_without_affinity_proc_and_control_groups_the_whole_machine_counts(tmp_path, monkeypatch):
-    monkeypatch.delattr(os, "sched_getaffinity")
+    monkeypatch.delattr(os, "sched_getaffinity", raising=False)
     monkeypatch.setattr(os, "cpu_count", lambda: 10)
     monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=9000))
     assert (count_usable_cores(tmp_path), available_memory(tmp_path)) == (10, 9000)

@@ -12,6 +12,7 @@ from multiprocessing.connection import Connection
 from multiprocessing.synchronize import Barrier
 from pathlib import Path
 
+import psutil
 import pytest
 
 from bench.errors import StoreError
@@ -130,8 +131,8 @@ def test_a_failing_lock_call_is_an_error_and_not_contention(path: Path, monkeypa
 
 def test_a_lock_whose_file_a_plugin_closed_is_free_again(path: Path) -> None:
     with hold_lock(path):
-        (descriptor,) = [link for link in Path("/proc/self/fd").iterdir() if link.resolve() == path.resolve()]
-        os.close(int(descriptor.name))
+        (descriptor,) = [file.fd for file in psutil.Process().open_files() if Path(file.path) == path.resolve()]
+        os.close(descriptor)
     with hold_lock(path) as mine:
         assert mine
 

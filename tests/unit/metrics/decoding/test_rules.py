@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import struct
+import sys
 from fractions import Fraction
 from pathlib import Path
 from typing import Any
@@ -245,6 +246,6 @@ def test_file_names_are_not_interpreted_as_urls_or_patterns(
     monkeypatch.chdir(tmp_path)
     write(Path("other.mkv")).rename(name)
     assert read(Path(name)).shape == (6, 48, 64, 3)
-    unprintable = Path(os.fsdecode(b"\xff\n.mkv"))
+    unprintable = Path(os.fsdecode(b"\xff\n.mkv" if sys.platform == "linux" else b"\n.mkv"))  # macOS requires UTF-8.
     Path(name).rename(unprintable)
     assert read(unprintable).shape == (6, 48, 64, 3)
