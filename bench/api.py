@@ -273,6 +273,7 @@ def report(
     title: str = "",
     highlight: str = "",
     filmstrip: str = "",
+    review_prompts: int = 0,
 ) -> Path | str:
     """Write an HTML report with tables and curves, and return its path or its address in object storage.
 
@@ -297,6 +298,8 @@ def report(
         title: The heading of the page. Defaults to the name of the results folder.
         highlight: A model to emphasize in the PDF figures.
         filmstrip: The prompt to show in `filmstrip.pdf`: its id, some of its words, or a video's file name.
+        review_prompts: The number of random prompts to preview for the page's blind review. By default, the page
+            offers all prompts if every video has a preview.
 
     Raises:
         BenchError: A run cannot be read, a model is unknown, or the report cannot be written.
@@ -321,6 +324,7 @@ def report(
         title=title,
         highlight=highlight,
         filmstrip=filmstrip,
+        review_prompts=review_prompts,
         plugins=_to_strings(plugins),
     )
     with open_runs(_to_strings(runs), None if out is None else str(out)) as stores:

@@ -26,13 +26,21 @@ from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.curves import plot_model_curves, tabulate_curves
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries, is_lower_bound
 from bench.analysis.dataframes.videos import EXTRA_PREFIX, build_videos_table, seed_type
+from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.records.common_duration import find_common_lengths, keep_common_duration
 from bench.analysis.records.plugins import load_report_catalog
+from bench.analysis.records.reviews import (
+    REVIEWED_METRIC,
+    ReviewedVideo,
+    build_reviewed_sources,
+    combine_reviews,
+    read_stored_reviews,
+)
 from bench.analysis.records.sources import Sources, gather
 from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.results import Results
 from bench.analysis.sentences.detector import describe_limiting_scores
-from bench.analysis.stats.intervals import NO_SUMMARY
+from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.temporal.windows import VIDEO
 from bench.config.environment import use_our_packages
 from bench.config.training_steps import parse_step_name
@@ -85,6 +93,8 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
             and if no failure was found, in which case the value is its duration.
         extra.NAME: Additional columns of a manifest.
         step: The training step. Present only if the models are checkpoints of a training run.
+        reviewers: In a row of `reviewed_time_to_failure`, the number of reviewers. After a blind review, each video of
+            a finished prompt has such a row, with its `cause`. Without one, this column is absent.
     """
 
     _metadata: ClassVar[list[str]] = ["_stores", "_methods"]
@@ -181,6 +191,7 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
 
 def _summarize_rows(rows: pd.DataFrame, sources: Sources) -> pd.DataFrame:
     """Return the table of `Scores.summarize` for some rows of the tidy table of `sources`."""
+    reviewed_means = _summarize_reviewed_rows(rows[rows["metric"] == REVIEWED_METRIC], sources)
     sources = with_time_to_failure(sources)
     is_selected = build_videos_table(sources)["record"].isin(rows["record"])
     metric_names = set(rows["metric"])
@@ -199,8 +210,35 @@ def _summarize_rows(rows: pd.DataFrame, sources: Sources) -> pd.DataFrame:
             summary = summaries.get((metric.name, method, 0), NO_SUMMARY)
             lower_bound = is_lower_bound(metric, results.finished(method))
             lines.append((method, title, metric.name, *astuple(summary), lower_bound))
+        if method in reviewed_means:
+            summary, lower_bound = reviewed_means[method]
+            lines.append((method, title, REVIEWED_METRIC, *astuple(summary), lower_bound))
     table = pd.DataFrame(lines, columns=["method", "title", "metric", *STATISTIC_COLUMNS, "lower_bound"])
     return table.astype(dict.fromkeys(("mean", "median", "std", "low", "high"), "float64"))
+
+
+def _summarize_reviewed_rows(rows: pd.DataFrame, sources: Sources) -> dict[str, tuple[Summary, bool]]:
+    """Return each model's summary of some reviewed times, and whether its mean is a lower bound."""
+    if rows.empty:
+        return {}
+    keys = {Path(path).stem for path in rows["record"]}
+    videos = [video for key, video in _find_reviewed_videos(sources).items() if key in keys]
+    reviewed = Results(build_reviewed_sources(sources, videos))
+    means = {}
+    for (_, method, _), summary in index_summaries(reviewed.summary, [VIDEO]).items():
+        means[method] = summary, is_lower_bound(TIME_TO_FAILURE, reviewed.finished(method))
+    return means
+
+
+def _find_reviewed_videos(sources: Sources) -> dict[str, ReviewedVideo]:
+    """Return the videos of the prompts whose blind review is finished, by record key."""
+    stored = read_stored_reviews(sources)
+    if not stored:
+        return {}
+    catalog, _ = load_report_catalog(sources.info, ())
+    results = Results(sources, method_infos={name: plugin.info for name, plugin in catalog.methods.items()})
+    reviews = combine_reviews(results.records, results.method_infos, stored)
+    return {video.record.key: video for video in reviews.videos}
 
 
 def load_scores(folders: Sequence[str | Path], methods: str = "", *, warns: bool = False) -> Scores:
@@ -232,10 +270,14 @@ def build_tidy_scores(sources: Sources) -> Scores:
     """Build the tidy table of the videos in `sources`."""
     sources = with_time_to_failure(sources)
     reads = {metric.name: metric.inputs for metric in sources.info.metrics}
+    reviewed = _find_reviewed_videos(sources)
     rows = []
     for index, record in enumerate(sources.records):
         is_reference = record.method == sources.info.reference
         rows += [(index, *score) for score in _score_rows(fail_if_broken(record), reads, is_reference)]
+        if record.key in reviewed:
+            score = reviewed[record.key].score
+            rows.append((index, REVIEWED_METRIC, score.value, "ok", "", "", str(score.parts["cause"])))
     parts = ["metric", "value", "status", "reason", "settings_hash", "cause"]
     scores = pd.DataFrame(rows, columns=["at", *parts]).astype({**dict.fromkeys(parts, "str"), "value": "float64"})
     videos = build_videos_table(sources)
@@ -245,6 +287,9 @@ def build_tidy_scores(sources: Sources) -> Scores:
     steps = {method: parse_step_name(method) for method in table["method"].unique()}
     if any(step is not None for step in steps.values()):
         table["step"] = table["method"].map(steps).astype("Int64")
+    if reviewed:
+        counts = videos["key"].map({key: len(video.answers) for key, video in reviewed.items()})
+        table["reviewers"] = scores["at"].map(counts).where(scores["metric"] == REVIEWED_METRIC).astype("Int64")
     stores = {store.location: store for store, _ in sources.places.values()}
     table._stores = tuple(stores.values())
     return table

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import pandas as pd
 
 from bench.analysis.broken import fail_if_broken
+from bench.analysis.records.reviews import REVIEWED_METRIC
 from bench.analysis.records.variants import with_common_variant
 from bench.analysis.temporal.windows import can_read_series, restore_metric
 from bench.config.catalog import find_plugins, is_trusted_plugin
@@ -51,6 +52,8 @@ def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]
     plugin = find_plugins(list(dict.fromkeys(files))).metrics.get(name)
     if plugin is None and name == TIME_TO_FAILURE.name:
         raise ConfigError(f"{name} describes a whole video, and has no values over time. `report` plots its curves.")
+    if plugin is None and name == REVIEWED_METRIC:
+        raise ConfigError(f"{name} describes a whole video, and has no values over time. `summarize` gives its means.")
     if plugin is None:
         raise ConfigError(f"the metric {name!r} is not installed. `series({name!r})` returns its stored series.")
     return plugin.cls

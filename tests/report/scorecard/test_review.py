@@ -10,6 +10,7 @@ from dataclasses import replace
 import pandas as pd
 import pytest
 
+from bench import load
 from bench.analysis.human_eval.review_import import import_review, withdraw_review
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report, select_frames
 from bench.analysis.records.reviews import REVIEWED_METRIC, list_review_prompts
@@ -276,6 +277,7 @@ def test_the_review_of_a_large_report_reaches_every_output_and_a_bundle(tmp_path
     store.open(info)
     for number, video in enumerate(records):
         store.save(write_video(store, video, blue=10 * number))
+    without_review = load(store.path)
     page = write_report(store, options=ReportOptions(review_prompts=1))
 
     def read_offered_videos():
@@ -298,3 +300,12 @@ def test_the_review_of_a_large_report_reaches_every_output_and_a_bundle(tmp_path
         assert "1 prompt, 1 reviewer" in table
         assert (table.count("& 1/1 &"), table.count("& 1.50 &")) == (2, 2)
     assert REVIEWED_METRIC in set(pd.read_csv(page.parent / "comparisons.csv")["metric"])
+
+    write_report(store, options=ReportOptions(bundle=tmp_path / "run.zip"))
+    scores = load(tmp_path / "run.zip", store.path)
+    reviewed = scores[scores["metric"] == REVIEWED_METRIC]
+    assert reviewed[["value", "cause", "reviewers"]].to_numpy().tolist() == [[1.5, "loop", 1]] * 2
+    assert len(scores) == len(without_review) + 2
+    assert "reviewers" not in without_review
+    means = load(tmp_path / "run.zip").summarize().query("metric == @REVIEWED_METRIC")
+    assert means[["mean", "n", "lower_bound"]].to_numpy().tolist() == [[1.5, 1, False]] * 2
