@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import textwrap
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -27,13 +26,10 @@ from bench.planning.scoring_settings import DEFAULT_PROFILE
 from bench.planning.unusable_metrics import find_unusable_metrics, lacks_network
 from bench.planning.variants import select_variant, with_dinov2_metrics
 from bench.reporting.terminal.scores_table import suggest_substitutes
-from bench.reporting.terminal.text_table import format_text_table
+from bench.reporting.terminal.screen import detect_screen
 from generators.weights import Weights, fetch_command, find_weights, weights_table
 from metrics.errors import FULL_INSTALL_HINT
 from metrics.runtime.availability import is_torch_installed
-
-WIDTH = 100
-"""The width at which long lines are wrapped."""
 
 
 def describe_scoring(catalog: Catalog, profile: Profile, overrides: Overrides = ()) -> Iterator[str]:
@@ -60,7 +56,7 @@ def describe_scoring(catalog: Catalog, profile: Profile, overrides: Overrides = 
     for title, names in groups.items():
         if names:
             label = f"  {title}:".ljust(26)
-            yield textwrap.fill(", ".join(names), WIDTH, initial_indent=label, subsequent_indent=" " * len(label))
+            yield detect_screen().fill(", ".join(names), label, " " * len(label))
     yield from predict_missing_models(defaults, weights_dir)
     yield from (f"{name} cannot be computed: {reason}" for name, reason in unusable.items())
     yield from suggest_substitutes({name: settings for name, settings in defaults.items() if name not in ready})
@@ -72,13 +68,13 @@ def describe_methods(catalog: Catalog, profile: Profile, command: str = "doctor"
     machine = Machine.detect(profile.run.device)
     names = sorted(catalog.with_sections(profile.methods).methods)
     rows = [(name, _summarize_obstacles(name, catalog, profile, machine, command)) for name in names]
-    return format_text_table([("method", f"with profile {profile.name}"), *rows])
+    return detect_screen().fit_table([("method", f"with profile {profile.name}"), *rows])
 
 
 def describe_machine(catalog: Catalog, profile: Profile, command: str = "doctor") -> Iterator[str]:
     """Yield the tables of packages, of pretrained weights and of methods."""
     versions = [(name, installed_version(name) or "MISSING") for name in PACKAGES]
-    yield format_text_table([("package", "version"), *versions]) + "\n"
+    yield detect_screen().fit_table([("package", "version"), *versions]) + "\n"
     yield from _describe_weights_table(profile.run.weights_dir)
     yield describe_methods(catalog, profile, command)
 
@@ -156,11 +152,11 @@ def _describe_weights_table(weights_dir: str) -> Iterator[str]:
         )
         for entry in weights_table()
     ]
-    header, *lines = format_text_table([("pretrained weights", "GB", "NAME", "state"), *rows]).splitlines()
+    header, *lines = detect_screen().fit_rows([("pretrained weights", "GB", "NAME", "state"), *rows])
     yield header
     for line, entry in zip(lines, weights_table(), strict=True):
         yield line
-        yield textwrap.fill(_describe_entry(entry), WIDTH, initial_indent="    ", subsequent_indent="    ")
+        yield detect_screen().fill(_describe_entry(entry), "    ", "    ")
     yield f"Download missing weights with `{fetch_command(['NAME'], weights_dir)}`.\n"
 
 

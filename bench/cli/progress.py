@@ -14,13 +14,16 @@ from rich.progress import Progress as Bar
 
 from bench._system.console import escape_lines, escape_text, join_words, log_message, stderr_is_terminal
 from bench._system.portability import quote_argument
+from bench._system.wrapping import wrap_text
 from bench.errors import BenchError
 from bench.execution.run import Progress
 from bench.execution.summary import RunSummary
 from bench.planning.task import Outcome, Task
-from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_path
+from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_path, shorten_path
 from bench.reporting.terminal.screen import Screen
 from bench.store.store import Store
+
+STATUS_WIDTH = len(": broken, 100.0 s")
 
 TABLE_TIME_FRACTION = 0.05
 """The largest fraction of the run time to spend on interim tables. Reading a large run takes seconds."""
@@ -30,8 +33,8 @@ class ProgressDisplay(Progress):
     """A display of finished tasks, speed and remaining time on standard error.
 
     Args:
-        table: A function that formats the current results table. The table is printed whenever a part of the run is
-            complete and more work remains.
+        table: A function that formats the current results table, or returns "" if it has nothing new to say. It is
+            called whenever a part of the run is complete and more work remains.
     """
 
     def __init__(self, table: Callable[[], str] | None = None) -> None:
@@ -76,7 +79,10 @@ class ProgressDisplay(Progress):
         if self._frames:
             speed += f" · {self._frames / max(time.perf_counter() - self._began, 1e-9):.1f} frames/s"
         status, reason = _describe_outcome(outcome)
-        line = f"{_describe_task(outcome.task)}: {status}, {outcome.seconds:.1f} s"
+        label = _describe_task(outcome.task)
+        if self._bar is not None and outcome.task.cell.external is not None and not outcome.reason:
+            label = shorten_path(label, self._bar.console.width - STATUS_WIDTH)  # The path of a problem stays whole.
+        line = f"{label}: {status}, {outcome.seconds:.1f} s"
         line = escape_text(line + (f" ({reason})" if reason else ""))
         if self._bar is not None:
             self._bar.update(self._bar.task_ids[0], completed=self._count, speed=speed, left=time_left)
@@ -98,7 +104,8 @@ class ProgressDisplay(Progress):
             log_message(text)
             return
         with suppress(OSError):
-            self._bar.console.print(escape_lines(text), markup=False, highlight=False)
+            console = self._bar.console
+            console.print(wrap_text(escape_lines(text), console.width), markup=False, highlight=False, soft_wrap=True)
 
     def _show_table(self) -> None:
         """Print the interim table, unless that would exceed `TABLE_TIME_FRACTION`."""

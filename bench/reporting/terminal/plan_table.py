@@ -167,7 +167,7 @@ def format_pairs(grid: Grid, pairs: ReferencePairs | None = None) -> str:
         video = _format_video_label(cell)
         model = grid.titles[cell.method]
         if screen.width is not None:
-            video = _shorten_path(video, screen.width // 3)
+            video = shorten_path(video, screen.width // 3)
             model = shorten(model, screen.width // 3)
         prompt = _format_schedule(cell.prompt)
         scoring_prompt = _shorten_middle(cell.prompt.score_prompt, PROMPT_WIDTH)
@@ -225,7 +225,7 @@ def format_path(path: str) -> str:
     return relative
 
 
-def _shorten_path(path: str, width: int) -> str:
+def shorten_path(path: str, width: int) -> str:
     """Drop the leading folders of a path that is too wide, and then the middle of its name."""
     parts = PurePath(path).parts
     tails = [path, *(str(PurePath("…", *parts[start:])) for start in range(1, len(parts)))]

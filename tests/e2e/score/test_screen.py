@@ -97,6 +97,13 @@ def test_the_plan_is_one_table_and_no_line_is_too_wide(monkeypatch, capsys):
     assert rule == "paired by the number in their names, from 0"
 
 
+def test_the_progress_shortens_a_path_that_is_too_wide(monkeypatch, capsys):
+    use_terminal(monkeypatch)
+    Path("clips/model0/clip0.mkv").rename(f"clips/model0/{'a_red_fox_' * 10}.mkv")
+    score("clips/model0")
+    assert re.search(r"a_red_fox\w+…\w+\.mkv: ok, ", capsys.readouterr().err)
+
+
 def test_an_empty_shard_succeeds(capsys):
     score("clips/model0", "--shard", "3/4")
     assert capsys.readouterr().out.endswith("0 videos ok.\n")
