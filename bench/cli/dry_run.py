@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,12 +16,12 @@ from bench.execution.executors.scaling import WorkPlan, plan_work
 from bench.planning.devices import SCORE_ON_CPU, describe_unusable_device, list_needed_devices
 from bench.planning.metric_weights import predict_missing_models
 from bench.planning.prepare import PreparedWork
-from bench.planning.readiness import NO_TORCH, Machine, describe_missing_hardware
+from bench.planning.readiness import NO_TORCH, Machine, describe_missing_hardware, describe_missing_paths
 from bench.planning.task import PendingWork, find_pending_work
 from bench.planning.time_estimate import TimeEstimate
 from bench.planning.unusable_metrics import find_unusable_metrics
 from bench.reporting.terminal.plan_table import format_path
-from bench.reporting.terminal.text_table import format_text_table
+from bench.reporting.terminal.screen import detect_screen
 from bench.store.store import Store
 
 MAX_LISTED_VIDEOS = 5
@@ -30,9 +29,6 @@ MAX_LISTED_VIDEOS = 5
 
 MAX_LISTED_MODELS = 20
 """The maximum number of models to list in one line."""
-
-LINE_WIDTH = 140
-"""The length from which a sentence is wrapped."""
 
 
 def describe_dry_run(work: PreparedWork) -> Iterator[str]:
@@ -47,6 +43,9 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     new = Counter(task.cell.method for task in pending.tasks if task.kind == "video")
     rescored = Counter(task.cell.method for task in pending.tasks if task.kind == "scores")
     num_tasks = new.total() + rescored.total()
+    if grid.profile.run.executor != "ray":  # A cluster's files are unknown here.
+        for method in new:
+            yield from describe_missing_paths(method, grid.methods[method], grid.profile.run.weights_dir)
     plan = plan_work(work, pending.tasks)
     estimate = plan.estimate
     if needs_pretrained_plan(grid, pending):
@@ -63,7 +62,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         speed = f"{seconds / (new[method] + rescored[method]):.1f}" if seconds else "-"
         size = f"{megabytes[method]:.1f}" if method in megabytes else "-"
         rows.append((names[method], str(count), str(new[method]), str(rescored[method]), speed, size))
-    yield format_text_table(rows)
+    yield detect_screen().fit_table(rows)
 
     yield f"{new.total()} videos to {verb}, {rescored.total()} to score again, by {plan.describe_workers()}"
     if explanation := pending.explain_rescoring():
@@ -73,11 +72,11 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         machine = Machine.detect(grid.profile.run.device, Path(store.location))
         for method in new:
             for reason in describe_missing_hardware(method, grid, machine):
-                yield _wrap(f"{method}: {reason}")
+                yield f"{method}: {reason}"
     if is_external:
         devices = list_needed_devices(grid, work.catalog, store, pending.tasks)
         if problem := describe_unusable_device(devices, SCORE_ON_CPU):
-            yield _wrap(f"warning: {problem}. This plan assumes a working GPU with {ASSUMED_GPU_BYTES / 1e9:g} GB.")
+            yield f"warning: {problem}. This plan assumes a working GPU with {ASSUMED_GPU_BYTES / 1e9:g} GB."
     if not work.scale_workers and (idle_note := note_idle_gpus(grid.profile.run, num_tasks)):
         yield f"note: {idle_note}"
 
@@ -87,7 +86,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         models = sorted(names[method] for method in estimate.unmeasured_models)
         if unmeasured := [*models, *sorted(estimate.unmeasured_metrics)]:
             line += f"; {store} has no timings yet for: {abbreviate(unmeasured, MAX_LISTED_MODELS)}"
-        yield _wrap(line)
+        yield line
         if is_external:
             plan.announce()
     if num_tasks or without_torch:
@@ -98,7 +97,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         yield from _describe_unusable_metrics(work)
     if missing:
         paths = abbreviate([escape_text(format_path(video.path)) for video in missing], MAX_LISTED_VIDEOS)
-        yield _wrap(f"{len(missing)} videos are missing or cannot be read: {paths}; check the paths")
+        yield f"{len(missing)} videos are missing or cannot be read: {paths}; check the paths"
 
 
 def _describe_pretrained_run(work: PreparedWork, pending: PendingWork, estimate: TimeEstimate) -> Iterator[str]:
@@ -111,7 +110,7 @@ def _describe_pretrained_run(work: PreparedWork, pending: PendingWork, estimate:
     yield f"{plan.new.total()} videos to generate, {num_rescored} to score again, by {worker_text}"
     if explanation := pending.explain_rescoring():
         yield explanation
-    yield from map(_wrap, plan.describe())
+    yield from plan.describe()
     yield from _describe_unusable_metrics(work)
     if without_torch := pending.skip_counts[NO_TORCH]:
         yield from predict_missing_models({}, run.weights_dir, without_torch)
@@ -122,19 +121,7 @@ def _describe_pretrained_run(work: PreparedWork, pending: PendingWork, estimate:
 def _describe_unusable_metrics(work: PreparedWork) -> Iterator[str]:
     grid = work.grid
     for name, reason in find_unusable_metrics(work.catalog, grid.metrics, grid.profile.run.weights_dir).items():
-        yield _wrap(f"skipping {name}: {reason}")
-
-
-def _wrap(sentence: str) -> str:
-    """Wrap a long sentence. A command in backticks stays on one line, so that it can be copied."""
-    first, *words = re.findall(r"(?:`[^`]*`|\S)+", sentence)
-    lines = [first]
-    for word in words:
-        if len(lines[-1]) + len(word) < LINE_WIDTH:
-            lines[-1] += f" {word}"
-        else:
-            lines.append(f"  {word}")
-    return "\n".join(lines)
+        yield f"skipping {name}: {reason}"
 
 
 def _describe_total(plan: WorkPlan, megabytes: float) -> str:

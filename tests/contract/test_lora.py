@@ -13,6 +13,7 @@ from generators.api import InitialChunk, Request
 from generators.seeds import chunk_seed
 from generators.weights import MissingWeightsError
 from tests.support import tiny_modern
+from tests.support.tiny_grid import call
 
 pytestmark = pytest.mark.filterwarnings("ignore")  # diffusers and transformers warn about the tiny configurations.
 
@@ -114,6 +115,17 @@ def test_settings_are_checked_before_the_pipeline_loads(tmp_path, settings, mess
         (tmp_path / name).touch()
     with pytest.raises((ValueError, MissingWeightsError), match=message):
         generate(tmp_path, **settings)
+
+
+def test_the_plan_names_each_missing_lora(tmp_path, capsys):
+    section = (
+        f'class = "diffusers_video"\npipeline = "{PIPELINE}"\nweights = "."\nlora = ["a.safetensors", "hub:me/lost"]'
+    )
+    (tmp_path / "mine.toml").write_text(f'extends = "mini"\nname = "mine"\n[methods.mine]\n{section}')
+    assert call("run", "--profile", "mine.toml", "--methods", "mine", "--dry-run") == 0
+    local, hub = capsys.readouterr().out.splitlines()[:2]
+    assert local.startswith('mine.lora: no weights at "a.safetensors"')
+    assert "`hf download me/lost" in hub
 
 
 def test_lora_settings_enter_the_key_only_if_they_are_set():

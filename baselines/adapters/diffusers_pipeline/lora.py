@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import math
 import re
+import warnings
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -115,7 +116,8 @@ def load_loras(pipeline: Any, loras: Sequence[Lora], files: Sequence[Path]) -> N
         ValueError: A file cannot be read, or some of its weights would have no effect.
     """
     names = [f"adapter{index}" for index in range(len(loras))]
-    with quiet_libraries():
+    with quiet_libraries(), warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "Already found a `peft_config`")  # Several adapters are intended.
         for lora, file, name in zip(loras, files, names, strict=True):
             _load_lora(pipeline, lora, file, name)
         pipeline.set_adapters(names, [lora.scale for lora in loras])
