@@ -164,7 +164,7 @@ def score(
         max_damaged: Reject videos with more corrupt frames than this.
         keep_extra: Has no effect. Extra manifest columns are always kept, as `extra.NAME`.
         profile: The profile with the settings of the metrics. Defaults to the settings stored in `out`, or "paper".
-        device: A torch device. Defaults to the device stored in `out`, or "cpu".
+        device: The torch device for neural networks. Defaults to the device stored in `out` if it works, or "cpu".
         flow: The optical flow estimator, such as "raft_large", "dis" (needs no weights) or "mini".
         flow_weights: A weights file for the flow estimator.
         cache: Whether to cache flow statistics and features on disk.
@@ -419,10 +419,12 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     from bench.inputs.folders import expand_folder_globs
     from bench.inputs.reference_paths import add_reference_paths
     from bench.inputs.timing import match_timings
+    from bench.planning.devices import check_device_option
     from bench.planning.prepare import prepare_scoring
     from bench.planning.scoring_settings import read_prompt_requirements
     from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_plan, summarize_reference_pairs
 
+    check_device_option(options, is_dry_run=progress is None)
     paths = add_reference_paths(expand_folder_globs(options.paths), options.reference)
     requirements = read_prompt_requirements(options.profile, options.out) if options.prompts else None
     videos = collect(

@@ -83,7 +83,7 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         status, reason: Explain a missing value.
         frames, fps: Length and frame rate. Missing for a failed video.
         seconds_per_frame and the other `bench.analysis.dataframes.costs.COSTS`: The costs of the video.
-        settings_hash: Equal for scores with the same metric version and settings.
+        settings_hash: Equal for scores with the same metric version and settings, on any device.
         video, record: The paths of the video and of its JSON record.
         score_prompt: The prompt used for scoring, if it differs from `prompt`.
         hardware: The hardware on which the costs were measured.
@@ -314,13 +314,16 @@ def _score_rows(
 
 
 def settings_hash(score: StoredScore) -> str:
-    """Return a hash of the metric version and settings of a score."""
+    """Return a hash of the metric version and settings of a score. Every device counts as the CPU."""
     return _settings_hash(score.version, msgspec.json.encode(score.settings))
 
 
 @lru_cache(maxsize=1000)  # most scores of a run have the same settings
 def _settings_hash(version: str, settings: bytes) -> str:
-    return content_key({"version": version, "settings": msgspec.json.decode(settings)})
+    decoded = msgspec.json.decode(settings)
+    if "device" in decoded:
+        decoded["device"] = "cpu"
+    return content_key({"version": version, "settings": decoded})
 
 
 def _read_stored_series(path: Path, metric: str) -> list[tuple[str, Sequence[float | None]]]:

@@ -40,6 +40,7 @@ class RunSummary:
         models_note: A note on the scores that need missing pretrained models, with the command to download them.
         explained: The metrics in `not_computed` that `models_note` covers. `remarks` does not repeat them.
         without_torch: The number of skipped videos whose method needs torch. `models_note` covers them.
+        incomplete: The number of videos in `ok` on which a metric failed.
         reused: The number of finished videos that the command did not generate again. None for external videos.
         changed_files: A warning for each method whose local files have changed since it generated its videos.
         mixed_files: A warning for each other model or metric of the results folder that mixes versions of a file.
@@ -61,6 +62,7 @@ class RunSummary:
     without_torch: int = 0
     reused: int | None = None
     changed_files: Mapping[str, str] = field(default_factory=dict)
+    incomplete: int = 0
     mixed_files: tuple[str, ...] = ()
 
     @property
@@ -79,8 +81,9 @@ class RunSummary:
 
     def sentence(self) -> str:
         """Return a one-line summary of the nonzero counts."""
-        parts = [f"{count_noun(self.ok, 'video')} ok"]
+        parts = [f"{count_noun(self.ok - self.incomplete, 'video')} ok"]
         for count, label in (
+            (self.incomplete, "incomplete"),
             (self.failed, "failed"),
             (self.skipped, "skipped"),
             (self.missing, "without a record"),
@@ -150,12 +153,15 @@ def summarize_run(
     score_reasons = Counter[tuple[str, str]]()
     omitted: dict[str, str] = {}
     truncated: dict[str, list[Record]] = {}
+    incomplete = 0
     for record in records:
         video_counts[record.status] += 1
         if record.status != "ok":
             reasons[record.reason] += 1
             continue
-        for name, score in {**record.scores, **new_failures.get(record.key, {})}.items():
+        scores = {**record.scores, **new_failures.get(record.key, {})}
+        incomplete += any(score.status == "failed" for name, score in scores.items() if name in grid.metrics)
+        for name, score in scores.items():
             if name in grid.metrics:
                 score_counts[score.status] += 1
                 if score.parts.get("prompt_truncated"):
@@ -196,4 +202,5 @@ def summarize_run(
         models_note=models_note,
         explained=tuple(name for name in skipped if name in explained),
         without_torch=without_torch,
+        incomplete=incomplete,
     )

@@ -23,6 +23,7 @@ from bench.execution.run import execute
 from bench.inputs.manifest import VideoEntry
 from bench.monitoring.request import Reply, Request, read_has_nonfinite, read_video
 from bench.monitoring.step_log import NewVideo, StepLog
+from bench.planning.devices import require_devices
 from bench.planning.options import ScoreOptions
 from bench.planning.prepare import prepare_scoring
 from bench.store.ffv1 import VideoWriter
@@ -55,6 +56,7 @@ def _error_reply(error: BenchError | MetricError) -> Reply:
 
 
 def _log(request: Request, stream: IO[bytes]) -> dict[str, float]:
+    require_devices([request.device], 'device="cpu"')
     log = StepLog(Path(request.out), format_step_name(request.step))
     make_folders(log.folder)
     with TemporaryDirectory(dir=log.folder, prefix=".new-") as folder:

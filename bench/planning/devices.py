@@ -12,10 +12,12 @@ from bench.config.environment import OUR_PACKAGES
 from bench.config.profile import Overrides, Profile, Settings, merge_overrides
 from bench.errors import ConfigError
 from bench.planning.grid import Grid, first_chunk_class
+from bench.planning.options import ScoreOptions
 from bench.planning.readiness import list_torch_networks, missing_weights
+from bench.planning.scoring_settings import scoring_profile
 from bench.planning.task import Task
 from bench.planning.unusable_metrics import lacks_network
-from bench.store.store import Store
+from bench.store.store import Store, open_store
 
 SCORE_ON_CPU, RUN_ON_CPU = "--device cpu", "--set run.device=cpu"
 """The options with which `score` and `run` avoid a device."""
@@ -130,6 +132,22 @@ def require_devices(devices: Iterable[str], cpu_option: str) -> None:
     """Raise ConfigError unless all of these devices work. `cpu_option` is the command's way to avoid them."""
     if message := describe_unusable_device(devices, cpu_option):
         raise ConfigError(message)
+
+
+def check_device_option(options: ScoreOptions, *, is_dry_run: bool) -> None:
+    """Check `score --device` before the videos are found and hashed, which can take minutes.
+
+    A dry run or a Ray cluster needs only a valid name, because the work may be done on another machine.
+    """
+    if not options.device:
+        return
+    check_device_name(options.device)
+    if is_dry_run or not describe_device_problem(options.device):
+        return
+    run = open_store(options.out).info_or_none()
+    profile = scoring_profile(run, options.profile, options.overrides, options.device)
+    if profile.run.executor != "ray":
+        require_devices([profile.run.device], SCORE_ON_CPU)
 
 
 def require_needed_devices(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Task]) -> None:

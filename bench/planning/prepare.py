@@ -17,16 +17,19 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
+import msgspec
+
 from bench._compat.earlier_videos import default_folder, with_earlier_videos
 from bench._system.console import log_message
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import quote_argument
 from bench.config.catalog import Catalog, find_plugins
-from bench.config.profile import Profile, is_set_by_user, load_profile, merge_overrides
+from bench.config.profile import Overrides, Profile, is_set_by_user, load_profile, merge_overrides
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.reference_paths import select_reference_videos
 from bench.planning.changed_files import check_plugin_imports, describe_unverified_scores, note_changed_packages
+from bench.planning.devices import apply_worker_options, check_device_names, find_worker_option
 from bench.planning.external import note_replaced_videos, plan_external
 from bench.planning.grid import Grid, metric_settings, parse_shard, plan, select_shard, with_plugin_metrics
 from bench.planning.options import RunOptions, ScoreOptions
@@ -87,6 +90,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     files = _absolute_paths(options.plugins)
     catalog = find_plugins(files)
     profile = load_profile(options.profile, merge_overrides(options.overrides, length_override, metrics_override))
+    profile = apply_worker_options(profile, options.overrides, generates=True)
     settings, notes = with_plugin_metrics(profile, catalog, named=bool(metrics))
     settings = with_fidelity(settings, catalog, options.reference)
     grid = plan(
@@ -110,6 +114,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     settings, _ = keep_color_conversion(settings, store.info_or_none(), options.profile, options.overrides)
     grid = replace(grid, profile=settings, metrics=metric_settings(catalog, settings))
     grid, release_notes = with_earlier_videos(grid, catalog, store)
+    check_device_names(grid, catalog)
     notes += note_changed_packages(grid, catalog, store)
     reuse_notes = note_reusable_run(grid, store) if not out and redo != "all" else ()
     for note in (*notes, *note_if_too_short(grid, catalog), *release_notes, *reuse_notes):
@@ -133,10 +138,11 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     metrics_override = {"run.metrics": list(metrics)} if metrics else {}
     settings = scoring_profile(run, profile, merge_overrides(options.overrides, metrics_override), options.device)
     settings, kept_conversion = keep_color_conversion(settings, run, profile, options.overrides)
+    settings = apply_worker_options(settings, options.overrides, generates=False)
     chose_executor = is_set_by_user("run.executor", profile, options.overrides)
-    scale_workers = not (chose_executor and settings.run.executor == "serial")
-    if settings.run.executor == "serial" and not is_set_by_user("run.workers", profile, options.overrides):
-        settings = settings.with_workers(0)  # Ignore the worker count that an earlier command stored.
+    chose_serial = chose_executor and settings.run.executor == "serial"
+    scale_workers = not chose_serial or bool(find_worker_option(settings, options.overrides))
+    settings = _without_stored_workers(settings, profile, options.overrides)
     absent: list[str] = []
     if not metrics and profile is None:
         settings, absent = without_absent_metrics(settings, catalog)
@@ -148,6 +154,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     if use_fetched and not chose_metrics and settings.name == DEFAULT_PROFILE:
         settings = with_dinov2_metrics(settings, catalog, run)
     grid, notes = plan_external(catalog, settings, videos, replace(options, plugins=files), store)
+    check_device_names(grid, catalog)
     for note in (*kept_conversion, *absent, *left_out, *notes, *note_replaced_videos(store, grid)):
         log_message(f"note: {note}")
     reference = find_external_reference(grid, store.info_or_none(), options.reference)
@@ -159,6 +166,16 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
 def _check_plugins(grid: Grid, catalog: Catalog, store: Store) -> None:
     for warning in (*check_plugin_imports(grid, catalog), *describe_unverified_scores(grid, catalog, store)):
         log_message(f"warning: {warning}")
+
+
+def _without_stored_workers(profile: Profile, source: str | None, overrides: Overrides) -> Profile:
+    """Ignore the number of workers and their share of a GPU if only an earlier `score` command chose them."""
+    run = profile.run
+    if run.executor != "serial":
+        return profile
+    if not is_set_by_user("run.gpus_per_worker", source, overrides):
+        profile = msgspec.structs.replace(profile, run=msgspec.structs.replace(run, gpus_per_worker=0.0))
+    return profile if is_set_by_user("run.workers", source, overrides) else profile.with_workers(0)
 
 
 def _is_result(record: Record) -> bool:

@@ -12,6 +12,7 @@ from bench.analysis.protocols.table_1 import find_published_row
 from bench.cli import main
 from bench.config.catalog import find_plugins
 from metrics.cards import QUESTIONS
+from tests.support.fake_gpus import report_gpus
 from tests.support.tiny_grid import BRIGHTNESS
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -164,6 +165,15 @@ def test_a_driver_that_is_too_old_is_explained(
     text = " ".join(lines(capsys, *command.split(), "--profile", "mini", "--set", "run.device=cuda"))
     assert "this machine has a GPU, but its driver cannot start CUDA" in text
     assert "no CUDA GPU" not in text
+
+
+def test_doctor_reports_a_gpu_that_pytorch_does_not_support(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    report_gpus(monkeypatch, [32], capability=(7, 0))
+    text = " ".join(lines(capsys, "doctor", "svd", "--profile", "mini", "--set", "run.device=cuda"))
+    assert "svd: cannot run here" in text
+    assert "has compute capability 7.0" in text
 
 
 def test_doctor_lists_packages_and_weights(capsys: pytest.CaptureFixture[str]) -> None:

@@ -130,6 +130,11 @@ def test_idle_gpus_are_reported(
     assert [line for line in capsys.readouterr().out.splitlines() if "GPUs is used" in line] == output
 
 
+def test_workers_take_effect_with_a_serial_profile() -> None:
+    work = prepare_run(RunOptions(methods="still", profile="paper", prompts="2", overrides=["run.workers=2"]))
+    assert work.grid.profile.run.executor == "processes"
+
+
 @pytest.mark.parametrize(("free_gb", "message"), [([], "no NVIDIA driver"), ([32], "has compute capability 7.0")])
 def test_a_run_checks_its_gpu_before_it_stores_anything(
     workdir: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, free_gb: list[int], message: str

@@ -157,7 +157,7 @@ def test_dying_process_loses_only_its_own_video(here: Path) -> None:
 def test_a_faulty_metric_loses_its_own_score_only(here: Path, capsys: pytest.CaptureFixture[str], breaks: str) -> None:
     options = ["--metrics", "darkness,brightness", "--set", f"metrics.darkness.breaks={breaks}"]
     assert command(*options) == 1
-    assert "2 videos ok, 2 scores failed" in capsys.readouterr().out
+    assert "0 videos ok, 2 incomplete, 2 scores failed" in capsys.readouterr().out
     for record in Store("out").records():
         assert set(record.scores) == {"darkness", "brightness"}
         assert record.scores["brightness"].value is not None

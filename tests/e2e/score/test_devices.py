@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from bench import load
 from bench._system.devices import GpuState, describe_device_problem, measure_gpus
 from bench.errors import ConfigError
 from bench.execution.executors import scaling
@@ -106,6 +107,30 @@ def test_the_number_of_workers_takes_effect_or_is_refused(plan):
         plan("mawe", [1])
 
 
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        (["--executor", "serial", "--workers", "2"], "--workers 2 has no effect with --executor serial"),
+        (["--executor", "serial", "--device", "cuda", "--gpus-per-worker", "1"], "no effect with --executor serial"),
+        (["--gpus-per-worker", "0.5"], "--gpus-per-worker has no effect on the device cpu"),
+        (["--device", "cuda", "--gpus-per-worker", "2"], "this machine has only 1 GPU"),
+    ],
+)
+def test_an_option_that_cannot_take_effect_is_refused(monkeypatch, capsys, options, message):
+    report_gpus(monkeypatch, [24])
+    score("clips", *options, code=2)
+    assert message in capsys.readouterr().err
+    assert not Path("results").exists()
+
+
+def test_a_share_of_a_gpu_does_not_carry_over_to_the_next_command(monkeypatch):
+    report_gpus(monkeypatch, [24])
+    score("clips", "--device", "cuda")
+    score("clips", "--gpus-per-worker", "0.5")
+    work = prepare_scoring(collect(["clips"], "", ""), ScoreOptions(out="results/scores"))
+    assert work.grid.profile.run.gpus_per_worker == 0
+
+
 def test_each_worker_sees_only_its_gpu(monkeypatch):
     report_gpus(monkeypatch, [0.5, 24, 24])
     results = score("clips", "--set", "metrics.brightness.device=cuda", "--workers", "2")
@@ -178,6 +203,7 @@ def test_another_device_keeps_the_finished_scores(monkeypatch, capsys):
     assert get_brightness(score("clips", "--method", "ours")) == [7.0, 8.0, 102.0]
     assert "using the CPU instead of this results folder's device cuda" in capsys.readouterr().err
     assert json.loads(Path("results/scores/run.json").read_text())["settings"]["run"]["device"] == "cpu"
+    assert load("results/scores").settings_hash.nunique() == 1
 
 
 def test_a_video_whose_metric_failed_is_not_shown_as_ok(capsys):
@@ -185,3 +211,4 @@ def test_a_video_whose_metric_failed_is_not_shown_as_ok(capsys):
     output = capsys.readouterr()
     assert output.err.count(".mkv: brightness failed, ") == 2
     assert ": ok" not in output.err
+    assert "0 videos ok, 2 incomplete" in output.out
