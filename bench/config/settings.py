@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import Any
 
 from bench.config.catalog import DESCRIPTION_KEYS, Plugin
+from bench.config.importing.scopes import use_modules_of
 from bench.config.pretrained_weights import find_weight_files, resolve_weights_path
 from bench.config.profile import RunSettings, Settings, convert_setting
 from bench.config.provenance import installed_version
@@ -198,12 +199,13 @@ def resolve_key_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict
     except MissingWeightsError:  # Settings that depend on the weights stay unresolved. No score is computed anyway.
         local = dict(settings)
     instance: SupportsResolvedSettings = construct(metric.cls, local, metric.info.name)
-    return key_settings | dict(instance.resolved())
+    with use_modules_of(metric.cls):
+        return key_settings | dict(instance.resolved())
 
 
 def construct(cls: type[Any], settings: Settings, where: str) -> Any:
     """Instantiate a method or metric. This is cheap, because plugins load their weights on first use."""
-    with withhold_stdin(), wrap_errors(ConfigError, f"{where}: its settings"):
+    with withhold_stdin(), use_modules_of(cls), wrap_errors(ConfigError, f"{where}: its settings"):
         return cls(**settings)
 
 

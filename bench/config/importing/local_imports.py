@@ -17,10 +17,15 @@ from bench.config.environment import OUR_PACKAGES, PACKAGE_ROOT
 
 def is_local(path: Path) -> bool:
     """Return whether an absolute path belongs neither to Python, nor to an installed package, nor to the benchmark."""
-    if path.is_relative_to(PACKAGE_ROOT / "baselines"):
+    parts = path.parts  # Comparing them is much faster than `Path.is_relative_to`, and every import calls this.
+    root = PACKAGE_ROOT.parts
+    package = parts[len(root)] if len(parts) > len(root) and parts[: len(root)] == root else ""
+    if package == "baselines":
         return any(map(path.is_relative_to, list_user_modules()))
-    folders = [_locate_standard_library(), *(PACKAGE_ROOT / package for package in ("bench", *OUR_PACKAGES))]
-    return {"site-packages", "dist-packages"}.isdisjoint(path.parts) and not any(map(path.is_relative_to, folders))
+    if package in ("bench", *OUR_PACKAGES) or "site-packages" in parts or "dist-packages" in parts:
+        return False
+    standard_library = _locate_standard_library().parts
+    return parts[: len(standard_library)] != standard_library
 
 
 @cache

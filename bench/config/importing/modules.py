@@ -89,9 +89,11 @@ class LocalModules:
     def list_loaded(self) -> dict[str, ModuleType]:
         """Return the local modules by name, each after its package."""
         modules = sys.modules.copy()
-        self._other_names.intersection_update(modules)
+        names = modules.keys() - self._other_names
+        if len(names) + len(self._other_names) != len(modules):  # A module was removed, and its name is free again.
+            self._other_names.intersection_update(modules)
         local: dict[str, ModuleType] = {}
-        for name in sorted(modules.keys() - self._other_names):
+        for name in sorted(names):
             module = modules[name]
             if name.rpartition(".")[0] in local or self._known.get(name, self) is module or _is_local(name, module):
                 local[name] = self._known[name] = module
@@ -101,7 +103,8 @@ class LocalModules:
 
     def may_be_local(self, name: str) -> bool:
         """Return whether a submodule belongs to a local package or to `baselines`."""
-        return name.startswith("baselines.") or name.partition(".")[0] in self.list_loaded()
+        package = name.partition(".")[0]
+        return package == "baselines" or (package not in self._other_names and package in self.list_loaded())
 
     def add(self, modules: Mapping[str, ModuleType]) -> None:
         """Add the modules whose names are free."""
@@ -113,6 +116,10 @@ class LocalModules:
     def replace(self, modules: Mapping[str, ModuleType]) -> dict[str, ModuleType]:
         """Make `modules` the only local modules, and return the previous ones."""
         previous = self.list_loaded()
+        self._exchange(previous, modules)
+        return previous
+
+    def _exchange(self, previous: Mapping[str, ModuleType], modules: Mapping[str, ModuleType]) -> None:
         for name, module in previous.items():
             package, _, attribute = name.rpartition(".")
             if modules.get(name, self) is not module:
@@ -120,7 +127,6 @@ class LocalModules:
                 if package == "baselines":  # `from baselines import mine` would still find the module.
                     vars(sys.modules[package]).pop(attribute, None)
         self.add(modules)
-        return previous
 
     def restore(self, previous: Mapping[str, ModuleType]) -> dict[str, ModuleType]:
         """Undo `replace`, and return the modules that were present. They stay, unless the program has others."""
@@ -129,7 +135,7 @@ class LocalModules:
         clashes = new.keys() & previous.keys()
         superseded = {name for name in clashes if previous[name] in self._left_by_plugins}
         self._left_by_plugins.update(module for module in new.values() if isinstance(module, ModuleType))
-        self.replace(_omit_packages(previous, superseded) | _omit_packages(present, clashes - superseded))
+        self._exchange(present, _omit_packages(previous, superseded) | _omit_packages(present, clashes - superseded))
         return present
 
 

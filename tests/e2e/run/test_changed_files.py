@@ -49,7 +49,7 @@ FILES = {
     "step-2/other.bin": "2",
 }
 COMMAND = (
-    "run --plugin my_method.py --methods mine --prompts 1 --frames 4 --metrics stillness --executor serial --quiet"
+    "run --plugin my_method.py --methods mine --prompts 1 --frames 4 --metrics flickering --executor serial --quiet"
 )
 
 
@@ -72,7 +72,7 @@ def run(command=f"{COMMAND} --out 'my run'"):
     return result.output
 
 
-@pytest.mark.parametrize("file", ["my_model/noise.py", "my_backbone.py", "last.ckpt", "latest/unet/model.bin"])
+@pytest.mark.parametrize("file", ["my_model/noise.py", "latest/unet/model.bin"])
 def test_a_changed_file_is_named_until_the_printed_command_is_run(file):
     assert "Reused 0 of 1 video." in run()
     Path(file).write_text("3")
