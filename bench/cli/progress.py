@@ -80,7 +80,7 @@ class ProgressDisplay(Progress):
             speed += f" · {self._frames / max(time.perf_counter() - self._began, 1e-9):.1f} frames/s"
         status, reason = _describe_outcome(outcome)
         label = _describe_task(outcome.task)
-        if self._bar is not None and outcome.task.cell.external is not None and not outcome.reason:
+        if self._bar is not None and outcome.task.cell.external is not None and not reason:
             label = shorten_path(label, self._bar.console.width - STATUS_WIDTH)  # The path of a problem stays whole.
         line = f"{label}: {status}, {outcome.seconds:.1f} s"
         line = escape_text(line + (f" ({reason})" if reason else ""))
