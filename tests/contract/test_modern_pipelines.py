@@ -24,6 +24,8 @@ from tests.support import tiny_modern
 pytestmark = pytest.mark.filterwarnings("ignore")  # diffusers and transformers warn about the tiny configurations.
 
 SIZE = 64
+SMALL = 32
+"""The size for tests with many frames or calls."""
 QUICK = {"num_inference_steps": 2, "max_sequence_length": 32}
 
 Folder = Callable[[str], Path]
@@ -58,12 +60,12 @@ def moving_chunk(count: int = 16, size: int = SIZE) -> InitialChunk:
     return InitialChunk(video, video)
 
 
-def make_request(num_frames: int = 40, seed: int = 0, **options: Any) -> Request:
-    return Request("a red ball", seed, num_frames, SIZE, SIZE, 10.0, **options)
+def make_request(num_frames: int = 40, seed: int = 0, size: int = SIZE, **options: Any) -> Request:
+    return Request("a red ball", seed, num_frames, size, size, 10.0, **options)
 
 
 def run(adapter: DiffusersVideo, request: Request, start: InitialChunk | None = None) -> Frames:
-    start = start or moving_chunk()
+    start = start or moving_chunk(size=request.height)
     before = start.frames.copy()
     video = np.concatenate(list(adapter.generate(request, start)))
     np.testing.assert_array_equal(start.frames, before)
@@ -166,9 +168,9 @@ def to_uint8(output: np.ndarray) -> Frames:
 def test_image_pipeline_gets_the_newest_frame_and_its_first_output_frame_is_dropped(folder: Folder) -> None:
     adapter = build_adapter(folder, "wan22_a14b_i2v", num_frames=17)
     spy = Spy(adapter)
-    video = run(adapter, make_request())
+    video = run(adapter, make_request(size=SMALL))
     assert [len(output) for output in spy.outputs] == [17, 17]
-    np.testing.assert_array_equal(np.asarray(spy.calls[0]["image"]), moving_chunk().frames[-1])
+    np.testing.assert_array_equal(np.asarray(spy.calls[0]["image"]), moving_chunk(size=SMALL).frames[-1])
     np.testing.assert_array_equal(np.asarray(spy.calls[1]["image"]), video[15])
     np.testing.assert_array_equal(video[:16], to_uint8(spy.outputs[0])[1:])
     np.testing.assert_array_equal(video[16:], to_uint8(spy.outputs[1])[1:9])
@@ -177,12 +179,12 @@ def test_image_pipeline_gets_the_newest_frame_and_its_first_output_frame_is_drop
 def test_video_pipeline_gets_the_newest_frames_and_their_repeats_are_dropped(folder: Folder) -> None:
     adapter = build_adapter(folder, "skyreels_v2_df_v2v", num_frames=33, arguments={"base_num_frames": 33})
     spy = Spy(adapter)
-    video = run(adapter, make_request(56))
+    video = run(adapter, make_request(56, size=SMALL))
     sent = [np.stack([np.asarray(image) for image in call["video"]]) for call in spy.calls]
     assert [(len(frames), call["overlap_history"]) for frames, call in zip(sent, spy.calls, strict=True)] == [
         (13, 13), (17, 17), (17, 17)
     ]  # fmt: skip
-    np.testing.assert_array_equal(sent[0], moving_chunk().frames[3:])
+    np.testing.assert_array_equal(sent[0], moving_chunk(size=SMALL).frames[3:])
     np.testing.assert_array_equal(sent[1], video[3:20])
     assert [len(output) for output in spy.outputs] == [46, 50, 50]  # The context, then 33 frames that repeat it first.
     np.testing.assert_array_equal(video[:20], to_uint8(spy.outputs[0])[26:])
@@ -214,11 +216,11 @@ def test_mask_is_black_for_conditioning_frames_and_white_for_new_frames(folder: 
 def test_short_context_is_padded_with_its_first_frame(folder: Folder) -> None:
     adapter = build_adapter(folder, "helios")
     spy = Spy(adapter)
-    video = run(adapter, make_request(40))
+    video = run(adapter, make_request(40, size=SMALL))
     sent = np.stack([np.asarray(image) for image in spy.calls[0]["video"]])
     assert len(sent) == 33
-    np.testing.assert_array_equal(sent[17:], moving_chunk().frames)
-    assert (sent[:17] == moving_chunk().frames[0]).all()
+    np.testing.assert_array_equal(sent[17:], moving_chunk(size=SMALL).frames)
+    assert (sent[:17] == moving_chunk(size=SMALL).frames[0]).all()
     np.testing.assert_array_equal(video, to_uint8(spy.outputs[0])[:24])
 
 
@@ -254,14 +256,14 @@ def test_video_is_deterministic_even_if_the_pipeline_uses_the_global_random_stat
 
     noisy = {"base_num_frames": 33, "addnoise_condition": 20}
     adapter = build_adapter(folder, "skyreels_v2_df_v2v", num_frames=33, arguments=noisy)
-    request = make_request(36)
+    request = make_request(36, size=SMALL)
     first = run(adapter, request)
     torch.manual_seed(99)
     expected = torch.rand(2)
     torch.manual_seed(99)
     np.testing.assert_array_equal(first, run(adapter, request))
     assert torch.equal(torch.rand(2), expected)
-    assert (first != run(adapter, make_request(36, seed=1))).any()
+    assert (first != run(adapter, make_request(36, size=SMALL, seed=1))).any()
 
 
 def test_frame_rate_comes_from_the_setting_or_the_request(folder: Folder) -> None:
@@ -300,8 +302,8 @@ def test_all_missing_frames_in_one_call(folder: Folder) -> None:
 def test_prompt_change_ends_a_chunk(folder: Folder) -> None:
     adapter = build_adapter(folder, "wan22_a14b_i2v", num_frames=17)
     spy = Spy(adapter)
-    request = make_request(40, changes=(TextChange(20, "a blue ball"), TextChange(30, "night")))
-    chunks = list(adapter.generate(request, moving_chunk()))
+    request = make_request(40, size=SMALL, changes=(TextChange(20, "a blue ball"), TextChange(30, "night")))
+    chunks = list(adapter.generate(request, moving_chunk(size=SMALL)))
     assert [len(chunk) for chunk in chunks] == [4, 10, 10]
     assert [call["prompt"] for call in spy.calls] == ["a red ball", "a blue ball", "night"]
 
