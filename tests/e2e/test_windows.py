@@ -2,7 +2,6 @@
 
 import json
 import re
-import shutil
 import subprocess
 import sys
 import time
@@ -88,9 +87,8 @@ def test_a_path_in_another_case_scores_nothing_again(folder, scored):
 
 
 def test_a_killed_command_ends_its_workers_and_resumes(tmp_path):
-    write_video(tmp_path / "ours" / "0.gif", 1)
-    for number in range(1, 40):
-        shutil.copy(tmp_path / "ours" / "0.gif", tmp_path / "ours" / f"{number}.gif")
+    for number in range(20):
+        write_video(tmp_path / "ours" / f"{number}.gif", number + 1)
     words = ["score", "ours", *SCORE[2:], "--executor", "processes", "--workers", "2", "--no-cache", "--out", "run"]
     cells = tmp_path / "run" / "cells" / "ours"
     with subprocess.Popen([sys.executable, "-m", "bench", *words], cwd=tmp_path, stderr=subprocess.DEVNULL) as command:
@@ -103,9 +101,9 @@ def test_a_killed_command_ends_its_workers_and_resumes(tmp_path):
     assert workers
     assert psutil.wait_procs(workers, timeout=60)[1] == []
     finished = {file: file.stat().st_mtime_ns for file in cells.glob("[!.]*.json")}
-    assert len(finished) < 40
+    assert len(finished) < 20
 
-    assert "40 videos ok" in bench(tmp_path, *words)
+    assert "20 videos ok" in bench(tmp_path, *words)
     assert {file: file.stat().st_mtime_ns for file in finished} == finished
     assert list(cells.glob(".*")) == []
 
