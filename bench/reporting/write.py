@@ -25,6 +25,7 @@ from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures.contact_sheets import draw_sheets
 from bench.reporting.figures.filmstrip import choose_filmstrip_videos, draw_filmstrip
 from bench.reporting.figures.plots import draw_figures
+from bench.reporting.figures.style import explain_missing_glyphs
 from bench.reporting.figures.survival_chart import draw_survival
 from bench.reporting.figures.time_curves import DATA_FILE as TIME_WINDOWS_FILE
 from bench.reporting.figures.time_curves import draw_time_curves
@@ -64,32 +65,33 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     tables = build_data_tables(report, with_failures)
     _write_tables(report, tables, options, folder)
 
-    progress.show_step("figures")
-    figures = draw_figures(replace(report, rows=for_figures.rows), folder)
-    figures |= draw_time_curves(for_figures, tables[TIME_WINDOWS_FILE], folder)
-    if report.stability:
-        figures["survival"] = draw_survival(for_figures, folder)
+    with explain_missing_glyphs(row.title for row in report.rows):
+        progress.show_step("figures")
+        figures = draw_figures(replace(report, rows=for_figures.rows), folder)
+        figures |= draw_time_curves(for_figures, tables[TIME_WINDOWS_FILE], folder)
+        if report.stability:
+            figures["survival"] = draw_survival(for_figures, folder)
 
-    sampled_keys, sampling_note = sample_videos(report, every=options.all_videos)
-    evidence, evidence_notes = write_evidence(report, folder, progress, every=options.all_videos)
-    previewed = sampled_keys if options.all_videos else limit_previews(report, sampled_keys, filmstrip_videos)
-    if options.review_prompts:
-        previewed |= list_review_keys(report.results, options.review_prompts)
-    previews = write_previews(report.results.sources, previewed, folder, progress)
-    previews = replace(
-        previews,
-        evidence=evidence,
-        notes=tuple(dict.fromkeys((*previews.notes, *evidence_notes))),
-        num_omitted=len(set(sampled_keys).difference(previewed)),
-    )
+        sampled_keys, sampling_note = sample_videos(report, every=options.all_videos)
+        evidence, evidence_notes = write_evidence(report, folder, progress, every=options.all_videos)
+        previewed = sampled_keys if options.all_videos else limit_previews(report, sampled_keys, filmstrip_videos)
+        if options.review_prompts:
+            previewed |= list_review_keys(report.results, options.review_prompts)
+        previews = write_previews(report.results.sources, previewed, folder, progress)
+        previews = replace(
+            previews,
+            evidence=evidence,
+            notes=tuple(dict.fromkeys((*previews.notes, *evidence_notes))),
+            num_omitted=len(set(sampled_keys).difference(previewed)),
+        )
 
-    review_sample = choose_review_sample(report.results, previewed, previews, options.review_prompts)
-    if options.review_prompts and review_sample.obstacle:
-        log_message(f"warning: the page offers no blind review. {review_sample.obstacle}")
+        review_sample = choose_review_sample(report.results, previewed, previews, options.review_prompts)
+        if options.review_prompts and review_sample.obstacle:
+            log_message(f"warning: the page offers no blind review. {review_sample.obstacle}")
 
-    progress.show_step("filmstrips and the page")
-    draw_sheets(for_figures, previews, folder)
-    draw_filmstrip(for_figures, filmstrip_videos, previews, folder)
+        progress.show_step("filmstrips and the page")
+        draw_sheets(for_figures, previews, folder)
+        draw_filmstrip(for_figures, filmstrip_videos, previews, folder)
 
     paper_files = list_paper_files(folder.written)
 

@@ -5,11 +5,12 @@ Only Matplotlib's object-oriented interface is used, so no global state is left 
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import warnings
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from bench._system.console import to_one_line
+from bench._system.console import abbreviate, log_message, to_one_line
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.ranking.rows import TableRow
 from metrics.api import MetricInfo
@@ -95,6 +96,19 @@ def can_draw(text: str) -> bool:
         return any(font.get_char_index(ord(character)) for font in fonts)
 
     return all(map(has_glyph, to_one_line(text)))
+
+
+@contextmanager
+def explain_missing_glyphs(titles: Iterable[str]) -> Iterator[None]:
+    """Warn once if no font covers a model's title. Matplotlib would warn for every character in every figure."""
+    with warnings.catch_warnings():
+        if undrawable := [to_one_line(title) for title in titles if not can_draw(title)]:
+            warnings.filterwarnings("ignore", r"Glyph \d+ .*missing from font", UserWarning)
+            log_message(
+                f"warning: the figures show boxes in {abbreviate(undrawable)}, because no font has these characters. "
+                "Install the Noto fonts and delete Matplotlib's font cache, or rename the model with `score --title`."
+            )
+        yield
 
 
 def create_figure(width: float, height: float) -> Figure:

@@ -29,6 +29,7 @@ from bench.analysis.records.sources import gather
 from bench.errors import ConfigError, StoreError
 from bench.inputs.method_names import disambiguate_folders, make_method_name
 from bench.reporting.export.bundle import write_bundle
+from bench.reporting.figures.style import create_figure, explain_missing_glyphs
 from bench.reporting.folder import ReportFolder
 from bench.reporting.terminal.plan_table import format_path
 from bench.store.files import find_file, read_bytes, write_text
@@ -81,6 +82,15 @@ def test_a_model_with_the_name_of_a_device_is_scored_and_loaded(tmp_path):
     bench.score(tmp_path / "AUX", metrics="flickering", out=tmp_path / "run")
     (record,) = Store(tmp_path / "run").records()
     assert (record.method, record.title, record.status) == ("aux_", "AUX", "ok")
+
+
+def test_a_title_that_no_font_covers_gives_one_warning(capsys):
+    with explain_missing_glyphs(["Škoda", "model \U00013000"]):
+        figure = create_figure(1, 1)
+        figure.text(0, 0, "model \U00013000")
+        figure.canvas.draw()  # Matplotlib's own warning would fail the test.
+    (line,) = capsys.readouterr().err.splitlines()
+    assert "boxes in model \U00013000, because" in line
 
 
 def test_device_names_are_ordinary_names_elsewhere():
