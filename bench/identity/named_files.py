@@ -12,9 +12,10 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice, pairwise
-from os.path import dirname, expanduser, getsize, isabs, isdir, isfile, normpath, relpath
+from os.path import dirname, expanduser, getsize, isabs, isdir, isfile, normpath
 from pathlib import Path
 
+from bench._system.portability import make_relative
 from bench.config.importing.file_log import LOG_EXTENSIONS, OUTPUT_EXTENSIONS
 from bench.config.importing.local_imports import find_script_imports
 from bench.config.profile import Settings
@@ -93,12 +94,12 @@ def _follow_references(files: dict[str, Path], file: Path, folder: Path) -> None
     """Add the local imports of a script, or the files that a configuration names, to `files`."""
     if file.suffix == ".py":
         files |= find_script_imports(file, folder)
-    is_python_configuration = file.suffix == ".py" and "config" in relpath(file, folder)
+    is_python_configuration = file.suffix == ".py" and "config" in make_relative(file, folder)
     if file.suffix in CONFIGURATION_EXTENSIONS or is_python_configuration:
         with suppress(OSError):  # The method reports this error if it uses the file.
             if getsize(file) <= MAX_CONFIGURATION_BYTES:
                 text = file.read_text("utf-8", errors="replace")
-                _add_configured_files(files, text, folder, dirname(relpath(file, folder)))
+                _add_configured_files(files, text, folder, dirname(make_relative(file, folder)))
 
 
 def _add_configured_files(files: dict[str, Path], text: str, folder: Path, own_folder: str = "") -> None:
