@@ -18,7 +18,7 @@ from bench.config.importing.conflicts import find_conflicts, list_local_librarie
 from bench.config.importing.file_log import FileLog, normalize_path
 from bench.config.importing.file_versions import UNKNOWN, FileVersion, is_unchanged, read_state
 from bench.config.importing.local_imports import find_local_imports, list_strings
-from bench.config.importing.modules import RESERVED_PACKAGES, changed_since_start, get_file
+from bench.config.importing.modules import LIBRARIES, RESERVED_PACKAGES, changed_since_start, get_file
 from bench.config.importing.scopes import get_scope
 from bench.config.profile import Settings
 from bench.errors import PluginError
@@ -123,6 +123,12 @@ class Identity:
         self._checked_state = (self._scope.own_folders, list_local_libraries())
         return [conflict.message for conflict in conflicts]
 
+    def list_own_libraries(self) -> dict[str, Path]:
+        """Return the folder of each library, such as diffusers, of which the plugin imports its own copy."""
+        prepended = [] if self._scope is None else self._scope.prepended
+        files = {library: self.files.get(f"{library}/__init__.py") for library in LIBRARIES} if prepended else {}
+        return {library: file.parent for library, file in files.items() if file and str(file.parents[1]) in prepended}
+
     def check_new_imports(self) -> list[str]:
         """Call `check_imports` if the running plugin has changed its search path, or a local library was loaded."""
         if self._scope is None or (self._scope.own_folders, list_local_libraries()) == self._checked_state:
@@ -154,7 +160,9 @@ class Identity:
         if self._scope is None:
             return []
         modules = [module for module in self._scope.modules.values() if (get_file(module) or Path()).suffix == ".so"]
-        for library in list_local_libraries():
+        for library, file in list_local_libraries().items():
+            if file not in self._started.values():
+                continue
             modules += [module for name, module in sys.modules.copy().items() if name.partition(".")[0] == library]
         files = [get_file(module) for module in modules if changed_since_start(module)]
         return [file for file in files if file is not None]

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from pathlib import Path
 
 from bench._system.console import abbreviate, count_noun, escape_text
 from bench.config.catalog import Catalog
+from bench.config.importing.conflicts import SEPARATE_COMMANDS
 from bench.errors import PluginError
 from bench.identity.mixtures import describe_mixed_scores, describe_mixed_videos
 from bench.identity.plugin import Identity
@@ -28,9 +30,15 @@ def check_plugin_imports(grid: Grid, catalog: Catalog) -> list[str]:
         for file in grid.plugins
         if file not in grid.plugin_hashes
     ]
+    libraries: dict[str, Path] = {}
     for name, cls, settings in selected:
+        identity = Identity(cls, settings)
+        for library, folder in identity.list_own_libraries().items():
+            if libraries.setdefault(library, folder) != folder:
+                finding = f"one process cannot import `{library}` from both {libraries[library]} and {folder}"
+                raise PluginError(escape_text(f"{name}: {finding}. {SEPARATE_COMMANDS}"))
         try:
-            warnings += [f"{name}: {warning}" for warning in Identity(cls, settings).check_imports()]
+            warnings += [f"{name}: {warning}" for warning in identity.check_imports()]
         except PluginError as error:
             raise PluginError(f"{name}: {error}") from None
     return warnings

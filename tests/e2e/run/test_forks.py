@@ -178,6 +178,15 @@ def test_an_installed_package_that_hides_a_fork_is_named(capsys):
         run("base", PLUGINS[0])
 
 
+def test_two_copies_of_a_library_are_refused_before_generating():
+    for name in LEVELS:
+        plugin = define_method(name, "import diffusers", INSERT)
+        write({f"{name}/plugin.py": plugin, f"{name}/src/diffusers/__init__.py": ""})
+    with pytest.raises(PluginError, match=r"`diffusers`.* in its own command|import diffusers.* and command"):
+        run("base,fork", *PLUGINS)
+    assert not Path("out").exists()
+
+
 def test_a_fork_that_lacks_a_module_is_told_where_it_gets_it(capsys):
     write_forks()
     Path("base/sampler.py").rename("base/only_here.py")

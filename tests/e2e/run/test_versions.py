@@ -223,3 +223,37 @@ def test_a_moved_project_is_unchanged_and_still_watched(tmp_path, monkeypatch, c
     write({"src/sampler.py": "LEVEL = 200"})
     generate("out")
     assert "sampler.py changed after" in capsys.readouterr().err
+
+
+FEATURE_METRIC = """
+from dataclasses import dataclass
+import numpy as np
+import formula
+from metrics.api import Score, metric
+from metrics.features.base import FeatureReader
+
+@dataclass(frozen=True)
+class Constant:
+    def identity(self, prompt): return "constant"
+    def load(self): return self
+    def begin(self, prompt): return self
+    def update(self, frames): pass
+    def arrays(self): return {"value": np.array([formula.VALUE])}
+
+@metric(name="level", title="level", unit="", better="neither", version="1")
+@dataclass
+class Level(FeatureReader):
+    def features(self): return (Constant(),)
+    def read(self, tables, video): return Score(float(tables[Constant()]["value"][0]))
+    def window(self, series, start, stop): return None
+"""
+
+
+def test_cached_features_of_a_changed_metric_are_not_used():
+    write({"feature.py": FEATURE_METRIC})
+    run("ours", "model.py")
+    (video,) = Path("out/cells/ours").glob("*.mkv")
+    for value in (1, 2):
+        write({"formula.py": f"VALUE = {value}"})
+        scores = bench.score(video, method="ours", metrics="level", plugins=["feature.py"], out="scores")
+        assert get_means(scores) == {"ours": value}
