@@ -144,12 +144,13 @@ def describe_unsupported_gpu(index: int) -> str:
         remedy = "Install a build for an older CUDA version. A V100 or P40 needs CUDA 12.6 and torch 2.11 to 2.14"
     else:
         remedy = "Install a build for a newer CUDA version"
+    remedy += f" ({INSTALLATION_PAGE})"
     if torch.cuda.device_count() > 1:
-        remedy += f", or hide this GPU with {VISIBLE_DEVICES_VARIABLE}"
+        remedy += f". {VISIBLE_DEVICES_VARIABLE} can select other GPUs"
     supported = ", ".join(dict.fromkeys(f"{major}.{minor}" for major, minor in versions))
     return (
         f"GPU {index} ({torch.cuda.get_device_name(index)}) has compute capability {capability[0]}.{capability[1]}, "
-        f"but PyTorch {torch.__version__} was built for {supported}. {remedy} ({INSTALLATION_PAGE})"
+        f"but PyTorch {torch.__version__} was built for {supported}. {remedy}"
     )
 
 

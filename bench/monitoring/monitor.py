@@ -108,13 +108,20 @@ class Monitor:
             metrics=split_commas(self.metrics) if isinstance(self.metrics, str) else list(self.metrics),
             fps=float(self.fps),
             device=_resolve_device(str(self.device)),
-            overrides=merge_overrides({"run.executor": "serial"}, self.set),
+            overrides=_choose_executor(merge_overrides(self.set)),
             step=int(step),
             prompts=prompts,
             seed=None if seed is None else int(seed),
             writer=register_writer(Path(self.out)),
         )
         return score_in_child(request, videos)
+
+
+def _choose_executor(overrides: dict[str, Any]) -> dict[str, Any]:
+    """Leave the cores to the training run and score in one process, unless the settings ask for workers."""
+    if overrides.get("run.workers", 1) != 1 or overrides.get("run.gpus_per_worker"):
+        return overrides
+    return {"run.executor": "serial", **overrides}
 
 
 def _resolve_device(device: str) -> str:

@@ -56,7 +56,8 @@ def _error_reply(error: BenchError | MetricError) -> Reply:
 
 
 def _log(request: Request, stream: IO[bytes]) -> dict[str, float]:
-    require_devices([request.device], 'device="cpu"')
+    if request.overrides.get("run.executor") != "ray":
+        require_devices([str(request.overrides.get("run.device", request.device))], 'device="cpu"')
     log = StepLog(Path(request.out), format_step_name(request.step))
     make_folders(log.folder)
     with TemporaryDirectory(dir=log.folder, prefix=".new-") as folder:
