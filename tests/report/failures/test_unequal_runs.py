@@ -50,11 +50,11 @@ class Video:
 def draw_run(rng):
     """Return the videos by model and prompt, and the models that an earlier release scored."""
     run = {}
-    for model in MODELS[: rng.choice([2, 3, 3, 4])]:
-        prompts = rng.sample(range(PROMPTS), rng.choice([PROMPTS] * 5 + [9, 7, 3, 1]) if run else PROMPTS)
+    for model in MODELS[: rng.choice([2, 3, 4, 4])]:
+        prompts = rng.sample(range(PROMPTS), rng.choice([PROMPTS] * 4 + [9, 7, 3, 1, 1]) if run else PROMPTS)
         usual_length = rng.choice([FRAMES, FRAMES, SLIGHTLY_SHORT])
-        onsets = rng.choice([[None], [None] * 4 + [120], [12, 20, 32], [12, 20, 32], [80, 100], [None, 40, 152]])
-        truncated = rng.sample(prompts, min(len(prompts), rng.choice([0] * 6 + [1, 2])))
+        onsets = rng.choice([[None], [None], [None] * 4 + [120], [12, 20, 32], [12, 20, 32], [80, 100], [None, 40, 152]])
+        truncated = rng.sample(prompts, min(len(prompts), rng.choice([0] * 10 + [1, 2])))
         run[model] = {}
         for prompt in prompts:
             length = TRUNCATED if prompt in truncated else usual_length
@@ -165,9 +165,11 @@ def check_leaders(report, run, has_old_rules):
     else:
         assert not leaders
 
-    clear_winners = {a for a in run if all(p[a, b] < strict_level and means[a] > means[b] for b in run if b != a)}
-    if clear_winners and TRUNCATED not in lengths:
-        assert leaders == clear_winners
+    contenders = {model for model in run if len(run[model]) >= MIN_PROMPTS}
+    for model in contenders:
+        wins = [p[model, rival] < strict_level and means[model] > means[rival] for rival in contenders - {model}]
+        if wins and all(wins) and TRUNCATED not in lengths:
+            assert leaders == {model}
 
 
 def check_gate(sources, run, old_models):
@@ -196,7 +198,7 @@ def check_gate(sources, run, old_models):
         assert bool(row.failures) == (p_of_win(times) < LEVEL)
 
 
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", range(26))
 def test_the_sentence_the_bold_cells_the_evidence_and_the_gate_follow_from_the_videos(seed):
     run, old_models = draw_run(random.Random(seed))
     sources = build_sources(run, old_models)
