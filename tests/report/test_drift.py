@@ -201,7 +201,7 @@ def test_a_note_names_motion_metrics_for_columns_that_frozen_videos_win(run):
             (SubjectConsistency.info, DynamicDegree.info),
             "scores best on Subject consistency: read it beside Dynamic degree.",
         ),
-        ((SubjectConsistency.info,), "beside `stillness`, which this table does not show"),
+        ((SubjectConsistency.info,), "beside a measure of motion"),
     ):
         scored = [replace(r, scores={metric.name: StoredScore(1.0) for metric in metrics}) for r in records]
         notes = make_report(replace(info, metrics=metrics), scored).notes

@@ -23,7 +23,7 @@ from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.leaderboard import fidelity
 from bench.analysis.leaderboard.main_columns import find_table_1_columns, has_own_main_table, omit_diagnostics
 from bench.analysis.leaderboard.protocol_table import ProtocolTable, find_protocol, protocol_table
-from bench.analysis.metric_names import HEADLINE_METRICS, TIME_TO_FAILURE, is_time_to_failure
+from bench.analysis.metric_names import HEADLINE_METRICS, STABILITY_METRICS, TIME_TO_FAILURE, is_time_to_failure
 from bench.analysis.model_events.pooling import ModelEvent, pool_events
 from bench.analysis.model_events.videos import collect_videos
 from bench.analysis.ranking.columns import table_columns
@@ -31,7 +31,7 @@ from bench.analysis.ranking.marks import mark_best, sort_rows
 from bench.analysis.ranking.model_tests import compare_models
 from bench.analysis.ranking.rows import BLOCKS, TableRow, ranked_methods, table_rows
 from bench.analysis.ranking.stability import ModelStability, summarize_stability, withhold_unearned_leads
-from bench.analysis.records.common_duration import keep_common_duration
+from bench.analysis.records.common_duration import describe_uncut, keep_common_duration
 from bench.analysis.records.first_frames import keep_first_frames, keep_first_seconds
 from bench.analysis.records.plugins import load_report_catalog
 from bench.analysis.records.selection import select_metrics
@@ -41,14 +41,15 @@ from bench.analysis.results import Results
 from bench.analysis.scorecard.build import build_scorecard
 from bench.analysis.scorecard.card import Scorecard
 from bench.analysis.scorecard.review import ReviewSummary, summarize_review
-from bench.analysis.sentences.caveats import write_caveats
+from bench.analysis.sentences.caveats import warn_about_scores, write_caveats
 from bench.analysis.sentences.detector import (
     describe_accuracy_by_length,
     describe_checks,
     describe_detector,
     find_detector_accuracies,
+    list_limiting_scores,
 )
-from bench.analysis.sentences.footnotes import Note, NoteKind, describe_outdated_scores, write_footnotes
+from bench.analysis.sentences.footnotes import Note, NoteKind, describe_outdated_scores, select_notes, write_footnotes
 from bench.analysis.sentences.model_events import describe_model_events
 from bench.analysis.sentences.names import format_metric_list
 from bench.analysis.temporal.derived_scores import describe_context
@@ -61,6 +62,7 @@ from bench.store.records import Record
 from bench.store.run_info import RunInfo, generated_methods
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
+from metrics.failures.jumps import CUT_DETECTORS
 from metrics.failures.rules import find_degradation_metric
 from metrics.stability import STABLE_TIME
 from metrics.stability.accuracy import DetectorAccuracy
@@ -102,7 +104,6 @@ class Report:
         columns: The columns, from left to right.
         rows: One row per model, grouped by block.
         comparisons: The paired tests of the ranked models. See `bench.analysis.dataframes.comparisons`.
-        caveats: The warnings on the table. The notes of the scorecard include them.
         footnotes: The notes under the table.
         protocol: The published table with the measured models added, if the run follows a protocol.
         stability: How long each model lasts, the longest-lasting first. Empty if that was not scored.
@@ -122,7 +123,6 @@ class Report:
     columns: tuple[MetricInfo, ...]
     rows: tuple[TableRow, ...]
     comparisons: pd.DataFrame
-    caveats: tuple[str, ...]
     footnotes: tuple[Note, ...]
     protocol: ProtocolTable | None = None
     stability: tuple[ModelStability, ...] = ()
@@ -163,15 +163,15 @@ class Report:
     @cached_property
     def scorecard(self) -> Scorecard:
         """The answer of the report: one sentence, one row per model, and a few notes."""
+        main_columns = self._choose_scorecard_columns()
         scorecard = build_scorecard(
             self.results,
             table=self.ordered_rows,
-            columns=self.columns,
-            main_columns=self._choose_scorecard_columns(),
+            main_columns=main_columns,
             comparisons=self.comparisons,
             events=self.model_events,
             warnings=(*self.warnings, *fidelity.warn_of_uncompared(self.results)),
-            remarks=(*self.unscored_notes, self.duration_note, *describe_context(self.results.records)),
+            remarks=(self.duration_note, *self._list_column_remarks(main_columns)),
             review=self.review,
         )
         return replace(scorecard, verdict=fidelity.describe_fidelity(self.results) or scorecard.verdict)
@@ -184,6 +184,38 @@ class Report:
             return scored
         table_1 = [column for column in find_table_1_columns(self.results, self.columns) if column in scored]
         return table_1 or omit_diagnostics(scored or self.columns)[:MAX_SCORECARD_COLUMNS]
+
+    @property
+    def caveats(self) -> tuple[str, ...]:
+        """The warnings on the table of all columns."""
+        return self.list_caveats(self.columns)
+
+    def list_caveats(self, columns: Sequence[MetricInfo]) -> tuple[str, ...]:
+        """Return the warnings on a table that shows these columns."""
+        records = self.results.records
+        caveats = [*self.warnings, *write_caveats(self.rows, columns, records), self.duration_note]
+        if any(map(is_time_to_failure, columns)):
+            caveats += list_limiting_scores(self.results.sources)
+        return tuple(filter(None, caveats))
+
+    def list_column_notes(self, columns: Sequence[MetricInfo]) -> list[str]:
+        """Return what a table of these columns adds to the scorecard's notes, and why some metrics have no column."""
+        further_columns = [column for column in columns if not self.scorecard.shows_all([column.name])]
+        notes = [
+            *warn_about_scores(self.rows, further_columns, self.results.records),
+            *self._list_column_remarks(further_columns),
+            *self.describe_unscored(self.columns),
+        ]
+        return [note for note in dict.fromkeys(notes) if note not in self.scorecard.all_notes]
+
+    def _list_column_remarks(self, columns: Sequence[MetricInfo]) -> list[str]:
+        metrics = [column_metric(column.name) for column in columns]
+        context = describe_context(self.results.records, metrics)
+        return [*self.describe_unscored(columns), *self.describe_uncut(columns), *context]
+
+    def describe_uncut(self, columns: Sequence[MetricInfo]) -> list[str]:
+        """Return a sentence for each of these columns that covers more than the common duration."""
+        return [note.text for note in select_notes(self.footnotes, columns) if note.kind is NoteKind.WHOLE_VIDEOS]
 
     @property
     def notes(self) -> tuple[str, ...]:
@@ -214,17 +246,16 @@ class Report:
         """`model_events` in words, the most widespread first."""
         return tuple(describe_model_events(self.model_events, {row.method: row.title for row in self.rows}))
 
-    @property
-    def unscored_notes(self) -> list[str]:
-        """A sentence on the columns in which no model has a value, for each reason that their scores give."""
+    def describe_unscored(self, columns: Sequence[MetricInfo]) -> list[str]:
+        """Return a sentence on the columns in which no model has a value, for each reason that their scores give."""
         columns_by_reason: dict[str, list[MetricInfo]] = {}
-        for column in self.columns:
+        for column in columns:
             if not any(row.scores[column.name].n for row in self.rows):
                 reason = _find_common_reason(self.results.records, column.name)
                 columns_by_reason.setdefault(reason, []).append(column)
         notes = []
-        for reason, columns in columns_by_reason.items():
-            note = f"No model has a score for {format_metric_list(columns)}"
+        for reason, unscored in columns_by_reason.items():
+            note = f"No model has a score for {format_metric_list(unscored)}"
             notes.append(f"{note}: {reason}." if reason else f"{note}.")
         return notes
 
@@ -350,7 +381,11 @@ def build_short_report(
         rows.sort(key=lambda row: (BLOCKS.index(row.block), row.method not in flawless))
 
     detector = _describe_detection(results, stability)
-    footnotes = (*write_footnotes(rows, columns, comparisons, results.records), *_as_notes([detector, *results.notes]))
+    footnotes = (
+        *write_footnotes(rows, columns, comparisons, results.records),
+        *_as_notes([detector], STABILITY_METRICS),
+        *_as_notes(results.notes),
+    )
     num_checkpoints = sum(parse_step_name(row.method) is not None for row in rows)
     return Report(
         results=results,
@@ -358,7 +393,6 @@ def build_short_report(
         columns=columns,
         rows=tuple(rows),
         comparisons=comparisons,
-        caveats=tuple(write_caveats(rows, columns, results.records)),
         footnotes=footnotes,
         stability=stability,
         has_row_order=bool(sort) or num_checkpoints > 1,
@@ -404,8 +438,8 @@ def _find_sort_column(columns: Sequence[MetricInfo], sort: str) -> MetricInfo:
     return by_metric[column_metric(sort)]
 
 
-def _as_notes(sentences: Sequence[str]) -> tuple[Note, ...]:
-    return tuple(Note(NoteKind.OTHER, sentence) for sentence in sentences if sentence)
+def _as_notes(sentences: Sequence[str], metrics: tuple[str, ...] = ()) -> tuple[Note, ...]:
+    return tuple(Note(NoteKind.OTHER, sentence, metrics=metrics) for sentence in sentences if sentence)
 
 
 def select_frames(sources: Sources, options: ReportOptions) -> Sources:
@@ -462,26 +496,24 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
     report = _apply_user_order(build_short_report(results, reading, options.sort, all_results=all_results), options)
     if common.note:
         uncut_results = Results(replace(whole_results.sources, info=results.info), classes, method_infos)
-        caveats = (*report.caveats, common.note)
-        report = replace(report, caveats=caveats, duration_note=common.note, uncut_results=uncut_results)
+        report = replace(report, duration_note=common.note, uncut_results=uncut_results)
 
     outdated = tuple(describe_outdated_scores(results.records))
     warnings = tuple(note.full_text for note in outdated)
-    caveats = (*report.caveats, *warnings)
     published = None
     if protocol is not None:
         published = protocol_table(protocol, whole_results, report.rows, column_titles)
-        caveats = (*published.caveats, *caveats)
         warnings = (*published.caveats, *warnings)
-    remarks = (
-        *common.sources.notes,
-        *missing,
-        *describe_detector_agreement(results.records),
-        *describe_encoding_cuts(results.records),
-    )
-    footnotes = (*report.footnotes, *outdated, *_as_notes(remarks))
+    remarks = [
+        *_as_notes([*common.sources.notes, *missing]),
+        *_as_notes(describe_detector_agreement(results.records), CUT_DETECTORS),
+        *_as_notes(describe_encoding_cuts(results.records), ("scuts",)),
+    ]
+    for metric in common.uncut_metrics:
+        remarks.append(Note(NoteKind.WHOLE_VIDEOS, describe_uncut([metric]), metrics=(metric.name,)))
+    footnotes = (*report.footnotes, *outdated, *select_notes(remarks, report.columns))
     review = summarize_review(results, report.rows)
-    return replace(report, protocol=published, caveats=caveats, footnotes=footnotes, warnings=warnings, review=review)
+    return replace(report, protocol=published, footnotes=footnotes, warnings=warnings, review=review)
 
 
 def _apply_user_order(report: Report, options: ReportOptions) -> Report:

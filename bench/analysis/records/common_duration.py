@@ -38,10 +38,12 @@ class CommonDuration:
     Attributes:
         sources: The shortened sources, or the given ones if nothing was cut.
         note: One line that tells the reader about the cut. Empty if nothing was cut.
+        uncut_metrics: The metrics that keep their scores of the whole videos.
     """
 
     sources: Sources
     note: str = ""
+    uncut_metrics: tuple[MetricInfo, ...] = ()
 
 
 def keep_common_duration(sources: Sources, classes: Mapping[str, type[Any]]) -> CommonDuration:
@@ -89,7 +91,11 @@ def keep_pair_durations(
     limits: dict[str, int] = {}
     for pair in unequal:
         limits |= _find_limits(pair, min_ratio=0)
-    return _cut_videos(sources, limits, classes, _describe_short_videos(unequal))
+    common = _cut_videos(sources, limits, classes, _describe_short_videos(unequal))
+    compared = [metric for metric in common.uncut_metrics if metric.better != "neither"]
+    if not compared:
+        return common
+    return replace(common, sources=replace(common.sources, notes=(*sources.notes, describe_uncut(compared))))
 
 
 def list_truncated_videos(pairs: Sequence[Sequence[Record]]) -> list[Record]:
@@ -109,7 +115,7 @@ def _list_finished(records: Sequence[Record]) -> list[Record]:
 
 
 def _cut_videos(
-    sources: Sources, limits: Mapping[str, int], classes: Mapping[str, type[Any]], reason: str
+    sources: Sources, limits: Mapping[str, int], classes: Mapping[str, type[Any]], note: str
 ) -> CommonDuration:
     errors: list[PluginError] = []
     shortened = shorten_sources(sources, limits, classes, errors)
@@ -129,19 +135,14 @@ def _cut_videos(
         flags = whole.flags if whole.source else cut.flags
         records.append(replace(cut, scores=scores | lost_scores, flags=flags))
 
-    uncut = [metric for metric in sources.info.metrics if metric.name in uncut_metrics]
-    ranking = [metric for metric in uncut if metric.better != "neither"]
-    diagnostic = [metric for metric in uncut if metric.better == "neither"]  # Most tables leave these out.
-    note = " ".join([reason, *_describe_uncut(ranking)])
-    footnotes = (*sources.notes, *_describe_uncut(diagnostic))
-    return CommonDuration(replace(sources, records=tuple(records), notes=footnotes), note)
+    uncut = tuple(metric for metric in sources.info.metrics if metric.name in uncut_metrics)
+    return CommonDuration(replace(sources, records=tuple(records)), note, uncut)
 
 
-def _describe_uncut(metrics: Sequence[MetricInfo]) -> list[str]:
-    if not metrics:
-        return []
+def describe_uncut(metrics: Sequence[MetricInfo]) -> str:
+    """Say that some metrics, of which there is at least one, keep their scores of the whole videos."""
     titles = [without_backticks(display_title(metric)) for metric in metrics]
-    return [f"{join_words(titles)} {pluralize(len(titles), 'covers', 'cover')} the whole videos."]
+    return f"{join_words(titles)} {pluralize(len(titles), 'covers', 'cover')} the whole videos."
 
 
 def _find_limits(finished: Sequence[Record], min_ratio: float) -> dict[str, int]:

@@ -8,14 +8,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from bench._system.console import join_words
 from bench.planning.variants import VARIANT_METRICS
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
 from metrics.stability.variants import LABELS, PIXELS, list_variants, view_variant
 
-MIXED_VARIANTS = (
-    "Degradation and stable time use the {} variant for all videos, because they were scored with different variants."
-)
+MAX_NAMED_MODELS = 3
 
 
 def with_common_variant(
@@ -26,23 +25,41 @@ def with_common_variant(
     Returns:
         The metrics with the variant in their titles, the converted records, and a note if variants were mixed.
     """
-    scored_metrics = set()
-    scored_variants = set()
-    shared_variants = set(LABELS)
-    for record in records:
-        for name, score in _select_variant_scores(record).items():
-            scored_metrics.add(name)
-            scored_variants.add(score.parts["variant"])
-            shared_variants.intersection_update(list_variants(score))
+    scored_metrics = {name for record in records for name in _select_variant_scores(record)}
     if not scored_metrics:
         return tuple(metrics), tuple(records), ()
 
-    common = next((variant for variant in LABELS if variant in shared_variants), PIXELS)
+    common = _find_common_variant(records)
     labeled = tuple(_add_label(metric, common) if metric.name in scored_metrics else metric for metric in metrics)
     converted = tuple(_convert_record(record, common) for record in records)
-    if len(scored_variants) == 1:
-        return labeled, converted, ()
-    return labeled, converted, (MIXED_VARIANTS.format(LABELS[common]),)
+    note = describe_mixed_variants(records)
+    return labeled, converted, (note,) if note else ()
+
+
+def describe_mixed_variants(records: Sequence[Record]) -> str:
+    """Say which models were scored with which variant. "" if all have the same one. Takes the stored records."""
+    titles_by_variant: dict[str, list[str]] = {}
+    for record in records:
+        for score in _select_variant_scores(record).values():
+            titles_by_variant.setdefault(str(score.parts["variant"]), []).append(record.title)
+    if len(titles_by_variant) < 2:
+        return ""
+    groups = []
+    for variant, titles in titles_by_variant.items():
+        groups.append(f"{LABELS[variant]}: {join_words([*dict.fromkeys(titles)], most=MAX_NAMED_MODELS)}")
+    common = LABELS[_find_common_variant(records)]
+    return (
+        f"All videos are judged by the {common} variant of degradation, because they were scored with "
+        f"different variants ({'; '.join(groups)}). Score them again with the same variant."
+    )
+
+
+def _find_common_variant(records: Sequence[Record]) -> str:
+    shared_variants = set(LABELS)
+    for record in records:
+        for score in _select_variant_scores(record).values():
+            shared_variants.intersection_update(list_variants(score))
+    return next((variant for variant in LABELS if variant in shared_variants), PIXELS)
 
 
 def _select_variant_scores(record: Record) -> dict[str, StoredScore]:

@@ -34,7 +34,7 @@ from bench.analysis.regression.overview import Overview, build_overview
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
-from bench.analysis.sentences.detector import describe_limiting_scores
+from bench.analysis.sentences.detector import list_limiting_scores
 from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.errors import ConfigError
@@ -119,7 +119,7 @@ class VersionComparison:
             frame-by-frame comparison, which needs none.
         overview: The failed videos and the motion of both versions.
         length_note: The note on videos that shortened their pairs, or "".
-        rules_note: The note on older scores that change the other version's time to failure, or "".
+        rules_notes: The notes on scores of one version that change the checks of the other.
     """
 
     old: str
@@ -134,7 +134,7 @@ class VersionComparison:
     checks_prompt_following: bool | None = None
     overview: Overview = field(default_factory=Overview, repr=False)
     length_note: str = field(default="", repr=False)
-    rules_note: str = field(default="", repr=False)
+    rules_notes: tuple[str, ...] = field(default=(), repr=False)
 
     @property
     def rows(self) -> list[Any]:
@@ -180,15 +180,14 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     notes += describe_suspect_videos(results.records)
     if no_gain_note:
         notes.append(no_gain_note)
-    rules_note = describe_limiting_scores(results.records)
-    if rules_note:
-        notes.append(rules_note)
+    rules_notes = tuple(list_limiting_scores(results.sources))
+    notes += rules_notes
     return replace(
         assemble_comparison(results, comparisons, notes),
         checks_prompt_following=_checks_prompt_following(comparisons, options),
         overview=build_overview(results),
         length_note="" if versions is whole_videos else versions.notes[0],
-        rules_note=rules_note,
+        rules_notes=rules_notes,
     )
 
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import pandas as pd
 
-from bench.analysis.metric_names import STABILITY_METRICS
+from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.model_events.pooling import ModelEvent
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import summarize_stability
@@ -21,7 +21,7 @@ from bench.analysis.sentences.detector import (
     describe_accuracy_by_length,
     describe_checks,
     describe_detector,
-    describe_limiting_scores,
+    list_limiting_scores,
 )
 from bench.analysis.sentences.model_events import describe_model_events, name_event
 from bench.analysis.sentences.scope import describe_toys
@@ -32,7 +32,6 @@ def build_scorecard(
     results: Results,
     *,
     table: Sequence[TableRow],
-    columns: Sequence[MetricInfo],
     main_columns: Sequence[MetricInfo],
     comparisons: pd.DataFrame,
     events: Sequence[ModelEvent],
@@ -45,7 +44,6 @@ def build_scorecard(
     Args:
         results: The records and their DataFrames.
         table: The rows of the results table, in the order of the scorecard.
-        columns: All columns of that table.
         main_columns: The columns of the scorecard. Empty if it is about the time to failure.
         comparisons: The paired tests.
         events: The events that a model shows under different prompts.
@@ -55,8 +53,7 @@ def build_scorecard(
     """
     records = results.records
     rows = build_rows(table, summarize_stability(results, table), events, records)
-    shown = main_columns or [column for column in columns if column.name in STABILITY_METRICS]
-    hidden = [column for column in columns if column not in shown]
+    shown = main_columns or [metric for metric in results.info.metrics if is_time_to_failure(metric)]
     titles = {row.method: row.title for row in table}
     main_findings = {row.model.method: row.findings[:1] for row in rows}
     other_events = [event for event in events if name_event(event) not in main_findings[event.method]]
@@ -75,18 +72,17 @@ def build_scorecard(
         describe_toys(table, shown, records),
         *warn_about_scores(table, shown, records),
         *warnings,
-        describe_limiting_scores(records),
+        *list_limiting_scores(results.sources),
         # How far the verdict can be trusted.
         *qualifications,
         describe_checks(records),
         " ".join(describe_accuracy_by_length(records)),
         advise_on_detector(records),
-        # Findings for which the rows have no room, and warnings on the other columns.
+        # Findings for which the rows have no room.
         *describe_model_events(other_events, titles, also=True),
         notes.describe_borderline(rows),
         describe_detector(records),
         *describe_model_events([event for event in events if event not in other_events], titles),
-        *warn_about_scores(table, hidden, records),
         *remarks,
     ]
     distinct_notes = dict.fromkeys(filter(None, all_notes))

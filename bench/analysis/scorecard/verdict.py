@@ -84,7 +84,7 @@ def judge_failures(models: Sequence[ScorecardRow], comparisons: pd.DataFrame, re
     elif not tests["prompts"].all():
         return f"{_describe_failed(models)}; the models have different prompts and cannot be ranked"
     elif len(tests) and has_too_few_prompts(tests):
-        return f"{_describe_failed(models)}; too few prompts to rank the models"
+        return f"{_describe_failed(models)}; too few prompts to rank {names if ranking.left_out else 'the models'}"
     else:
         claim = f"No clear difference between {names}"
     return claim + _describe_motion(top, results)

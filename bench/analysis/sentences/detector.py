@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.metric_names import STABILITY_METRICS, TIME_TO_FAILURE
+from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import DIFFERS_ALONE, LIMITS_CHECKS, read_shared_checks
+from bench.analysis.records.variants import describe_mixed_variants
 from bench.analysis.sentences.names import format_model_list
 from bench.analysis.sentences.outcomes import format_length
 from bench.analysis.temporal.onset_breaks import describe_detector_notes
@@ -38,6 +41,16 @@ def describe_checks(records: Sequence[Record]) -> str:
         f"Time to failure counts only {join_words(counted)}. "
         f"To check every video for {join_words(missing)}, score the videos again with the default metrics."
     )
+
+
+def list_limiting_scores(sources: Sources) -> list[str]:
+    """Return the notes on models whose scores make other videos get other checks than they would get alone."""
+    stored_records = []  # These still have their own variant of the detector.
+    for record in sources.records:
+        _, stored = sources.places[record.key]
+        stored_records.append(replace(stored, title=record.title))
+    notes = [describe_limiting_scores(sources.records), describe_mixed_variants(stored_records)]
+    return [note for note in notes if note]
 
 
 def describe_limiting_scores(records: Sequence[Record]) -> str:
@@ -104,8 +117,8 @@ def advise_on_detector(records: Sequence[Record]) -> str:
     if fallback is None or dinov2 is None or not any(map(_uses_fallback, records)):
         return ""
     return (
-        f"DINOv2 finds {1 - dinov2.miss_rate:.0%} of clear failures instead of {1 - fallback.miss_rate:.0%}, and adds "
-        "Subject drift: run `python -m bench fetch degradation` (90 MB), and score into a new folder."
+        f"DINOv2 finds {1 - dinov2.miss_rate:.0%} of clear failures instead of {1 - fallback.miss_rate:.0%}: "
+        "run `python -m bench fetch degradation` (90 MB), and score into a new folder."
     )
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from pathlib import Path
@@ -12,7 +12,6 @@ import pandas as pd
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.comparisons import has_too_few_prompts, name_test
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.metric_names import STILLNESS
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.caveats import MOTION_METRICS, WON_BY_FROZEN_VIDEOS
@@ -53,6 +52,8 @@ class NoteKind(Enum):
     NOT_COMPARED = auto()
     TESTS = auto()
     OUTDATED_FRAMES = auto()
+    FROZEN_WINNERS = auto()
+    WHOLE_VIDEOS = auto()
     OTHER = auto()
 
 
@@ -64,11 +65,13 @@ class Note:
         kind: The subject of the note.
         text: The facts.
         advice: Further details, or what the user can do. The caption of a LaTeX table leaves this out.
+        metrics: The metrics that it is about. A table that shows none of them omits it. Empty if it suits any table.
     """
 
     kind: NoteKind
     text: str
     advice: str = ""
+    metrics: tuple[str, ...] = ()
 
     @property
     def full_text(self) -> str:
@@ -103,6 +106,16 @@ def write_footnotes(
     yield from _warn_of_frozen_winners(scored)
     yield from _explain_settings(rows, columns, records)
     yield from _explain_flags(rows)
+
+
+def select_notes(notes: Iterable[Note], columns: Sequence[MetricInfo]) -> Iterator[Note]:
+    """Yield the notes for a table that shows only these columns."""
+    shown = {column_metric(column.name) for column in columns}
+    for note in notes:
+        if note.kind is NoteKind.FROZEN_WINNERS:
+            yield from _warn_of_frozen_winners(columns)
+        elif not note.metrics or shown.intersection(note.metrics):
+            yield note
 
 
 def _explain_marks(rows: Sequence[TableRow], records: Sequence[Record]) -> Iterator[Note]:
@@ -150,7 +163,7 @@ def _explain_settings(
         excluded = [row.title for row in rows if metric in row.incomparable]
         if excluded:
             text += f"; on it, {join_words(excluded)} {pluralize(len(excluded), 'is', 'are')} not compared"
-        yield Note(NoteKind.OTHER, f"{text}.")
+        yield Note(NoteKind.OTHER, f"{text}.", metrics=(metric,))
 
 
 def _explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
@@ -201,9 +214,9 @@ def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[Note]:
     if not affected:
         return
     pronoun = pluralize(len(affected), "it", "them")
-    motion = join_words(showing_motion) or f"`{STILLNESS}`, which this table does not show"
+    motion = join_words(showing_motion) or "a measure of motion"
     text = f"A frozen video scores best on {join_words(affected)}: read {pronoun} beside {motion}."
-    yield Note(NoteKind.OTHER, text)
+    yield Note(NoteKind.FROZEN_WINNERS, text)
 
 
 def describe_outdated_scores(records: Sequence[Record]) -> Iterator[Note]:

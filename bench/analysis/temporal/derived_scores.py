@@ -76,9 +76,11 @@ CONTEXT_FIGURES = {
 """For metrics that mislead on their own: the detail that gives context, its factor to percent, and a label."""
 
 
-def describe_context(records: Sequence[Record]) -> Iterator[str]:
-    """Yield a sentence with each model's mean for every entry of `CONTEXT_FIGURES` that has values."""
+def describe_context(records: Sequence[Record], metrics: Sequence[str]) -> Iterator[str]:
+    """Yield a sentence with each model's mean for those of the metrics that have values for `CONTEXT_FIGURES`."""
     for metric, (part, factor, label) in CONTEXT_FIGURES.items():
+        if metric not in metrics:
+            continue
         percentages: dict[str, list[float]] = {}
         for record in records:
             score = record.scores.get(metric)

@@ -114,7 +114,7 @@ def list_comparison_notes(
     prompts_needed = _describe_prompts_needed(comparison, shown_rows)
     notes = [
         comparison.length_note,
-        comparison.rules_note,
+        *comparison.rules_notes,
         *_describe_problems(others, gate, brief=brief),
         _describe_unpaired(comparison),
         prompts_needed if comparison.inconclusive else "",

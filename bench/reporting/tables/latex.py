@@ -25,7 +25,7 @@ from bench.analysis.ranking.marks import rank_models
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.results_folder import STORED_LABELS
 from bench.analysis.sentences.caveats import write_caveats
-from bench.analysis.sentences.footnotes import NOT_COMPARED, Note, NoteKind
+from bench.analysis.sentences.footnotes import NOT_COMPARED, Note, NoteKind, select_notes
 from bench.analysis.temporal.windows import column_metric
 from bench.reporting.tables.display import arrange_for_display, find_shared_flags, select_scored_columns
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
@@ -126,7 +126,7 @@ def build_score_table(report: Report, label: str, *, with_units: bool = False) -
         *_list_caveats(report, layout),
         *_explain_marks(report, layout),
     ]
-    comments = list_comments(report, _list_printed_scores(report, layout))
+    comments = list_comments(report, columns, _list_printed_scores(report, layout))
     return TexTable(" ".join(sentences), headers, groups, comments, label, units if with_units else ())
 
 
@@ -170,17 +170,17 @@ def _list_printed_scores(report: Report, layout: _ScoreLayout) -> list[Formatted
     return [replace(cell, interval="", median="") for cell in cells]
 
 
-def list_comments(report: Report, cells: Sequence[FormattedScore]) -> list[str]:
-    """Return the notes to write as comments above a table. Marks that its `cells` do not have are not explained."""
+def list_comments(report: Report, columns: Sequence[MetricInfo], cells: Sequence[FormattedScore]) -> list[str]:
+    """Return the notes to write as comments above a table with these columns and cells."""
     seeds = ", ".join(map(str, report.results.seeds))
     opening = f"Profile {report.chosen_profile}; seeds" if report.chosen_profile else "Seeds"
-    comments = [f"{opening} {seeds}.", *report.caveats]
-    comments += [note.full_text for note in _select_notes(report, cells)]
+    comments = [f"{opening} {seeds}.", *report.list_caveats(columns)]
+    comments += [note.full_text for note in _select_notes(report, columns, cells)]
     return list(dict.fromkeys(comments))
 
 
-def _select_notes(report: Report, cells: Sequence[FormattedScore]) -> list[Note]:
-    """Return the report's notes, except those on marks that do not occur in `cells`."""
+def _select_notes(report: Report, columns: Sequence[MetricInfo], cells: Sequence[FormattedScore]) -> list[Note]:
+    """Return the report's notes, except those on other columns, and on marks that do not occur in `cells`."""
     occurs = {
         NoteKind.INTERVALS: any(cell.interval for cell in cells),
         NoteKind.NO_INTERVALS: False,
@@ -188,7 +188,7 @@ def _select_notes(report: Report, cells: Sequence[FormattedScore]) -> list[Note]
         NoteKind.LOWER_BOUND: any(cell.bound for cell in cells),
         NoteKind.NOT_COMPARED: any(cell.sign == NOT_COMPARED for cell in cells),
     }
-    notes = [note for note in report.footnotes if occurs.get(note.kind, True)]
+    notes = [note for note in select_notes(report.footnotes, columns) if occurs.get(note.kind, True)]
     return [*notes, *(Note(NoteKind.OTHER, error) for error in report.results.series_errors)]
 
 
@@ -304,7 +304,7 @@ def _list_caveats(report: Report, layout: _ScoreLayout) -> Iterator[str]:
     if report.protocol:
         sentences += report.protocol.caveats
     if report.duration_note:
-        sentences.append(report.duration_note)
+        sentences += [report.duration_note, *report.describe_uncut(layout.columns)]
     sentences += write_caveats(report.rows, layout.columns, report.results.records, advise=False)
     for sentence in sentences:
         if sentence[:1].islower():  # It starts with a model's name, which must keep its spelling.
@@ -339,7 +339,7 @@ def _explain_marks(report: Report, layout: _ScoreLayout) -> Iterator[str]:
         yield bold
     if any(cell.sign == NOT_COMPARED for cell in cells):
         yield escape_latex(f"{NOT_COMPARED}: not compared with the other models.")
-    for note in _select_notes(report, cells):
+    for note in _select_notes(report, layout.columns, cells):
         explains_winner = has_marks and note.kind is NoteKind.TESTS
         if explains_winner or note.kind in CAPTION_NOTES:
             yield escape_latex(note.text.replace("`", ""))

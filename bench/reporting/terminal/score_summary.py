@@ -42,10 +42,15 @@ def print_score_summary(
     # There are no rows if a concurrent command has replaced these models.
     has_scorecard = bool(report.rows) and scores_table.has_any_score(records)
 
+    tables = ""
     if screen.details or not has_scorecard:
-        print_output(scores_table.format_score_tables(records, columns, screen) + "\n")
+        tables = scores_table.format_score_tables(records, columns, screen)
     elif not report.scorecard.shows_all(requested):
-        print_output(scores_table.format_model_table(records, columns, screen) + "\n")
+        tables = scores_table.format_model_table(records, columns, screen)
+    if tables:
+        print_output(tables + "\n")
+    if tables and has_scorecard and (notes := report.list_column_notes(report.columns)):
+        print_output(screen.wrap("\n".join(notes)) + "\n")
     remarks = []
     if len(records) > SCREEN_VIDEOS or not screen.details:
         remarks += scores_table.list_failed_videos(records, columns)

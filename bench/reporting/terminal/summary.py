@@ -85,7 +85,7 @@ def format_summary(
 
 
 def _format_scores(report: Report, screen: Screen, *, all_columns: bool) -> str:
-    """Return a table with a row per model: its scores, its numbers of videos, and all of its findings."""
+    """Return a table of each model's scores, numbers of videos and findings, with the notes on its columns."""
     main_columns, other_columns = split_columns(arrange_for_display(report))
     if all_columns:
         main_columns, other_columns = (*main_columns, *other_columns), ()
@@ -100,10 +100,11 @@ def _format_scores(report: Report, screen: Screen, *, all_columns: bool) -> str:
     columns += _count_videos(rows)
     columns.append(("", *("; ".join(_list_remarks(row, metrics)) for row in report.scorecard.rows)))
     table = screen.format_table(list(zip(*columns, strict=True)))
-    if not num_hidden:
-        return table
-    hidden = count_noun(num_hidden, "more metric is", "more metrics are")
-    return f"{table}\n" + screen.wrap(f"{hidden} in the report. `report --metrics` chooses the columns.")
+    if num_hidden:
+        hidden = count_noun(num_hidden, "more metric is", "more metrics are")
+        table += "\n" + screen.wrap(f"{hidden} in the report. `report --metrics` chooses the columns.")
+    notes = screen.wrap("\n".join(report.list_column_notes(metrics)))
+    return f"{table}\n\n{notes}" if notes else table
 
 
 def _format_segments(report: Report, screen: Screen) -> str:

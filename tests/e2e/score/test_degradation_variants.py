@@ -5,7 +5,6 @@ import pytest
 
 from bench import Monitor, compare, run, score
 from bench.analysis.records.sources import gather
-from bench.analysis.records.variants import MIXED_VARIANTS
 from bench.analysis.temporal.single_video import score_and_find_breaks
 from bench.config.degradation_default import marker_path
 from bench.errors import ConfigError
@@ -173,7 +172,9 @@ def test_tables_use_and_name_the_variant_that_all_videos_have(score_into):
         ("Stable time (texture)", "equal"),
         ("Time to failure", "equal"),
     ]
-    assert MIXED_VARIANTS.format("texture") in mixed.notes
+    (note,) = mixed.rules_notes
+    assert note in mixed.notes
+    assert f"(texture: {bundled}; DINOv2: {fetched})" in note
     same = compare(fetched, fetched)
     assert same.rows[0].title == "Degradation (DINOv2)"
     assert same.rows[0].old != mixed.rows[0].old

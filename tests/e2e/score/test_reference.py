@@ -209,7 +209,7 @@ def test_color_and_motion_drift_are_reported_with_their_baselines(rows: Path, bl
     assert "(the noise floor of that column): bf16 100 %." in report(rows / "out").read_text()
     video = Record("key", "row", "Row", Prompt("p", "a fox"), 0, "ok")
     moved = [StoredScore(100.0, {"first_moves": moves}) for moves in (True, False, False, False)]
-    (sentence,) = describe_context([replace(video, scores={"motion_drift": one}) for one in moved])
+    (sentence,) = describe_context([replace(video, scores={"motion_drift": one}) for one in moved], ["motion_drift"])
     assert sentence.endswith("lose motion): Row 25 %.")
 
 

@@ -12,6 +12,9 @@ import pytest
 import bench
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report, build_run_report
 from bench.analysis.records.common_duration import keep_common_duration
+from bench.reporting.tables.latex import format_stability_latex
+from bench.reporting.tables.paper_table import format_paper_table
+from bench.reporting.terminal.summary import format_summary
 from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import StoredScore
 from metrics.api import MetricInfo, metric
@@ -69,13 +72,27 @@ def test_no_model_is_called_best_beside_a_model_that_is_left_out(seed, metrics):
 
 def test_a_failure_after_the_common_duration_counts_at_its_end():
     report = build_full_report(make_run((120, 2.0, None), (132, 2.0, 61.0)), ReportOptions())
-    assert report.duration_note.endswith("on the first 60 s. Quality covers the whole videos.")
+    assert report.duration_note.endswith("on the first 60 s.")
+    assert "Quality covers the whole videos." in report.list_column_notes(report.columns)
     assert [row.scores["stable_time"].mean for row in report.rows] == [60, 60]
     assert [row.scores["time_to_failure"].mean for row in report.rows] == [60, 60]
     assert {model.row.method: model.main_kind for model in report.stability} == {"model0": "", "model1": "blur"}
     assert not any(row.flags for row in report.rows)
     assert report.results.breaks.empty
     assert {*report.with_whole_videos.results.breaks["seconds"]} == {61.0}
+
+
+@pytest.mark.parametrize("metrics", ["time_to_failure", "time_to_failure,quality"])
+def test_a_note_names_a_metric_only_beside_its_column(metrics):
+    sources = make_run((120, 2.0, None), (132, 2.0, 61.0))
+    last = sources.records[-1]
+    last = replace(last, scores=last.scores | {"quality": StoredScore(1.0, version="2")})
+    report = build_full_report(replace(sources, records=(*sources.records[:-1], last)), ReportOptions(metrics=metrics))
+    assert "Quality" not in " ".join(report.scorecard.all_notes)
+    assert "Quality" not in format_stability_latex(report)
+    for text in (format_paper_table(report), format_summary(report)):
+        assert ("Quality covers the whole videos" in text) == ("quality" in metrics)
+        assert ("cannot be compared on Quality" in text) == ("quality" in metrics)
 
 
 def test_videos_without_a_frame_rate_are_cut_by_frames():
