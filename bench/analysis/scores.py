@@ -39,7 +39,7 @@ from bench.analysis.records.reviews import (
 from bench.analysis.records.sources import Sources, gather
 from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.results import Results
-from bench.analysis.sentences.detector import describe_limiting_scores
+from bench.analysis.sentences.detector import list_limiting_scores
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.temporal.windows import VIDEO
 from bench.config.environment import use_our_packages
@@ -257,7 +257,7 @@ def load_scores(folders: Sequence[str | Path], methods: str = "", *, warns: bool
     sources = with_time_to_failure(gather(stores, methods))
     for warning in sources.describe_versions() if warns else ():
         log_message(f"warning: {warning}")
-    if note := describe_limiting_scores(sources.records):
+    for note in list_limiting_scores(sources):
         log_message(f"warning: {note}")
     table = build_tidy_scores(sources)
     table._stores = stores

@@ -49,11 +49,11 @@ def list_limiting_scores(sources: Sources) -> list[str]:
     for record in sources.records:
         _, stored = sources.places[record.key]
         stored_records.append(replace(stored, title=record.title))
-    notes = [describe_limiting_scores(sources.records), describe_mixed_variants(stored_records)]
+    notes = [_describe_changed_times(sources.records), describe_mixed_variants(stored_records)]
     return [note for note in notes if note]
 
 
-def describe_limiting_scores(records: Sequence[Record]) -> str:
+def _describe_changed_times(records: Sequence[Record]) -> str:
     """Name the models whose scores change the time to failure of other videos. "" if they change none."""
     limiting = _list_titles_with_part(records, LIMITS_CHECKS)
     changed = _list_titles_with_part(records, DIFFERS_ALONE)
