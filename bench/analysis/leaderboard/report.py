@@ -33,6 +33,7 @@ from bench.analysis.ranking.rows import BLOCKS, TableRow, ranked_methods, table_
 from bench.analysis.ranking.stability import ModelStability, summarize_stability, withhold_unearned_leads
 from bench.analysis.records.common_duration import describe_uncut, keep_common_duration
 from bench.analysis.records.first_frames import keep_first_frames, keep_first_seconds
+from bench.analysis.records.limiting_scores import list_limiting_scores
 from bench.analysis.records.plugins import load_report_catalog
 from bench.analysis.records.selection import select_metrics
 from bench.analysis.records.sources import Sources
@@ -47,7 +48,6 @@ from bench.analysis.sentences.detector import (
     describe_checks,
     describe_detector,
     find_detector_accuracies,
-    list_limiting_scores,
 )
 from bench.analysis.sentences.footnotes import Note, NoteKind, describe_outdated_scores, select_notes, write_footnotes
 from bench.analysis.sentences.model_events import describe_model_events
@@ -334,7 +334,8 @@ class Report:
     @cached_property
     def drift_tests(self) -> pd.DataFrame:
         """The paired tests of every metric under every drift definition."""
-        metrics = [metric for metric in self.by_name.values() if metric in self.info.metrics]
+        names = {metric.name for metric in self.info.metrics}
+        metrics = [metric for metric in self.by_name.values() if metric.name in names]
         drifts = [replace(metric, name=column_name(metric.name, drift)) for metric in metrics for drift in DRIFTS]
         return compare_pairs(ranked_methods(self.rows, drifts), drifts, self.results.scores, over_metrics=False)
 

@@ -27,7 +27,8 @@ def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:
     """
     excused = find_excused_metrics(results.info.metrics, results.records)
     metrics = []
-    for metric in results.info.metrics:
+    for stored in results.info.metrics:
+        metric = _with_current_definition(stored, results)
         metrics.append(replace(metric, better="neither") if metric.name in excused else metric)
     if reading == VIDEO:
         return tuple(sorted(metrics, key=_position_in_table_1))
@@ -46,6 +47,14 @@ def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:
         title = f"{metric.title}, {reading}"
         columns.append(MetricInfo(column_name(metric.name, reading), title, metric.unit, better, metric.version))
     return tuple(columns)
+
+
+def _with_current_definition(metric: MetricInfo, results: Results) -> MetricInfo:
+    """Return a built-in metric in the words of this release, if the stored scores are of its current version."""
+    current = results.classes.get(metric.name)
+    if current is None or not metric.is_built_in or not current.info.is_built_in:
+        return metric
+    return replace(metric, definition=current.info.definition) if current.info.version == metric.version else metric
 
 
 def _position_in_table_1(metric: MetricInfo) -> int:

@@ -22,6 +22,7 @@ from bench.analysis.metric_names import TIME_TO_FAILURE, is_survival_time, is_ti
 from bench.analysis.ranking.flags import find_static_flag
 from bench.analysis.records.common_duration import list_truncated_videos
 from bench.analysis.records.comparison_scores import add_derived_metrics
+from bench.analysis.records.limiting_scores import list_limiting_scores
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.regression import runs
@@ -34,7 +35,6 @@ from bench.analysis.regression.overview import Overview, build_overview
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
-from bench.analysis.sentences.detector import list_limiting_scores
 from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.errors import ConfigError

@@ -10,6 +10,7 @@ from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.model_events.pooling import ModelEvent
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import summarize_stability
+from bench.analysis.records.limiting_scores import list_limiting_scores
 from bench.analysis.results import Results
 from bench.analysis.scorecard import notes
 from bench.analysis.scorecard.card import Scorecard, build_rows
@@ -21,7 +22,6 @@ from bench.analysis.sentences.detector import (
     describe_accuracy_by_length,
     describe_checks,
     describe_detector,
-    list_limiting_scores,
 )
 from bench.analysis.sentences.model_events import describe_model_events, name_event
 from bench.analysis.sentences.scope import describe_toys

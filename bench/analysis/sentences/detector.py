@@ -4,14 +4,10 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 
 from bench._system.console import count_noun, join_words, pluralize
-from bench.analysis.metric_names import STABILITY_METRICS, TIME_TO_FAILURE
-from bench.analysis.records.sources import Sources
-from bench.analysis.records.time_to_failure import DIFFERS_ALONE, LIMITS_CHECKS, read_shared_checks
-from bench.analysis.records.variants import describe_mixed_variants
-from bench.analysis.sentences.names import format_model_list
+from bench.analysis.metric_names import STABILITY_METRICS
+from bench.analysis.records.time_to_failure import read_shared_checks
 from bench.analysis.sentences.outcomes import format_length
 from bench.analysis.temporal.onset_breaks import describe_detector_notes
 from bench.planning.scoring_settings import DEFAULT_PROFILE
@@ -41,36 +37,6 @@ def describe_checks(records: Sequence[Record]) -> str:
         f"Time to failure counts only {join_words(counted)}. "
         f"To check every video for {join_words(missing)}, score the videos again with the default metrics."
     )
-
-
-def list_limiting_scores(sources: Sources) -> list[str]:
-    """Return the notes on models whose scores make other videos get other checks than they would get alone."""
-    stored_records = []  # These still have their own variant of the detector.
-    for record in sources.records:
-        _, stored = sources.places[record.key]
-        stored_records.append(replace(stored, title=record.title))
-    notes = [_describe_changed_times(sources.records), describe_mixed_variants(stored_records)]
-    return [note for note in notes if note]
-
-
-def _describe_changed_times(records: Sequence[Record]) -> str:
-    """Name the models whose scores change the time to failure of other videos. "" if they change none."""
-    limiting = _list_titles_with_part(records, LIMITS_CHECKS)
-    changed = _list_titles_with_part(records, DIFFERS_ALONE)
-    if not limiting or not changed:
-        return ""
-    outdated = join_words([*dict.fromkeys(limiting)])
-    videos = f"{count_noun(len(changed), 'video')} of {format_model_list([*dict.fromkeys(changed)])}"
-    return (
-        f"All videos get the same checks, so the older or incomplete scores of {outdated} change the time to failure "
-        f"of {videos}. Score {outdated} again, into a new folder."
-    )
-
-
-def _list_titles_with_part(records: Sequence[Record], part: str) -> list[str]:
-    """Return the model of each video whose time to failure has this part."""
-    name = TIME_TO_FAILURE.name
-    return [record.title for record in records if name in record.scores and record.scores[name].parts.get(part)]
 
 
 def describe_detector(records: Sequence[Record]) -> str:

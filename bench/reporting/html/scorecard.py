@@ -27,7 +27,7 @@ class Lane:
 
     @property
     def tone(self) -> str:
-        """The CSS class of its color: green if the model holds up, red if at least half of its videos fail."""
+        """The CSS class of its color: green without any finding, red if at least half of its videos fail."""
         stability = self.row.stability
         if self.row.holds_up:
             return "holds"

@@ -106,6 +106,15 @@ def test_scores_of_another_version_variant_or_checkpoint_are_never_ranked_with_t
     )
 
 
+@pytest.mark.parametrize("version", [Degradation.info.version, "1"])
+def test_stored_scores_of_the_current_version_get_the_current_definition(version):
+    info, records = stability_run({"a": [HOLDS]})
+    stored = replace(Degradation.info, definition="In earlier words.", version=version)
+    report = make_report(replace(info, metrics=(stored,)), records, {"degradation": Degradation})
+    expected = stored if version == "1" else Degradation.info
+    assert report.by_name["degradation"].definition == expected.definition
+
+
 def test_undefined_stagnation_is_explained_once_and_does_not_count_as_moving():
     short = HOLDS | {"stagnation": replace(HOLDS["stagnation"], value=None, parts={}, reason="the clip is too short")}
     text = format_summary(stability_report({"a": [short] * 2, "b": [short] * 2}))
