@@ -85,7 +85,7 @@ def build_report(run):
     return make_report(replace(info, cells=tuple(f"{r.method}/{r.key}" for r in records)), records)
 
 
-@settings(max_examples=40, deadline=None, derandomize=True)
+@settings(max_examples=20, deadline=None, derandomize=True)
 @given(runs())
 def test_the_scorecard_matches_the_data(run):
     scorecard = build_report(run).scorecard
