@@ -29,6 +29,9 @@ PROMPTS = 10
 FPS = 4
 FRAMES = 160
 SLIGHTLY_SHORT, TRUNCATED = 146, 60
+ONSETS = [[None], [None], [None] * 4 + [120], [12, 20, 32], [12, 20, 32], [80, 100], [None, 40, 152]]
+"""The kinds of model, each as the frames from which its videos draw their failure."""
+
 MIN_PROMPTS = 6
 LEVEL = 0.05
 
@@ -53,7 +56,7 @@ def draw_run(rng):
     for model in MODELS[: rng.choice([2, 3, 4, 4])]:
         prompts = rng.sample(range(PROMPTS), rng.choice([PROMPTS] * 4 + [9, 7, 3, 1, 1]) if run else PROMPTS)
         usual_length = rng.choice([FRAMES, FRAMES, SLIGHTLY_SHORT])
-        onsets = rng.choice([[None], [None], [None] * 4 + [120], [12, 20, 32], [12, 20, 32], [80, 100], [None, 40, 152]])
+        onsets = rng.choice(ONSETS)
         truncated = rng.sample(prompts, min(len(prompts), rng.choice([0] * 10 + [1, 2])))
         run[model] = {}
         for prompt in prompts:
