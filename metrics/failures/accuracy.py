@@ -22,8 +22,8 @@ LENGTH_BANDS = (SHORT, LONG)
 ACCURACY_BY_LENGTH: Mapping[tuple[str, str], Mapping[LengthBand, DetectorAccuracy]] = MappingProxyType(
     {
         (PIXELS, "4"): {SHORT: DetectorAccuracy(8, 25, 6, 89), LONG: DetectorAccuracy(0, 15, 7, 29)},
-        (TEXTURE, "4"): {SHORT: DetectorAccuracy(12, 25, 6, 89), LONG: DetectorAccuracy(2, 15, 8, 29)},
-        (DINOV2, "4"): {SHORT: DetectorAccuracy(7, 25, 6, 89), LONG: DetectorAccuracy(2, 15, 6, 29)},
+        (TEXTURE, "4"): {SHORT: DetectorAccuracy(12, 25, 6, 89), LONG: DetectorAccuracy(1, 15, 8, 29)},
+        (DINOV2, "4"): {SHORT: DetectorAccuracy(7, 25, 6, 89), LONG: DetectorAccuracy(1, 15, 6, 29)},
     }
 )
 """By the variant and version of `degradation`, from `python -m bench.studies.repeats`."""

@@ -36,6 +36,9 @@ STILLNESS = "stillness"
 MILD_SEVERITY = 2.0
 """A degradation that stays below this severity is mild. It is no failure if the video recovers from it."""
 
+MAX_EXCUSED_SECONDS = 20.0
+"""A mild degradation may last this much longer than the rest of the video after it. Clean videos need up to 19 s."""
+
 RECURRING_JUMPS = 3
 RECURRENCE_SECONDS = 30.0
 """Jumps and flashes keep recurring once there have been this many within this time."""
@@ -157,13 +160,15 @@ def _find_broken_start(video: ScoredVideo) -> int | None:
 
 
 def _find_degradation(video: ScoredVideo) -> int | None:
-    """Return the onset of the first degradation that lasts to the end, or is more than mild."""
+    """Return the onset of the first degradation that is more than mild, or from which the video does not recover."""
     metric = find_degradation_metric(video.scores)
     if metric is None:
         return None
     score = video.scores[metric]
     for start, stop in _join_relapses(find_degraded_spans(score, video.num_frames)):
-        if stop >= video.num_frames or (summarize_severity(score.series, start, stop) or 0.0) >= MILD_SEVERITY:
+        degraded_frames, later_frames = stop - start, video.num_frames - stop
+        has_recovered = later_frames > 0 and degraded_frames - later_frames <= MAX_EXCUSED_SECONDS * video.fps
+        if not has_recovered or (summarize_severity(score.series, start, stop) or 0.0) >= MILD_SEVERITY:
             return start
     return None
 

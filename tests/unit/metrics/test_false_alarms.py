@@ -32,6 +32,7 @@ FALSE_ALARMS = [
     ("platform_at_crf_23", "freeze", freezes, "QUIET_FREEZE_SECONDS", freezes.FREEZE_SECONDS),
     ("platform_at_crf_23", "freeze", freezes, "MIN_MOVING_FRACTION", 0.0),
     ("platform_at_crf_23", "freeze", freezes, "ROUNDING_CHANGE", np.inf),
+    ("plaza_calms_down", "freeze", freezes, "STANDSTILL_RATIO", 10.0),
     ("forest_with_keyframes", "cuts", encoding, "SAME_LAYOUT_CORRELATION", np.inf),
     ("lap_at_8_fps_stored_at_24", "cuts", encoding, "REPEAT_RATIO", 0.0),
     ("zoom", "degradation", rules, "MILD_SEVERITY", 0.0),
@@ -40,6 +41,7 @@ FALSE_ALARMS = [
 
 FAILURES = [
     ("freeze_with_noise_and_keyframes", "freeze", 5.3),
+    ("freeze_under_a_timer", "freeze", 3.0),
     ("faint_reset", "reset", 50.1),
     ("faded_return", "reset", 12.2),
     ("reset_at_8_fps_stored_at_24", "reset", 32.9),
@@ -90,8 +92,10 @@ def test_a_failure_near_the_thresholds_is_kept(video, cause, seconds):
         ((0, 1.7), (10, 26), {"degradation": 10}),
         ((0, 1.7, 0, 1.7), (10, 6, 12, 8), {"degradation": 28}),
         ((0, 1.7, 0, 1.7), (10, 20, 6, 8), {"degradation": 10}),
+        ((0, 1.7, 0), (10, 27, 3), {"degradation": 10}),
+        ((0, 1.7, 0), (10, 34, 16), {}),
     ],
-    ids=["mild and passing", "passing collapse", "mild and lasting", "later onset", "relapse"],
+    ids=["mild and passing", "collapse", "lasting", "later onset", "relapse", "last-second recovery", "long recovery"],
 )
 def test_only_a_mild_degradation_that_passes_is_spared(levels, seconds, expected):
     severity = np.repeat(np.array(levels, float), 2 * np.array(seconds))
@@ -114,6 +118,16 @@ def test_a_small_moving_object_is_no_freeze_unless_the_series_is_missing():
     assert time_failures(series, 8.0) == {}
     del series["stillness"]["local_change"]
     assert time_failures(series, 8.0) == {"freeze": 0}
+
+
+def test_a_timer_does_not_hide_that_a_moving_video_freezes():
+    frames = np.random.default_rng(0).integers(0, 128, (1, 96, 96, 3), np.uint8).repeat(64, axis=0)
+    for index, frame in enumerate(frames):
+        frame[:] = np.roll(frame, min(index, 16), axis=1)
+        frame[:3, :3] = 30 * (index // 8)
+    series = score_stillness(frames)
+    assert time_failures(series, 8.0) == {"freeze": 2.1}
+    assert [freeze.frame for freeze in freezes.find_freezes(series, 8.0)] == [17]
 
 
 @pytest.mark.parametrize(("repeats", "flag"), [(3, ""), (12, "frozen")])
