@@ -12,7 +12,10 @@ from bench.reporting.tables.display import arrange_for_display
 from bench.reporting.terminal.summary import format_summary
 from bench.store.bundles import unpack
 from bench.studies.five_models.__main__ import COMMIT, main
+from bench.studies.five_models.variants import compare_variants
 from bench.studies.readme import README, format_readme_scorecard
+from bench.validation.markdown import markdown_table
+from metrics.cards import load_cards
 from tests.conftest import REPOSITORY
 
 pytestmark = pytest.mark.slow
@@ -78,6 +81,10 @@ def test_the_manual_gives_the_times_of_the_report(report):
     for row in report.rows:
         bound = "≥ " if "time_to_failure" in row.lower_bounds else ""
         assert f"| {TITLES[row.method]} | {bound}{row.scores['time_to_failure'].mean:.1f} " in text
+
+
+def test_the_card_compares_the_variants(sources):
+    assert markdown_table(compare_variants(sources)) in load_cards()["time_to_failure"].real
 
 
 def test_a_clone_without_the_videos_is_refused(tmp_path, capsys):

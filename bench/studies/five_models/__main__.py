@@ -10,13 +10,17 @@ from tempfile import TemporaryDirectory
 import pandas as pd
 
 from bench import score
+from bench.analysis.records.sources import gather
 from bench.errors import BenchError, ConfigError
 from bench.reporting.html.failures import PUBLIC_URL
+from bench.store.bundles import open_records
 from bench.store.files import file_digest
 from bench.studies import five_models
+from bench.studies.five_models.variants import compare_variants
 from bench.studies.publish import publish
 from bench.studies.real_videos.addresses import Address
 from bench.studies.real_videos.download import GitHub
+from bench.validation.markdown import markdown_table
 from metrics.cards import metrics_with_trait
 from metrics.stability.variants import DINOV2
 
@@ -74,11 +78,14 @@ def main(arguments: Sequence[str] | None = None) -> None:
         description=five_models.__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("source", type=Path, help=f"a clone of {REPOSITORY}")
-    parser.add_argument("file", type=Path, help="ZIP file to write")
+    parser.add_argument("source", type=Path, nargs="?", help=f"a clone of {REPOSITORY}")
+    parser.add_argument("file", type=Path, help="ZIP file to write or, without a source, to read")
     parser.add_argument("--out", default="results/five-models", help="results folder, whose report shows the videos")
     options = parser.parse_args(arguments)
     try:
+        if options.source is None:
+            print(markdown_table(compare_variants(gather([open_records(str(options.file))]))))
+            return
         score_videos(options.source, options.out)
         publish(options.out, prompts=0, target=options.file)
     except BenchError as error:

@@ -88,7 +88,8 @@ def test_the_card_has_the_tables_that_the_command_prints(capsys):
     main([])
     printed = capsys.readouterr().out
     verdicts = read_verdict_file()
-    for table in (summarize_accuracy(verdicts, DINOV2), summarize_encodings(verdicts)):
+    accuracies = [summarize_accuracy(verdicts, variant) for variant in (DINOV2, TEXTURE, PIXELS)]
+    for table in (*accuracies, summarize_encodings(verdicts)):
         assert markdown_table(table) in printed
         assert markdown_table(table) in load_cards()["time_to_failure"].real
 
