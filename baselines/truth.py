@@ -23,6 +23,7 @@ __all__ = ["Truth"]
     continues_start=False,
     group="ceiling",
     follows_prompts=True,
+    note="loops by design: toy scenes are periodic",
     reads_start=False,
 )
 @dataclass

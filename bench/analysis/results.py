@@ -10,6 +10,7 @@ Example:
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from dataclasses import replace
 from functools import cached_property
 from types import MappingProxyType
 from typing import Any
@@ -37,7 +38,7 @@ class Results:
     Args:
         sources: The content of the results folders.
         classes: Metric classes by name, needed to compute scores over time. Empty for whole-video scores only.
-        method_infos: Descriptions of methods that run.json does not describe.
+        method_infos: The installed methods. They supply the descriptions and notes that run.json lacks.
 
     Attributes:
         sources: The given sources, with the column `time_to_failure`.
@@ -55,7 +56,7 @@ class Results:
         self.sources = sources
         self.info = sources.info
         self.classes = classes
-        self.method_infos = {**method_infos, **self.info.method_infos}
+        self.method_infos = _complete_method_infos(self.info.method_infos, method_infos)
         records = [fail_if_broken(record) for record in sources.records]
         # With a reference model, videos that have no prompt are paired by name.
         if self.info.reference:
@@ -141,3 +142,14 @@ class Results:
         if info is None or not info.continues_start or not record.start or not record.seams:
             return 0
         return record.seams[0]
+
+
+def _complete_method_infos(
+    stored: Mapping[str, MethodInfo], installed: Mapping[str, MethodInfo]
+) -> dict[str, MethodInfo]:
+    """Return the stored descriptions and the missing ones. An otherwise unchanged method may have gained a note."""
+    infos = {**installed, **stored}
+    for name, info in installed.items():
+        if infos[name] == replace(info, note=""):
+            infos[name] = info
+    return infos

@@ -140,7 +140,7 @@ FLAGS: Mapping[FlagKind, Flag] = {
     FlagKind.FIRST_PROMPT_ONLY: Flag(
         "first text only", "cannot switch prompts: its videos use only the first prompt of each sequence."
     ),
-    FlagKind.REMARK: Flag("{note}", "{note}, according to its section in the profile."),
+    FlagKind.REMARK: Flag("{note}", "{note}."),
 }
 """Text templates of every flag, in the order in which tables list them."""
 
@@ -347,7 +347,7 @@ def _collect_coverage_flags(records: Sequence[Record]) -> defaultdict[str, list[
 
 
 def _method_flags(info: MethodInfo | None, has_prompt_changes: bool) -> Iterator[Flag]:
-    """Yield flags for a model that ignores prompt changes, or that has a remark in the profile.
+    """Yield flags for a model that ignores prompt changes, or that declares a note.
 
     Trivial baselines use no prompt, and it is unknown how external videos were generated. Neither is flagged for
     ignoring prompt changes.

@@ -100,6 +100,13 @@ class TableRow:
         return next((flag.unranked for flag in self.flags if flag.unranked), "")
 
     @property
+    def reference_note(self) -> str:
+        """The note that a trivial baseline or an upper bound declares to explain its scores. Empty for a model."""
+        if self.block == "systems":
+            return ""
+        return next((flag.word for flag in self.flags if flag.kind is FlagKind.REMARK), "")
+
+    @property
     def is_incomparable(self) -> bool:
         """True if none of the model's scores can be compared with those of other models."""
         return not all(flag.compared for flag in self.flags)

@@ -68,6 +68,7 @@ def _is_main_cause(event: ModelEvent | None, model: ModelStability) -> bool:
 
 def _name_exclusions(row: TableRow, model: ModelStability | None) -> Iterator[str]:
     """Yield the reasons why the model, or some of its videos, cannot be taken at face value."""
+    yield row.reference_note
     yield REFERENCE_TITLES.get(row.block, "")
     if row.broken:
         kind, _ = Counter(row.broken).most_common(1)[0]

@@ -118,8 +118,12 @@ def _name_main_causes(report: Report, columns: Sequence[MetricInfo]) -> dict[str
     """Return the most frequent first failure of each model that fails, if the table shows the time to failure."""
     if not any(map(is_time_to_failure, columns)):
         return {}
-    causes = {row.method: count_first_failures(report.results.finished(row.method)) for row in report.rows}
-    return {method: escape_latex(phrases[0]) for method, phrases in causes.items() if phrases}
+    causes = {}
+    for row in report.rows:
+        if phrases := count_first_failures(report.results.finished(row.method)):
+            note = f" ({row.reference_note})" if row.reference_note else ""
+            causes[row.method] = escape_latex(phrases[0] + note)
+    return causes
 
 
 def _group_rows(rows: Sequence[TableRow], columns: Sequence[_Column]) -> list[tuple[str, list[TexRow]]]:
