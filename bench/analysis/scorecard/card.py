@@ -35,7 +35,7 @@ class ScorecardRow:
         stability: How long its videos last, or None if that was not scored.
         motion: Its motion as a multiple of the average model's on the same prompts, or None if that is unknown.
         findings: What speaks against it, the most important finding first.
-        brief_finding: The first finding without its size and its time, for a narrow column. Empty if there is none.
+        brief_finding: The first finding without its size, time or reason, for a narrow column. Empty if there is none.
     """
 
     model: TableRow
@@ -160,6 +160,7 @@ def build_rows(
         own_events = [event for event in events if event.method == row.method]
         findings = list_findings(row, model, own_events)
         verbs = {name_event(event): event.fault.verb for event in own_events}
-        brief_finding = verbs.get(findings[0], findings[0]) if findings else ""
+        main_finding = findings[0] if findings else ""
+        brief_finding, _, _ = verbs.get(main_finding, main_finding).partition(": ")
         rows.append(ScorecardRow(row, model, motion.get(row.method), findings, brief_finding))
     return tuple(rows)
