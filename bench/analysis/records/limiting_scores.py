@@ -17,7 +17,7 @@ def list_limiting_scores(sources: Sources) -> list[str]:
     """Return the notes on scores because of which some videos get other checks than they would get alone."""
     stored_records = []  # These still have their own variant of the detector.
     for record in sources.records:
-        _, stored = sources.places[record.key]
+        _, stored = sources.places.get(record.key, (None, record))  # A study's records are in no folder.
         stored_records.append(replace(stored, title=record.title))
     notes = [_describe_changed_times(sources.records), describe_mixed_variants(stored_records)]
     return [note for note in notes if note]
