@@ -32,7 +32,8 @@ def format_title(comparison: VersionComparison) -> str:
 
 def summarize_comparison(comparison: VersionComparison, gate: bool = False) -> str:
     """Return one sentence on whether the new version is worse. With `gate`, it starts with the gate's outcome."""
-    sentence = f"{_state_verdict(comparison, gate)} ({count_noun(comparison.prompts, 'prompt')})."
+    _, num_prompts = _count_compared(comparison)
+    sentence = f"{_state_verdict(comparison, gate)} ({count_noun(num_prompts, 'prompt')})."
     if gate and not comparison.passed:
         return f"FAILS: {sentence}"
     rows = comparison.rows
@@ -40,6 +41,14 @@ def summarize_comparison(comparison: VersionComparison, gate: bool = False) -> s
     if comparison.inconclusive or lacks_prompts:
         return f"INCONCLUSIVE: {sentence}"
     return f"PASSES: {sentence}" if gate else sentence
+
+
+def _count_compared(comparison: VersionComparison) -> tuple[int, int]:
+    """Return the numbers of pairs and prompts that have scores in both versions. Without a test, count all of them."""
+    tested = [row for row in comparison.rows if row.p is not None]
+    if not tested:
+        return comparison.pairs, comparison.prompts
+    return max(row.videos for row in tested), max(row.prompts for row in tested)
 
 
 def _state_verdict(comparison: VersionComparison, gate: bool) -> str:
@@ -200,7 +209,8 @@ def _describe_uncounted_changes(rows: Sequence[Any]) -> Iterator[str]:
 def _describe_sample(comparison: VersionComparison) -> str:
     """Return a sentence on the number of videos and prompts, and on the meaning of the p-values."""
     num_tests = sum(row.p_adjusted is not None for row in comparison.rows)
-    clauses = [f"{count_noun(comparison.pairs, 'pair')} of videos from {count_noun(comparison.prompts, 'prompt')}"]
+    num_pairs, num_prompts = _count_compared(comparison)
+    clauses = [f"{count_noun(num_pairs, 'pair')} of videos from {count_noun(num_prompts, 'prompt')}"]
     if num_tests > 1:
         clauses.append(f"p is corrected for {num_tests} tests (Westfall-Young)")
     if num_tests:

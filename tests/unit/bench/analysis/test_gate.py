@@ -200,6 +200,15 @@ def test_too_few_prompts_do_not_pass_silently(tmp_path: Path) -> None:
     assert compare(f"{few}:a", f"{few}:a").passed  # nothing changed at all
 
 
+@pytest.mark.parametrize(("num_videos", "prompts"), [(6, "5 prompts"), (2, "1 prompt")])
+def test_the_text_does_not_count_a_pair_without_scores(tmp_path: Path, num_videos: int, prompts: str) -> None:
+    old = write_scored_run(tmp_path / "old", {"ours": [1.0] * num_videos})
+    new = write_scored_run(tmp_path / "new", {"ours": [9.0] * num_videos}, lost=0)
+    comparison = compare(old, new)
+    assert summarize_comparison(comparison).endswith(f"({prompts}).")
+    assert f"of videos from {prompts}" in list_comparison_notes(comparison)[-1]
+
+
 def test_an_undecided_difference_gets_the_number_of_prompts_that_would_decide_it(old: Path, tmp_path: Path) -> None:
     new = write_scored_run(tmp_path / "new", {"ours": (10.4 + 2 * SPREAD).tolist()})
     comparison = compare(old, new)
