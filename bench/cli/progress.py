@@ -114,7 +114,7 @@ class ProgressDisplay(Progress):
             return
         with suppress(BenchError, OSError):  # The run itself reports problems with its folder.
             if table := self._table():
-                self._print(f"\n{table}\n")
+                self._print(f"\nResults so far:\n{table}\n")
         now = time.perf_counter()
         self._next_table = now + (now - start_time) / TABLE_TIME_FRACTION
 

@@ -54,6 +54,7 @@ def test_the_table_is_shown_once_a_prompt_is_complete(capsys: pytest.CaptureFixt
     assert [line.partition(" · ")[0] for line in lines if line] == [
         "[1/4 cells] still",
         "[2/4 cells] svd",
+        "Results so far:",
         "the table",  # the last one is printed by the command
         "[3/4 cells] still",
         "[4/4 cells] svd",
