@@ -137,7 +137,9 @@ def _open_video_stream(path: Path) -> Iterator[tuple[Any, Any]]:
     try:
         container = av.open(str(path), options={"protocol_whitelist": "file"}, metadata_errors="replace")
     except (av.FFmpegError, ValueError) as error:
-        raise VideoError("not-a-video", f"{path} cannot be opened as a video: {error}") from error
+        cause = error.strerror if isinstance(error, av.FFmpegError) else error  # FFmpeg's full text repeats the path.
+        message = f"{path} cannot be opened as a video: {cause}. Check that the file is complete"
+        raise VideoError("not-a-video", message) from error
     with container:
         if PLAYLIST_FORMATS.intersection(container.format.name.split(",")):
             raise VideoError("not-a-video", f"{path} is a playlist: pass the videos that it lists instead")

@@ -51,6 +51,14 @@ def read_error_reason(path):
     return caught.value.reason
 
 
+def test_a_file_without_its_end_is_named_once_with_advice(tmp_path):
+    path = write(tmp_path / "a.mp4", picture_frames(), codec="mpeg4", pixels="yuv420p")
+    path.write_bytes(path.read_bytes()[: path.stat().st_size // 2])
+    with pytest.raises(VideoError, match="Check that the file is complete") as caught:
+        read(path)
+    assert str(caught.value).count(str(path)) == 1
+
+
 def test_read_frames_yields_the_frames_that_score_uses(tmp_path):
     path = write(tmp_path / "a.mp4", picture_frames(), codec="mpeg4", pixels="yuv420p")
     frames = np.concatenate(list(metrics.read_frames(path, chunk=5)))
