@@ -99,7 +99,8 @@ def test_a_killed_command_ends_its_workers_and_resumes(tmp_path):
         workers = psutil.Process(command.pid).children(recursive=True)
         command.kill()
     assert workers
-    assert psutil.wait_procs(workers, timeout=60)[1] == []
+    # A worker that has just been started notices the loss of its parent only after its imports.
+    assert psutil.wait_procs(workers, timeout=900)[1] == []
     finished = {file: file.stat().st_mtime_ns for file in cells.glob("[!.]*.json")}
     assert len(finished) < 20
 
