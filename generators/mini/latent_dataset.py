@@ -17,7 +17,7 @@ from safetensors.torch import load_file, save_file
 from torch import Tensor
 from torch.nn.functional import interpolate
 
-from generators.components.encoders import clip_pixels
+from generators.components.encoders import LatentCodec, clip_pixels
 from generators.components.loading import load_codec, load_image_encoder
 from generators.frames import to_tensor
 from generators.mini.rendered_dataset import NUM_CLIPS, NUM_STILLS, load_captions, load_rendered_dataset
@@ -91,9 +91,14 @@ def frozen_settings() -> PipelineSettings:
     return PipelineSettings(device=str(torch.get_default_device()))
 
 
+def load_shared_codec(weights: Path, batch: int = 8) -> LatentCodec:
+    """Load the frozen autoencoder that all 64-pixel models share. It processes `batch` frames at a time."""
+    return load_codec([(weights / SHARED_VAE).parent], frozen_settings(), batch)
+
+
 @torch.no_grad()
 def _encode_dataset(cache: Path, weights: Path) -> dict[str, Tensor]:
-    codec = load_codec([(weights / SHARED_VAE).parent], frozen_settings(), batch=204)
+    codec = load_shared_codec(weights, batch=204)
     encoder = load_image_encoder([weights / "svd"], frozen_settings()).model
     rendered = load_rendered_dataset(cache)
     clips = []

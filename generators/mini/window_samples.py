@@ -19,7 +19,7 @@ import torch
 from torch import Tensor
 
 from generators.api import Frames
-from generators.components.loading import load_codec, load_image_encoder
+from generators.components.loading import load_image_encoder
 from generators.frames import to_tensor
 from generators.mini.denoising import CACHE_DIR, WEIGHTS_DIR, FrozenTextEncoder
 from generators.mini.latent_dataset import (
@@ -28,6 +28,7 @@ from generators.mini.latent_dataset import (
     frozen_settings,
     load_latent_dataset,
     load_or_compute,
+    load_shared_codec,
 )
 from generators.mini.rendered_dataset import dataset_clip, parallel_map_ranges
 from generators.streaming_t2v.network import NetworkConfig
@@ -112,7 +113,7 @@ def load_conditioning_cache(
 
 @torch.no_grad()
 def _compute_conditioning(library: LatentDataset, weights: Path) -> dict[str, Tensor]:
-    codec = load_codec([(weights / SHARED_VAE).parent], frozen_settings(), batch=10 * NUM_CACHED_FRAMES)
+    codec = load_shared_codec(weights, batch=10 * NUM_CACHED_FRAMES)
     encode_image = load_image_encoder([weights / "svd"], frozen_settings())
     noise = StepRandom.of("views", 0).noise
     perturbed = torch.stack(

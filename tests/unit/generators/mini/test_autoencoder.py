@@ -15,11 +15,13 @@ from torch import Tensor
 from torch.nn.functional import interpolate
 
 from generators.frames import to_tensor
+from generators.mini.denoising import WEIGHTS_DIR
 from generators.mini.grammar import parse
-from generators.mini.latent_dataset import SHARED_VAE, LatentDataset
+from generators.mini.latent_dataset import REFINER_VAE, SHARED_VAE, LatentDataset
 from generators.mini.rendered_dataset import RenderedDataset
 from generators.mini.renderer import Clip
 from generators.mini.tasks import autoencoder as tasks
+from generators.mini.tasks.refiner_decoder import RefinerDecoderTask
 from generators.training import StepRandom
 from tests.support.training import run_training
 
@@ -55,6 +57,19 @@ def test_distillation_reduces_both_errors_and_keeps_the_scaling_factor(clips: La
     assert float(after["psnr"]) > float(before["psnr"])
     exported = AutoencoderKL.from_pretrained(tmp_path / SHARED_VAE)
     assert exported.config.scaling_factor == clips.scaling_factor
+
+
+@pytest.mark.slow
+def test_fine_tuning_for_the_refiner_keeps_the_latent_space(tmp_path: Path) -> None:
+    task = RefinerDecoderTask()
+    task.upscaled_fraction = 1.0
+    task.recipe = tasks.Recipe(steps=1, batch=1, learning_rate=1e-2, ema_decay=0.0)
+    run_training(task, tmp_path, tmp_path)
+    before, after = (AutoencoderKL.from_pretrained(folder / REFINER_VAE) for folder in (WEIGHTS_DIR, tmp_path))
+    weights = before.state_dict()
+    changed = {name.partition(".")[0] for name, value in after.state_dict().items() if not value.equal(weights[name])}
+    assert changed == {"post_quant_conv", "decoder"}
+    assert after.config.scaling_factor == before.config.scaling_factor
 
 
 @dataclass
