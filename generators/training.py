@@ -95,7 +95,10 @@ class TrainingTask(ABC):
         """Save the model, which currently has its EMA weights, under `weights`. Do not modify the model."""
 
     def groups(self, network: nn.Module) -> list[dict[str, Any]]:
-        """Return AdamW's parameter groups. Matrices and kernels get weight decay; biases and norms do not."""
+        """Return AdamW's parameter groups. Matrices and kernels get weight decay; biases and norms do not.
+
+        A group may have the key `lr_factor`, which scales its learning rate.
+        """
         parameters = trainable_parameters(network)
         betas = (0.9, 0.99)
         return [
@@ -226,7 +229,7 @@ def _optimizer_step(
     recipe = task.recipe
     total = 0.0
     for group in optimizer.param_groups:
-        group["lr"] = learning_rate(recipe, step)
+        group["lr"] = learning_rate(recipe, step) * group.get("lr_factor", 1.0)
     for call in range(step * recipe.accumulate, (step + 1) * recipe.accumulate):
         random = StepRandom.of(task.name, call, accelerator.process_index, recipe.seed)
         with accelerator.accumulate(module):

@@ -7,7 +7,7 @@ scene is rendered.
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 
@@ -81,16 +81,23 @@ _CAPTION_PATTERN = re.compile(
 )
 
 
-def caption(scene: Scene) -> str:
-    """Return the caption that describes a scene."""
-    objects = " and ".join(_describe_object(scene_object) for scene_object in scene.things)
+def caption(scene: Scene, *, colors: bool = True, background: bool = True) -> str:
+    """Return the caption that describes a scene, optionally without the objects' colors or the background.
+
+    Example:
+        >>> caption(parse("a striped red square spinning on sand"), colors=False)
+        'a striped square spinning on sand'
+    """
+    objects = " and ".join(_describe_object(scene_object, colors) for scene_object in scene.things)
+    place = f" {BACKGROUND_PHRASES[scene.background]}" if background else ""
     camera = "" if scene.camera == "stays" else f", the camera {scene.camera}"
-    return f"{objects} {BACKGROUND_PHRASES[scene.background]}{camera}"
+    return f"{objects}{place}{camera}"
 
 
-def _describe_object(scene_object: SceneObject) -> str:
+def _describe_object(scene_object: SceneObject, with_color: bool) -> str:
     texture = "" if scene_object.texture == "plain" else f"{scene_object.texture} "
-    return f"a {texture}{scene_object.colour} {scene_object.shape} {scene_object.motion}"
+    color = f"{scene_object.colour} " if with_color else ""
+    return f"a {texture}{color}{scene_object.shape} {scene_object.motion}"
 
 
 def parse(text: str) -> Scene:
@@ -129,9 +136,8 @@ def random_scene(rng: np.random.Generator, two_object_rate: float = 0.2) -> Scen
     the rotation of a plain circle is invisible.
     """
     background = str(rng.choice(BACKGROUNDS))
-    visible = [color for color in COLORS if (color, background) not in LOW_CONTRAST_PAIRS]
     count = 2 if rng.random() < two_object_rate else 1
-    colors = rng.choice(visible, size=count, replace=False)
+    colors = rng.choice(_visible_colors(background), size=count, replace=False)
     shapes = rng.choice(SHAPES, size=count, replace=False)
     objects = tuple(_random_object(rng, str(color), str(shape)) for color, shape in zip(colors, shapes, strict=True))
     still = all(scene_object.motion == "standing still" for scene_object in objects)
@@ -139,6 +145,17 @@ def random_scene(rng: np.random.Generator, two_object_rate: float = 0.2) -> Scen
     weights = np.array([3.0 if camera == "stays" else 1.0 for camera in cameras])
     camera = str(rng.choice(cameras, p=weights / weights.sum()))
     return Scene(objects, background, camera)
+
+
+def recolor(scene: Scene, rng: np.random.Generator) -> Scene:
+    """Return the scene with a random color for its first object that no object has yet."""
+    used = {scene_object.colour for scene_object in scene.things}
+    color = str(rng.choice([color for color in _visible_colors(scene.background) if color not in used]))
+    return replace(scene, things=(replace(scene.things[0], colour=color), *scene.things[1:]))
+
+
+def _visible_colors(background: str) -> list[str]:
+    return [color for color in COLORS if (color, background) not in LOW_CONTRAST_PAIRS]
 
 
 def _random_object(rng: np.random.Generator, color: str, shape: str) -> SceneObject:

@@ -90,17 +90,18 @@ class Clip:
         """Render the frames start <= t < stop as uint8 [stop - start, size, size, 3]."""
         return self.render_at(np.arange(start, stop, dtype=np.float32), size)
 
-    def render_at(self, times: NDArray[np.floating], size: int = SIZE) -> Frames:
+    def render_at(self, times: NDArray[np.floating], size: int = SIZE, *, hide_objects: bool = False) -> Frames:
         """Render the frames at the given times (in frames, possibly fractional) as uint8 [T, size, size, 3].
 
         Args:
             size: height and width in pixels. The content is the same at any size, with edges anti-aliased over one
                 output pixel.
+            hide_objects: render only the background.
         """
         times = np.asarray(times, dtype=np.float32)
         sx, sy = _pixel_grid(size)
         image = self._background.paint(*self._camera.background_pose(times).to_texture(sx, sy))
-        for scene_object in self._objects:
+        for scene_object in () if hide_objects else self._objects:
             pose = self._camera.apply(scene_object.pose(times), times)
             u, v = pose.to_texture(sx, sy)
             pixels = pose.scale[:, None, None] * np.float32(size / SIZE)  # output pixels per texture pixel

@@ -65,6 +65,11 @@ def network_part(name: str) -> str:
     return next(part for part, patterns in NETWORK_PARTS.items() if any(pattern in f".{name}" for pattern in patterns))
 
 
+def is_apm_parameter(name: str) -> bool:
+    """Return whether a parameter of a streaming network belongs to APM."""
+    return network_part(name).startswith("APM")
+
+
 def set_trainable(network: StreamingNetwork, trained: TrainedParts) -> None:
     """Freeze all parameters except those selected by `trained`.
 
@@ -99,8 +104,35 @@ def parameter_table(network: StreamingNetwork) -> list[ParameterCount]:
     return [ParameterCount(part, total, trainable) for part, (total, trainable) in counts.items() if total]
 
 
+@dataclass(frozen=True)
+class Rehearsal:
+    """Distillation during fine-tuning, with predictions for the complete caption as targets. This is our addition.
+
+    Unlike the true targets, predictions contain no sampling noise, so they can get a large weight. There are two cases:
+
+    - A `rehearsed` sample gets the frozen network's prediction instead of its true target. This preserves what the
+      network could already do.
+    - Any other sample with a shortened caption also gets the trained network's own prediction. This teaches APM to
+      replace the missing words.
+
+    Attributes:
+        network: the frozen network from before the fine-tuning.
+        weight: the weight of these errors in the loss. The error from a true target has weight 1.
+
+    Source: Li and Hoiem, Learning without Forgetting (arXiv:1606.09282).
+    """
+
+    network: WindowPredictor
+    weight: float
+
+
 def denoising_loss(
-    network: nn.Module, samples: list[Sample], scheduler: DDIMScheduler, random: torch.Generator, noise_draws: int = 1
+    network: nn.Module,
+    samples: list[Sample],
+    scheduler: DDIMScheduler,
+    random: torch.Generator,
+    noise_draws: int = 1,
+    rehearsal: Rehearsal | None = None,
 ) -> Tensor:
     """Return the mean squared error of the network's prediction for noised windows (eq. 3).
 
@@ -111,18 +143,41 @@ def denoising_loss(
         noise_draws: each timestep is the maximum of this many uniform samples.
     """
     device = next(network.parameters()).device
-    latents, *conditioning = (
-        torch.stack([getattr(sample, part) for sample in samples]).to(device)
-        for part in ("latents", "text", "anchor", "frames", "known")
-    )
+    latents = torch.stack([sample.latents for sample in samples]).to(device)
     noise = torch.randn(latents.shape, generator=random, device=random.device).to(device)
     steps = scheduler.config.num_train_timesteps
     candidates = torch.randint(steps, (noise_draws, len(samples)), generator=random, device=random.device)
     timesteps = candidates.amax(dim=0).to(device)
     predicts_velocity = scheduler.config.prediction_type == "v_prediction"
     target = scheduler.get_velocity(latents, noise, timesteps) if predicts_velocity else noise
-    predicted = network(scheduler.add_noise(latents, noise, timesteps), timesteps, *conditioning)
-    return mse_loss(predicted.float(), target)
+    noisy = scheduler.add_noise(latents, noise, timesteps)
+    predicted = network(noisy, timesteps, *_stack_conditioning(samples, device)).float()
+    if rehearsal is None:
+        return mse_loss(predicted, target)
+
+    errors = []
+    for row, sample in enumerate(samples):
+        full_inputs = (noisy[row, None], timesteps[row, None], *_stack_conditioning([sample.with_full_text()], device))
+        if sample.rehearsed:
+            errors.append(rehearsal.weight * _distillation_error(predicted[row], rehearsal.network, full_inputs))
+            continue
+        errors.append(mse_loss(predicted[row], target[row]))
+        if sample.full_text is not None:
+            errors.append(rehearsal.weight * _distillation_error(predicted[row], network, full_inputs))
+    return torch.stack(errors).sum() / len(samples)
+
+
+def _distillation_error(predicted: Tensor, teacher: nn.Module, inputs: tuple[Tensor, ...]) -> Tensor:
+    """Return the mean squared error of one sample's prediction from the teacher's. The teacher gets no gradient."""
+    with torch.no_grad():
+        target = teacher(*inputs)[0].float()
+    return mse_loss(predicted, target)
+
+
+def _stack_conditioning(samples: list[Sample], device: torch.device) -> list[Tensor]:
+    """Return the batched conditioning of the samples, in the order of `WindowPredictor.forward`."""
+    parts = ("text", "anchor", "frames", "known")
+    return [torch.stack([getattr(sample, part) for sample in samples]).to(device) for part in parts]
 
 
 class WindowPredictor(nn.Module):
@@ -149,6 +204,7 @@ class StreamingTask(TrainingTask):
         network: the network, which is trained in place.
         noise_draws: each timestep is the maximum of this many uniform samples; the official training uses 1. Larger
             values focus a small training budget on high noise levels. At low noise, the base model needs no memory.
+        apm_learning_rate_factor: APM's learning rate, relative to the recipe's.
     """
 
     name = "streaming_t2v"
@@ -160,18 +216,25 @@ class StreamingTask(TrainingTask):
     recipe: Recipe
     trained: TrainedParts = "released"
     noise_draws: int = 1
+    apm_learning_rate_factor: float = 1.0
+    rehearsal: Rehearsal | None = None
 
     def build(self) -> nn.Module:
         set_trainable(self.network, self.trained)
         return WindowPredictor(self.network)
 
     def groups(self, network: nn.Module) -> list[dict[str, Any]]:
-        """Return a single group, so that all parameters get weight decay as in the official training."""
-        return [{"params": trainable_parameters(network)}]
+        """Give all parameters weight decay, as the official training does. APM may get its own learning rate."""
+        if self.apm_learning_rate_factor == 1 or not self.network.config.long_term:
+            return [{"params": trainable_parameters(network)}]
+        trainable = {name: parameter for name, parameter in self.network.named_parameters() if parameter.requires_grad}
+        apm = [parameter for name, parameter in trainable.items() if is_apm_parameter(name)]
+        others = [parameter for name, parameter in trainable.items() if not is_apm_parameter(name)]
+        return [{"params": others}, {"params": apm, "lr_factor": self.apm_learning_rate_factor}]
 
     def loss(self, network: nn.Module, random: StepRandom) -> tuple[Tensor, dict[str, float | Tensor]]:
         samples = [self.data.sample(random.scenes) for _ in range(self.recipe.batch)]
-        return denoising_loss(network, samples, self.scheduler, random.noise, self.noise_draws), {}
+        return denoising_loss(network, samples, self.scheduler, random.noise, self.noise_draws, self.rehearsal), {}
 
     def sizes(self) -> dict[str, Any]:
         return asdict(self.network.config)

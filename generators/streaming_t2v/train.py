@@ -9,27 +9,38 @@ Example:
 from __future__ import annotations
 
 import argparse
+import copy
 import importlib
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, get_args
 
 import torch
 from accelerate import PartialState
+from torch import Tensor
 
-from generators.components.loading import load_codec, load_image_encoder, load_scheduler, load_text_encoder
+from generators.components.loading import (
+    find_component,
+    load_codec,
+    load_image_encoder,
+    load_scheduler,
+    load_text_encoder,
+)
 from generators.pipelines import PipelineSettings
 from generators.streaming_t2v import loading
+from generators.streaming_t2v.apm_warm_up import warm_up_apm
 from generators.streaming_t2v.denoising import (
+    Rehearsal,
     StreamingTask,
     TrainedParts,
+    WindowPredictor,
     parameter_table,
     set_trainable,
     warm_up_frame_encoder,
 )
-from generators.streaming_t2v.network import NetworkConfig, ShortTerm
+from generators.streaming_t2v.network import NetworkConfig, ShortTerm, StreamingNetwork
 from generators.streaming_t2v.training_samples import EncodedClips, SampleSource
 from generators.training import Recipe, Schedule, latest_checkpoint, train
 from generators.weights import resolve_weights
@@ -44,6 +55,7 @@ def build_parser() -> argparse.ArgumentParser:
     add("--base", required=True, help="weights location of the base text-to-video pipeline")
     add("--images", default="", help="weights location of an image_encoder, if the base pipeline has none")
     add("--config", type=Path, help="JSON file with the network configuration (default: the official architecture)")
+    add("--init", default="", help="weights location of a trained network to start from, instead of the base model")
     data = parser.add_mutually_exclusive_group(required=True)
     data.add_argument("--data", default="", help="module:function that returns a training_samples.ClipDataset")
     data.add_argument(
@@ -65,6 +77,10 @@ def build_parser() -> argparse.ArgumentParser:
     add("--noise-draws", type=int, default=1, help="sample each timestep as the maximum of this many uniform samples")
     add("--warmup", type=int, default=0, help="number of learning rate warm-up steps")
     add("--frame-encoder-steps", type=int, default=0, help="pretrain the frame encoder alone for this many steps")
+    add("--apm-steps", type=int, default=0, help="open APM's gates and pretrain APM alone for this many steps")
+    add("--apm-learning-rate-factor", type=float, default=1.0, help="APM's learning rate relative to the others'")
+    rehearsal_help = "weight of the distillation losses, which preserve the predictions of --init (default: off)"
+    add("--rehearsal-weight", type=float, default=0.0, help=rehearsal_help)
     add("--ema-decay", type=float, default=0.999, help="decay of the moving average of the weights")
     add("--mixed-precision", choices=("no", "fp16", "bf16"), default="no", help="mixed-precision mode")
     add("--seed", type=int, default=0, help="random seed")
@@ -95,6 +111,15 @@ def apply_config_options(config: NetworkConfig, options: argparse.Namespace) -> 
     )
 
 
+def create_network(options: argparse.Namespace, base: Mapping[str, Tensor]) -> StreamingNetwork:
+    """Return the network to train: the one that `--init` names, or a new one derived from the base model."""
+    if options.init:
+        folder = loading.streaming_folder(options.init, options.weights_dir)
+        return loading.read_network(find_component("network", [folder]), base=base)
+    config = loading.read_config(options.config) if options.config else NetworkConfig()
+    return loading.new_network(apply_config_options(config, options), base)
+
+
 def load_samples(options: argparse.Namespace, config: NetworkConfig, folders: Sequence[Path]) -> SampleSource:
     """Return the training samples: those from `--samples`, or samples cut from the clips of `--data`."""
     if options.samples:
@@ -113,7 +138,14 @@ def load_samples(options: argparse.Namespace, config: NetworkConfig, folders: Se
 
 def main(arguments: list[str]) -> None:
     """Run the training command. It prints the parameter counts, and the loss after every step."""
-    options = build_parser().parse_args(arguments)
+    parser = build_parser()
+    options = parser.parse_args(arguments)
+    if options.init and (options.config or options.short_term or options.no_long_term or options.cam_positions):
+        parser.error(
+            "--init determines the architecture: omit --config, --short-term, --no-long-term and --cam-positions"
+        )
+    if options.rehearsal_weight and not options.init:
+        parser.error("--rehearsal-weight preserves the predictions of a trained network: name it with --init")
     process = PartialState(cpu=options.device == "cpu")
     if options.device == "cuda":
         options.device = str(process.device)  # in distributed training, each process has its own GPU
@@ -123,24 +155,31 @@ def main(arguments: list[str]) -> None:
     folders = [
         resolve_weights(location, options.weights_dir) for location in (options.base, options.images) if location
     ]
-    config = apply_config_options(loading.read_config(options.config) if options.config else NetworkConfig(), options)
     base = loading.load_base(folders, settings)
     torch.manual_seed(options.seed)
-    network = loading.new_network(config, base).to(options.device)
+    network = create_network(options, base).to(options.device)
     recipe = Recipe(
         options.steps, options.batch, options.learning_rate, options.accumulate, options.warmup,
         ema_decay=options.ema_decay, schedule=options.schedule, mixed_precision=options.mixed_precision,
         seed=options.seed, save_every=options.save_every,
     )  # fmt: skip
+    rehearsal = None
+    if options.rehearsal_weight:
+        rehearsal = Rehearsal(WindowPredictor(copy.deepcopy(network)), options.rehearsal_weight)
     set_trainable(network, options.trained)
     for row in parameter_table(network):
         print(f"{row.part:32} {row.parameters:>14,} parameters, {row.trained:>14,} trained")
-    samples = load_samples(options, config, folders)
+    samples = load_samples(options, network.config, folders)
+    scheduler = load_scheduler(folders)
     if latest_checkpoint(options.out) is None:
         for error in warm_up_frame_encoder(network, samples, options.frame_encoder_steps, recipe.batch, recipe.seed):
             print(f"frame encoder: error {error:.4f}", flush=True)
-    scheduler = load_scheduler(folders)
-    task = StreamingTask(network, samples, scheduler, recipe, options.trained, options.noise_draws)
+        for error in warm_up_apm(network, samples, scheduler, options.apm_steps, recipe.seed):
+            print(f"APM: error {error:.4f}", flush=True)
+    task = StreamingTask(
+        network, samples, scheduler, recipe, options.trained, options.noise_draws, options.apm_learning_rate_factor,
+        rehearsal,
+    )  # fmt: skip
     for step, loss in train(task, options.out, options.out):
         print(f"step {step}: loss {loss:.4f}", flush=True)
     process.wait_for_everyone()

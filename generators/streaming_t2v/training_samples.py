@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Protocol
 
 import numpy as np
@@ -34,6 +34,10 @@ class Sample:
         known: the latents [C, K, h, w] of the conditioning frames.
         text: text embeddings [N, D] of the caption, or of the empty prompt if the caption is dropped.
         anchor: CLIP embedding [W] of the anchor frame, or of a mid-gray image if the anchor is dropped.
+        full_text: text embeddings [N, D] of the complete caption, if `text` omits something that the anchor frame
+            shows.
+        rehearsed: True if a trained network already handles this sample, given the complete caption. Fine-tuning can
+            then preserve that network's prediction (see `denoising.Rehearsal`).
     """
 
     latents: Tensor
@@ -41,6 +45,12 @@ class Sample:
     known: Tensor
     text: Tensor
     anchor: Tensor
+    full_text: Tensor | None = None
+    rehearsed: bool = False
+
+    def with_full_text(self) -> Sample:
+        """Return this sample with its complete caption."""
+        return self if self.full_text is None else replace(self, text=self.full_text, full_text=None)
 
 
 class SampleSource(Protocol):

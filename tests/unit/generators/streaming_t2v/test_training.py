@@ -14,10 +14,13 @@ from diffusers import DDIMScheduler, UNet3DConditionModel
 from torch import Tensor
 
 from generators.api import Frames
+from generators.streaming_t2v.apm_warm_up import warm_up_apm
 from generators.streaming_t2v.denoising import (
+    Rehearsal,
     StreamingTask,
     WindowPredictor,
     denoising_loss,
+    is_apm_parameter,
     parameter_table,
     set_trainable,
     warm_up_frame_encoder,
@@ -25,7 +28,7 @@ from generators.streaming_t2v.denoising import (
 from generators.streaming_t2v.loading import LEGACY_UNET_SETTINGS, new_network, read_network
 from generators.streaming_t2v.network import NetworkConfig, ShortTerm, StreamingNetwork
 from generators.streaming_t2v.train import apply_config_options, build_parser, load_function
-from generators.streaming_t2v.training_samples import EncodedClips
+from generators.streaming_t2v.training_samples import EncodedClips, Sample
 from generators.streaming_t2v.unet import VideoUNetConfig
 from generators.training import Recipe, StepRandom, learning_rate, trainable_parameters, training_mode
 from tests.conftest import REPOSITORY
@@ -154,6 +157,35 @@ def test_the_loss_is_the_error_of_the_prediction(prediction: str) -> None:
     assert float(loss) == pytest.approx(float(target.square().mean()))
 
 
+class TextLevel(torch.nn.Module):
+    """A stand-in for the network, which predicts the mean of its text everywhere, plus a trainable offset."""
+
+    def __init__(self, offset: float) -> None:
+        super().__init__()
+        self.offset = torch.nn.Parameter(torch.tensor(offset))
+
+    def forward(self, noisy: Tensor, timesteps: Tensor, text: Tensor, *conditioning: Tensor) -> Tensor:
+        return torch.zeros_like(noisy) + text.mean(dim=(1, 2)).view(-1, 1, 1, 1, 1) + self.offset
+
+
+def test_rehearsal_adds_the_predictions_for_the_complete_caption_as_targets() -> None:
+    network, frozen = TextLevel(0.0), TextLevel(1.0)
+    plain = replace(make_samples().sample(np.random.default_rng(0)), text=torch.zeros(5, 8))
+    shortened = replace(plain, full_text=torch.full((5, 8), 2.0))
+
+    def loss(sample: Sample, weight: float | None) -> float:
+        rehearsal = None if weight is None else Rehearsal(frozen, weight)
+        value = denoising_loss(network, [sample], scheduler(), torch.Generator().manual_seed(0), rehearsal=rehearsal)
+        value.backward()
+        return value.item()
+
+    denoising_error = loss(plain, None)
+    assert loss(replace(shortened, rehearsed=True), None) == loss(plain, 5) == pytest.approx(denoising_error)
+    assert loss(shortened, 5) == pytest.approx(denoising_error + 5 * 2**2)
+    assert loss(replace(shortened, rehearsed=True), 5) == pytest.approx(5 * 3**2)
+    assert frozen.offset.grad is None
+
+
 def test_more_noise_draws_give_later_timesteps() -> None:
     class TimestepRecorder(torch.nn.Module):
         def __init__(self) -> None:
@@ -187,6 +219,38 @@ def test_warm_up_trains_only_the_frame_encoder(short_term: ShortTerm) -> None:
     else:
         assert errors[-1] < 0.5 * errors[0]
         assert all(".controlnet_cond_embedding." in name for name in moved)
+
+
+class ShortenedCaptions:
+    """Samples whose caption is always the same. Only the anchor tells which of two complete captions applies."""
+
+    def __init__(self) -> None:
+        self.window = make_samples().sample(np.random.default_rng(0))
+        self.texts = torch.randn(3, 5, 8, generator=torch.Generator().manual_seed(0))
+
+    def sample(self, rng: np.random.Generator) -> Sample:
+        index = int(rng.integers(2))
+        return replace(self.window, text=self.texts[2], anchor=3 * torch.eye(3)[index], full_text=self.texts[index])
+
+
+def test_warm_up_of_apm_opens_the_gates_and_trains_nothing_else(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("generators.streaming_t2v.apm_warm_up.RECORDED_PASSES", 2)
+    network = new_network(SIZES, make_base_model().state_dict())
+    before = {name: parameter.clone() for name, parameter in network.named_parameters()}
+    errors = list(warm_up_apm(network, ShortenedCaptions(), scheduler(), steps=60, seed=0))
+    moved = {name for name, parameter in network.named_parameters() if not torch.equal(parameter, before[name])}
+    assert errors[-1] < 0.5 * errors[0]
+    assert moved == set(filter(is_apm_parameter, before))
+    assert all(parameter > 0.3 for name, parameter in network.named_parameters() if name.endswith(".alpha"))
+    assert all(parameter.grad is None for parameter in network.parameters())
+
+
+def test_warm_up_of_apm_needs_apm_and_shortened_captions() -> None:
+    base = make_base_model().state_dict()
+    without_apm = new_network(replace(SIZES, long_term=False), base)
+    assert not list(warm_up_apm(without_apm, ShortenedCaptions(), scheduler(), steps=1, seed=0))
+    with pytest.raises(ValueError, match=r"has a shortened caption.*omit --apm-steps"):
+        next(warm_up_apm(new_network(SIZES, base), make_samples(keep=True), scheduler(), steps=1, seed=0))
 
 
 def test_trainable_parameter_sets() -> None:

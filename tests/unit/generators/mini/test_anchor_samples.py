@@ -1,0 +1,82 @@
+"""Tests of the training samples in which the toy StreamingT2V needs its anchor, and of the command that uses them."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+import torch
+from accelerate.state import AcceleratorState
+
+from generators.mini import anchor_samples
+from generators.mini.denoising import WEIGHTS_DIR
+from generators.mini.grammar import caption
+from generators.mini.latent_dataset import load_shared_codec
+from generators.pipelines import PipelineSettings
+from generators.streaming_t2v import loading, train
+from generators.streaming_t2v.denoising import is_apm_parameter
+from tests.conftest import REPOSITORY
+
+MINI = REPOSITORY / "generators" / "mini"
+
+
+@pytest.fixture(scope="module")
+def sampler(tmp_path_factory):
+    """Return a sampler with one window of each kind."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(anchor_samples, "NUM_WINDOWS", dict.fromkeys(anchor_samples.NUM_WINDOWS, 1))
+        config = loading.read_config(MINI / "streaming_t2v.json")
+        return anchor_samples.load_anchor_sampler(config, tmp_path_factory.mktemp("cache"))
+
+
+def test_conditioning_frames_differ_from_the_target_unless_the_past_is_the_same(sampler):
+    codec = load_shared_codec(WEIGHTS_DIR)
+    changed = {}
+    for (window,) in sampler.windows.values():
+        target = (codec.decode(window.latents[:, :1].transpose(0, 1))[0] + 1) * 127.5
+        changed[window.past] = float(((window.frames[0] - target).abs().amax(dim=0) > 80).float().mean())
+    assert changed["same"] < 0.02 < min(changed["hidden"], changed["recolored"])
+
+
+def test_short_caption_always_comes_with_the_true_anchor(sampler):
+    seen = set()
+    for seed in range(400):
+        sample = sampler.sample(np.random.default_rng(seed))
+        (window,) = (window for (window,) in sampler.windows.values() if window.latents is sample.latents)
+        full_text, empty_text = sampler.text.encode([caption(window.scene), ""])
+        assert sample.rehearsed == (window.past == "same")
+        has_own_anchor = sample.anchor is window.anchor
+        if sample.full_text is not None:
+            assert has_own_anchor
+            assert torch.equal(sample.full_text, full_text)
+            assert not torch.equal(sample.text, full_text)
+            seen.add((window.past, "short"))
+        elif sample.anchor is sampler.gray_anchor:
+            assert torch.equal(sample.text, empty_text)
+        else:
+            assert torch.equal(sample.text, full_text)
+            seen.add((window.past, "own anchor" if has_own_anchor else "other anchor"))
+    assert {("hidden", "short"), ("same", "other anchor"), ("recolored", "own anchor")} <= seen
+    assert not {("recolored", "short"), ("recolored", "other anchor")} & seen
+
+
+@pytest.mark.slow
+def test_second_stage_continues_a_trained_network(sampler, tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(train, "load_samples", lambda *arguments: sampler)
+    monkeypatch.setattr(torch, "set_float32_matmul_precision", lambda precision: None)
+    monkeypatch.setattr(torch, "set_default_device", lambda device: None)
+    arguments = [f"@{MINI / 'streaming_t2v_anchor.args'}", "--init", "mini:streaming_t2v", "--out", str(tmp_path)]
+    with pytest.raises(SystemExit):
+        train.main([*arguments, "--no-long-term"])
+    assert "--init determines the architecture" in capsys.readouterr().err
+    try:
+        train.main([*arguments, "--apm-steps", "0", "--steps", "1", "--batch", "1", "--warmup", "0"])
+    finally:
+        AcceleratorState._reset_state(reset_partial_state=True)
+
+    base = [WEIGHTS_DIR / "text_to_video"]
+    before = loading.load_streaming_network(WEIGHTS_DIR / "streaming_t2v", PipelineSettings(), base).state_dict()
+    after = loading.read_network(tmp_path / "network").state_dict()
+    steps = {name: float((after[name] - before[name]).abs().max()) for name in before}
+    # Adam's first step moves a parameter by the learning rate, which is six times as high for APM.
+    assert max(step for name, step in steps.items() if is_apm_parameter(name)) == pytest.approx(18e-4, rel=0.05)
+    assert max(step for name, step in steps.items() if not is_apm_parameter(name)) == pytest.approx(3e-4, rel=0.05)
