@@ -13,9 +13,11 @@ Example:
 from __future__ import annotations
 
 import argparse
+import json
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -23,22 +25,37 @@ import pandas as pd
 
 from bench import load
 from bench.analysis.scores import Scores
+from bench.config.profile import load_profile
 from bench.errors import ConfigError
+from bench.inputs.prompt_lists import load_prompts
 from bench.studies.ablation_tables import PLACE, differences, means
+from bench.studies.anchor import FIRST_CHUNK_FRAMES, count_successes
 from bench.studies.attribute_accuracy import check_attributes
-from bench.studies.mini_figures import draw_contact_sheet
+from bench.studies.mini_figures import draw_contact_sheet, draw_frames_and_slices
+from bench.validation.markdown import markdown_table
 from generators.api import Frames
-from generators.mini.grammar import parse
+from generators.mini.grammar import caption, parse
+from generators.streaming_t2v.method import StreamingT2V, StreamingT2VNoApm
 from metrics import read_frames
-
-FIGURE_DIR = Path("docs/studies/ablations")
-"""Folder of the ablation figures, relative to the repository root."""
 
 METRIC_OPTIONS = ("--metrics", "mawe,scuts,clip,seams,stillness")
 
+MEMORY_TITLES = {
+    "streaming_t2v": "Both memories",
+    "streaming_t2v_no_apm": "Without APM",
+    "streaming_t2v_no_cam": "Without CAM",
+}
+"""The models of the study `forgetting`, and their titles in its figure."""
+
+NUM_COLORLESS_PROMPTS = 16
+"""The number of prompts in that study."""
+
+SHOWCASE_PROMPT = "mini-03"
+"""The prompt of that figure: the first one whose first chunk keeps the requested shape."""
+
 STUDIES: Mapping[str, Sequence[str]] = {
     "memories": ("streaming_t2v,ablations,naive,still,truth", "--prompts", "16", "--seeds", "0,1", *METRIC_OPTIONS),
-    "forgetting": ("streaming_t2v,streaming_t2v_no_apm", "--prompts", "8", "--frames", "1200", "--metrics", "clip"),
+    "forgetting": (",".join(MEMORY_TITLES), "--metrics", "background_consistency,color_drift"),
     "transformer": ("opensora,streaming_opensora", "--prompts", "8", *METRIC_OPTIONS),
 }
 """Arguments that follow `bench run --methods` for each study. The first model is the reference."""
@@ -55,30 +72,43 @@ def run_and_load(arguments: Sequence[str], run: Path) -> Scores:
     return Scores(scores[scores.frames.notna()])
 
 
-def compute_columns(scores: Scores, *, long: bool) -> pd.DataFrame:
-    """Return one row per video with its scores and its CLIP drift (last five seconds minus first five).
+def write_colorless_prompts(path: Path, count: int) -> Path:
+    """Write the first `count` toy prompts with a switch: after the first chunk, they no longer name a color."""
+    lines = []
+    for prompt in load_prompts("mini").prompts[:count]:
+        colorless = caption(parse(prompt.text), colors=False)
+        schedule = [{"at": 0, "text": prompt.text}, {"at": FIRST_CHUNK_FRAMES, "text": colorless}]
+        lines.append(json.dumps({"id": prompt.id, "text": schedule}) + "\n")
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text("".join(lines), encoding="utf-8")
+    return path
 
-    With `long`, add the CLIP score and the attribute accuracy of the last ten seconds. Otherwise, add the optical flow
-    score.
+
+def compute_columns(scores: Scores, study: str) -> pd.DataFrame:
+    """Return one row per video with its scores, and the study's additional columns.
+
+    For `forgetting`, that is the color accuracy. For the others, it is the CLIP drift (last five seconds minus first
+    five) and the optical flow score.
     """
     table = scores.pivot_table("value", PLACE, "metric", sort=False)
+    if study == "forgetting":
+        videos = scores.drop_duplicates(PLACE).set_index(PLACE)
+        table["seconds with the right color, %"] = videos.apply(_measure_color_accuracy, axis=1)
+        return table
     cosines = scores.series("clip").query("series == 'cosine'").groupby(PLACE).value
     table["CLIP drift"] = 100 * cosines.agg(
         lambda series: series.tail(5 * FRAMES_PER_SECOND).mean() - series.head(5 * FRAMES_PER_SECOND).mean()
     )
-    if not long:
-        table["optical flow score"] = scores.series("mawe").query("series == 'motion'").groupby(PLACE).value.mean()
-        return table
-    table["CLIP of the last 10 s"] = 100 * cosines.agg(lambda series: series.tail(10 * FRAMES_PER_SECOND).mean())
-    accuracy = scores.drop_duplicates(PLACE).set_index(PLACE).apply(_final_attribute_accuracy, axis=1)
-    return table.join(accuracy.rename(columns={"colour": "color"}).add_suffix(" accuracy, %"))
+    table["optical flow score"] = scores.series("mawe").query("series == 'motion'").groupby(PLACE).value.mean()
+    return table
 
 
-def _final_attribute_accuracy(video: pd.Series) -> pd.Series[float]:
-    """Return the percentage of the last ten seconds in which the first object has the right color, and shape."""
-    seconds = np.array_split(_read_video(video.video)[-10 * FRAMES_PER_SECOND :], 10)
+def _measure_color_accuracy(video: pd.Series) -> float:
+    """Return the percentage of the seconds after the first chunk in which the first object has its original color."""
+    frames = _read_video(video.video)[FIRST_CHUNK_FRAMES:]
+    seconds = np.array_split(frames, max(1, len(frames) // FRAMES_PER_SECOND))
     scene = parse(video.prompt)
-    return 100 * pd.DataFrame(check_attributes(second, scene, ["colour", "shape"]) for second in seconds).mean()
+    return 100 * float(np.mean([check_attributes(second, scene, ["colour"])["colour"] for second in seconds]))
 
 
 def _read_video(video: str) -> Frames:
@@ -87,43 +117,79 @@ def _read_video(video: str) -> Frames:
 
 def print_tables(scores: Scores, study: str) -> None:
     """Print each model's means, and its paired differences from the study's first model."""
-    values = compute_columns(scores, long=study == "forgetting")
+    values = compute_columns(scores, study)
     print(means(values), differences(values), sep="\n\n")
 
 
+def print_anchor_trials(variants: Mapping[str, str], count: int) -> None:
+    """Print the results of `bench.studies.anchor` with APM, without APM, and with the weights of each variant."""
+    settings = load_profile("mini").methods
+    models = {
+        "streaming_t2v": StreamingT2V(**settings["streaming_t2v"]),
+        "streaming_t2v_no_apm": StreamingT2VNoApm(**settings["streaming_t2v_no_apm"]),
+    }
+    for name, weights in variants.items():
+        models[name] = replace(models["streaming_t2v"], weights=weights)
+    print(f"\n{markdown_table(count_successes(models, count).rename('`{}`'.format))}")
+
+
+def draw_figures(scores: Scores, study: str, folder: Path) -> None:
+    """Save a contact sheet of the first eight prompts for each model. For `forgetting`, also compare the memories."""
+    videos = scores.drop_duplicates(["method", "prompt_id"])
+    for method, model_videos in videos.groupby("method"):
+        frames = [_read_video(video) for video in model_videos.video.head(8)]
+        draw_contact_sheet(frames, folder / f"{study}-{method}.png", columns=9, scale=1)
+    if study == "forgetting":
+        files = videos[videos.prompt_id == SHOWCASE_PROMPT].set_index("method").video
+        rows = {title: _read_video(files[method]) for method, title in MEMORY_TITLES.items() if method in files}
+        if rows:
+            draw_frames_and_slices(rows, folder / "memories.png")
+
+
+def parse_variants(variants: Sequence[str]) -> dict[str, str]:
+    """Return the weights of each `--variant` by its name."""
+    weights_by_name = {}
+    for variant in variants:
+        name, _, weights = variant.partition("=")
+        if not weights:
+            raise ConfigError(f"--variant {variant}: give NAME=WEIGHTS, the folder of a trained network")
+        weights_by_name[name] = weights
+    return weights_by_name
+
+
 def main(arguments: Sequence[str] | None = None) -> None:
-    """Run or resume a study, print its tables and save a contact sheet for each model."""
+    """Run or resume a study, print its tables and save its figures."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.ablations", description=__doc__)
     parser.add_argument("study", choices=STUDIES)
     parser.add_argument("run", type=Path, help="results folder")
     variant_help = "also evaluate the study's first model with these weights, under this name"
     parser.add_argument("--variant", action="append", default=[], metavar="NAME=WEIGHTS", help=variant_help)
-    parser.add_argument("--figures", type=Path, default=FIGURE_DIR, help="output folder for the contact sheets")
+    parser.add_argument("--figures", type=Path, help="output folder for the figures (default: RUN/figures)")
+    parser.add_argument("--scenes", type=int, default=48, help="for `forgetting`: scenes in the trials of the anchor")
     stored_help = "only print the tables, for all prompts stored in RUN, which may be a bundle"
     parser.add_argument("--stored", action="store_true", help=stored_help)
     options, extra_arguments = parser.parse_known_args(arguments)
-    methods, *run_arguments = (*STUDIES[options.study], *extra_arguments)
+    variants = parse_variants(options.variant)
+    methods, *run_arguments = STUDIES[options.study]
     if options.stored:
         print_tables(load(options.run, methods=methods), options.study)
         return
+    if options.study == "forgetting":
+        prompts = write_colorless_prompts(options.run.with_name(f"{options.run.name}.jsonl"), NUM_COLORLESS_PROMPTS)
+        run_arguments += ["--prompts", str(prompts)]
+    run_arguments += extra_arguments
+
     runs = [run_and_load([methods, *run_arguments], options.run)]
-    for variant in options.variant:
-        name, _, weights = variant.partition("=")
-        if not weights:
-            raise ConfigError(f"--variant {variant}: give NAME=WEIGHTS, the folder of a trained network")
-        reference = methods.partition(",")[0]
+    reference = methods.partition(",")[0]
+    for name, weights in variants.items():
         variant_dir = options.run.with_name(f"{options.run.name}-{name}")
-        runs += [
-            run_and_load(
-                [reference, *run_arguments, "--set", f"methods.{reference}.weights={weights}"], variant_dir
-            ).assign(method=name)
-        ]
+        variant_arguments = [reference, *run_arguments, "--set", f"methods.{reference}.weights={weights}"]
+        runs.append(run_and_load(variant_arguments, variant_dir).assign(method=name))
     scores = pd.concat(runs)
     print_tables(scores, options.study)
-    options.figures.mkdir(parents=True, exist_ok=True)
-    for method, model_scores in scores.drop_duplicates(["method", "prompt_id"]).groupby("method"):
-        videos = [_read_video(video) for video in model_scores.video.head(8)]
-        draw_contact_sheet(videos, options.figures / f"{options.study}-{method}.png", columns=9, scale=1)
+    if options.study == "forgetting":
+        print_anchor_trials(variants, options.scenes)
+    draw_figures(scores, options.study, options.figures or options.run / "figures")
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ Example:
 from __future__ import annotations
 
 import argparse
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 import numpy as np
@@ -25,6 +25,13 @@ from generators.mini.renderer import FPS, SIZE, Clip
 from generators.mini.train import PACKAGE_DIR
 
 
+def save_figure(figure: Figure, path: Path, dpi: int) -> None:
+    """Save a figure as a PNG file, and print its path."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    figure.savefig(path, dpi=dpi, metadata={"Software": None})
+    print(f"wrote {path}")
+
+
 def draw_loss_curve(log: Path, path: Path) -> None:
     """Plot the loss of every twentieth step in a training log, and its running median."""
     losses = pd.read_json(log, lines=True).set_index("step").loss.iloc[19::20]
@@ -33,16 +40,37 @@ def draw_loss_curve(log: Path, path: Path) -> None:
     axes.plot(losses, color="0.8", linewidth=0.8)
     axes.plot(losses.rolling(15, min_periods=1, center=True).median(), color="tab:blue", linewidth=1.6)
     axes.set(yscale="log", xlabel="step", ylabel="loss", title=log.parent.name)
-    figure.savefig(path, dpi=110, metadata={"Software": None})
+    save_figure(figure, path, dpi=110)
 
 
 def draw_contact_sheet(videos: Sequence[Frames], path: Path, columns: int = 8, scale: int = 2) -> None:
-    """Save an image with one row per video and `columns` evenly spaced frames per row."""
+    """Save an image with one row per video and `columns` evenly spaced frames per row, and print its path."""
     strips = [
         np.concatenate(list(video[np.linspace(0, len(video) - 1, columns).round().astype(int)]), 1) for video in videos
     ]
     sheet = Image.fromarray(np.concatenate(strips, 0))
+    path.parent.mkdir(parents=True, exist_ok=True)
     sheet.resize((sheet.width * scale, sheet.height * scale), Image.Resampling.NEAREST).save(path)
+    print(f"wrote {path}")
+
+
+def draw_frames_and_slices(videos: Mapping[str, Frames], path: Path, columns: int = 6) -> None:
+    """Save one labeled row per video: evenly spaced frames, and the middle pixel row over time, which shows cuts."""
+    ratios = [1] * columns + [4]
+    figure = Figure(figsize=(0.75 * sum(ratios) + 1.2, 0.75 * len(videos) + 0.35), layout="constrained")
+    figure.get_layout_engine().set(w_pad=0.01, h_pad=0.02, wspace=0, hspace=0)
+    grid = figure.subplots(len(videos), columns + 1, width_ratios=ratios, squeeze=False)
+    for row, (title, frames) in zip(grid, videos.items(), strict=True):
+        indices = np.linspace(0, len(frames) - 1, columns).round().astype(int)
+        images = [(f"{index / FPS:.0f} s", frames[index]) for index in indices]
+        images.append(("The middle row of pixels over time", frames[:, frames.shape[1] // 2].transpose(1, 0, 2)))
+        for axes, (header, image) in zip(row, images, strict=True):
+            axes.imshow(image, aspect="auto", interpolation="nearest")
+            axes.set(xticks=[], yticks=[], frame_on=False)
+            if axes.get_subplotspec().is_first_row():
+                axes.set_title(header, fontsize=9)
+        row[0].set_ylabel(title, rotation=0, ha="right", va="center", fontsize=10)
+    save_figure(figure, path, dpi=96)
 
 
 def generate_first_chunks(rng: np.random.Generator, count: int, two_object_rate: float) -> list[tuple[Scene, Frames]]:
@@ -60,10 +88,9 @@ def main() -> None:
     """Save the loss curves and the contact sheets."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.mini_figures", description=__doc__)
     parser.add_argument(
-        "--out", type=Path, default=Path("docs/studies/toy-benchmark"), help="output folder for the contact sheets"
+        "--out", type=Path, default=Path("results/mini-figures"), help="output folder for the contact sheets"
     )
     out: Path = parser.parse_args().out
-    out.mkdir(parents=True, exist_ok=True)
     for log in (PACKAGE_DIR / "cache").glob("*/log.jsonl"):  # includes the logs of the baselines
         draw_loss_curve(log, log.parent.with_suffix(".png"))
     rng = np.random.default_rng(0)

@@ -16,6 +16,7 @@ import pandas as pd
 from matplotlib.figure import Figure
 
 from bench.reporting.figures.style import report_style
+from bench.studies.mini_figures import save_figure
 
 FRAMES = (120, 140, 160, 180, 200, 220)
 
@@ -63,12 +64,12 @@ def main() -> None:
     """Save the figure for the report given on the command line."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.paper_curves", description=__doc__)
     parser.add_argument("report", type=Path, help="report folder")
-    parser.add_argument("--out", type=Path, default=Path("docs/studies/toy-benchmark/curves.png"), help="output image")
+    parser.add_argument("--out", type=Path, help="output image (default: REPORT/paper-curves.png)")
     options = parser.parse_args()
     table = pd.read_csv(options.report / "table1.csv")
     with report_style():
         figure = draw_curves(pd.read_csv(options.report / "curves.csv"), [*table.method[table.ranked]])
-        figure.savefig(options.out, dpi=130, metadata={"Software": None})
+        save_figure(figure, options.out or options.report / "paper-curves.png", dpi=130)
 
 
 if __name__ == "__main__":

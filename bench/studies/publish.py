@@ -17,6 +17,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from bench.analysis.records.sources import Sources, gather
+from bench.errors import ConfigError
 from bench.reporting.export.bundle import encode_json, write_zip
 from bench.reporting.export.redact_paths import create_redactor
 from bench.reporting.folder import ReportFolder
@@ -42,17 +43,23 @@ def _round_series(score: StoredScore) -> StoredScore:
     return replace(score, series=series)
 
 
-def select_preview_videos(sources: Sources, prompts: int) -> Collection[str]:
-    """Return the video keys of the first `prompts` prompts for which every video file exists."""
+def select_preview_videos(sources: Sources, prompts: int, showcase: str = "") -> Collection[str]:
+    """Return the video keys of the first `prompts` prompts for which every video file exists.
+
+    Prompts before the one with the ID `showcase` are left out, because a report opens with its first viewable prompt.
+    """
     by_prompt: dict[str, list[str]] = {}
     for key, path in sources.videos.items():
         by_prompt.setdefault(sources.places[key][1].prompt.id, []).append(key if path.is_file() else "")
-    complete = [keys for _, keys in sorted(by_prompt.items()) if all(keys)]
+    ids = sorted(by_prompt)
+    if showcase and showcase not in ids:
+        raise ConfigError(f"--showcase {showcase}: the run has no prompt with this ID. Choose from {', '.join(ids)}")
+    complete = [by_prompt[prompt_id] for prompt_id in ids if prompt_id >= showcase and all(by_prompt[prompt_id])]
     return frozenset(key for keys in complete[:prompts] for key in keys)
 
 
-def publish(run: str, prompts: int, target: Path) -> None:
-    """Write the bundle to `target`, with previews for `prompts` prompts."""
+def publish(run: str, prompts: int, target: Path, showcase: str = "") -> None:
+    """Write the bundle to `target`, with previews for `prompts` prompts, starting at the one with the ID `showcase`."""
     sources = gather([open_store(run)])
     redactor = create_redactor(sources)
     versions = {
@@ -65,7 +72,7 @@ def publish(run: str, prompts: int, target: Path) -> None:
     }
     with TemporaryDirectory() as scratch:
         folder = ReportFolder(Path(scratch))
-        previews = write_previews(sources, select_preview_videos(sources, prompts), folder)
+        previews = write_previews(sources, select_preview_videos(sources, prompts, showcase), folder)
         for preview in previews.by_key.values():
             files[f"report/{preview.file}"] = (folder.path / preview.file).read_bytes()
     write_zip(files, sources.info.name, target, zipfile.ZIP_LZMA)
@@ -77,8 +84,9 @@ def main() -> None:
     parser.add_argument("run", help="results folder")
     parser.add_argument("file", type=Path, help="ZIP file to write")
     parser.add_argument("--prompts", type=int, default=4, help="number of prompts whose videos are included")
+    parser.add_argument("--showcase", default="", metavar="ID", help="the first of these prompts")
     options = parser.parse_args()
-    publish(options.run, options.prompts, options.file)
+    publish(options.run, options.prompts, options.file, options.showcase)
     print(f"{options.file}: {options.file.stat().st_size / 1e6:.1f} MB")
 
 

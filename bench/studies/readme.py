@@ -97,6 +97,7 @@ def replace_table(readme: Path, table: str) -> None:
     if not begin or not end:
         raise ConfigError(f"{readme}: put {BEGIN_MARK.strip()!r} and {END_MARK.strip()!r} around the table")
     readme.write_text(f"{before}{begin}\n{table}\n{end}{after}", encoding="utf-8")
+    print(f"updated {readme}")
 
 
 def main() -> None:

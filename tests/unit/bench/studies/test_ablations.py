@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -12,6 +13,7 @@ import pandas as pd
 import pytest
 
 from bench.errors import ConfigError
+from bench.inputs.prompt_lists import load_prompts
 from bench.studies import ablations
 from bench.studies.ablation_tables import PLACE, differences, means
 from bench.studies.ablations import main
@@ -84,7 +86,7 @@ def test_study_resumes_and_lists_a_variant_as_a_separate_model(
     main(arguments)
     tables = capsys.readouterr().out.partition("\n")[2]  # after the last line of `run`
     main(["memories", str(run), "--stored"])
-    assert capsys.readouterr().out == tables
+    assert capsys.readouterr().out == tables.partition("wrote ")[0]
     modification_times = {path: path.stat().st_mtime_ns for path in run.rglob("*.mkv")}
     main([*arguments, "--variant", f"other={weights}"])
     assert all(path.stat().st_mtime_ns == time for path, time in modification_times.items())
@@ -99,10 +101,18 @@ def test_study_resumes_and_lists_a_variant_as_a_separate_model(
 
 
 @pytest.mark.usefixtures("in_this_process")
-def test_long_study_scores_the_last_ten_seconds(tmp_path: Path) -> None:
-    arguments = ("truth", "--prompts", "1", "--frames", "120", "--metrics", "clip", "--executor", "serial")
-    (row,) = ablations.compute_columns(ablations.run_and_load(arguments, tmp_path / "run"), long=True).to_dict(
-        "records"
-    )
-    assert row["color accuracy, %"] == 100
-    assert abs(row["CLIP drift"]) < 5 < row["CLIP of the last 10 s"]
+def test_forgetting_study_stops_naming_the_color_and_writes_only_beside_its_run(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(ablations, "NUM_COLORLESS_PROMPTS", 1)
+    monkeypatch.setattr(ablations, "SHOWCASE_PROMPT", "mini-01")
+    quick = ["--methods", "streaming_t2v", "--frames", "24", "--executor", "serial", "--scenes", "0"]
+    main(["forgetting", "run", *quick])
+    printed = capsys.readouterr().out
+    (prompt,) = load_prompts("run.jsonl").prompts
+    assert list(prompt.texts) == [RED, "a circle bouncing up and down on grass"]
+    assert re.search(r"seconds with the right color, % \|\n.*\n\| `streaming_t2v` \| 1 \| .* \| 100 \|", printed)
+    assert "| of 0 scenes | hidden object returns in its color | " in printed
+    assert printed.endswith(f"wrote {Path('run/figures/memories.png')}\n")
+    assert {path.name for path in tmp_path.iterdir()} == {"run", "run.jsonl"}

@@ -1,4 +1,4 @@
-"""Tests of the blending study: its cached variants, scores and figures."""
+"""Tests of the studies of the refiner: their cached variants, scores and figures."""
 
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ import torch
 from diffusers import UNet3DConditionModel
 
 from bench.inputs.prompt_lists import load_prompts
-from bench.studies.blending import draw_slices, generate_variants, mean_gradient, psnr, score_variant
+from bench.studies.blending import draw_slices, generate_variants, score_variant
+from bench.studies.refiner import main, measure_sharpness, psnr
 from generators.api import Frames
 from generators.components.loading import load_codec, load_text_encoder
 from generators.mini.grammar import parse
@@ -45,7 +46,7 @@ def test_variants_differ_and_are_cached(refiner: Refiner, tmp_path: Path, monkey
     assert {frames.shape for frames in videos.values()} == {(10, 128, 128, 3)}
     assert not np.array_equal(videos["independent"], videos["released"])
     assert 20 < psnr(videos["bilinear"], videos["truth"]) < 40
-    assert mean_gradient(videos["bilinear"]) < mean_gradient(videos["truth"])
+    assert measure_sharpness(videos["bilinear"]) < measure_sharpness(videos["truth"])
     monkeypatch.delattr(Refiner, "refine")
     assert np.array_equal(generate_variants(PROMPT, refiner, tmp_path, num_frames=10)["released"], videos["released"])
 
@@ -53,16 +54,25 @@ def test_variants_differ_and_are_cached(refiner: Refiner, tmp_path: Path, monkey
 def test_jump_near_a_chunk_boundary_is_detected_in_the_overlap() -> None:
     truth = Clip(parse(PROMPT.text), seed=0).render(0, 12)
     jumping = np.concatenate([truth[:5], 255 - truth[5:]])
-    at_the_join, in_the_overlap, *_ = score_variant(jumping, truth, PROMPT.text, joins=[7], overlap=2).values()
+    at_the_join, in_the_overlap = score_variant(jumping, PROMPT.text, joins=[7], overlap=2).values()
     assert (at_the_join or 0) < 2 < 5 < (in_the_overlap or 0)
 
 
-def test_psnr_and_mean_gradient_match_known_values() -> None:
+def test_psnr_and_sharpness_match_known_values() -> None:
     black = np.zeros((2, 8, 8, 3), np.uint8)
     assert psnr(black + np.uint8(255), black) == pytest.approx(0)
     assert psnr(black + np.uint8(51), black) == pytest.approx(20 * np.log10(5))
     ramp = np.broadcast_to(np.arange(8, dtype=np.uint8)[:, None] * np.uint8(3), (2, 8, 8))
-    assert mean_gradient(np.repeat(ramp[..., None], 3, axis=3)) == pytest.approx(3)
+    assert measure_sharpness(np.repeat(ramp[..., None], 3, axis=3)) == pytest.approx(3)
+
+
+def test_refiner_study_prints_its_tables_and_the_path_of_its_figure(tmp_path: Path, capsys) -> None:
+    main([str(tmp_path / "study"), "--scenes", "1", "--frames", "2"])
+    printed = capsys.readouterr().out
+    assert "| `without the U-Net` | 1 | " in printed
+    assert "| minus `bilinear` | PSNR, dB ↑ | " in printed
+    (figure,) = (tmp_path / "study").iterdir()
+    assert printed.endswith(f"wrote {figure}\n")
 
 
 def test_slices_are_saved_as_an_image(tmp_path: Path) -> None:

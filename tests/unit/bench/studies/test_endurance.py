@@ -6,8 +6,8 @@ import pytest
 
 from bench import run
 from bench.errors import BenchError
-from bench.studies.blending import psnr
 from bench.studies.endurance import generate_and_measure
+from bench.studies.refiner import psnr
 
 
 @pytest.fixture(autouse=True)
