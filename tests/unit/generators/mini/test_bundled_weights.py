@@ -1,0 +1,40 @@
+"""The bundled weights do what the manual says: APM uses its anchor, and the refiner sharpens without harm."""
+
+from __future__ import annotations
+
+import pytest
+
+from bench.config.profile import load_profile
+from bench.studies import refiner
+from bench.studies.anchor import CONDITIONS, draw_trials
+from generators.mini.denoising import WEIGHTS_DIR
+from generators.mini.renderer import random_clip
+from generators.streaming_t2v.method import StreamingT2V
+from generators.training import StepRandom
+
+
+@pytest.fixture(scope="module")
+def model():
+    return StreamingT2V(**load_profile("mini").methods["streaming_t2v"])
+
+
+@pytest.mark.parametrize("condition", CONDITIONS)
+def test_object_takes_its_color_from_the_anchor_unless_the_prompt_names_one(model, condition):
+    """The first two conditions differ only in the anchor frame, so weights that ignore it fail one of them."""
+    (trial,) = draw_trials(condition, count=1)
+    assert trial.has_expected_color(trial.generate(model))
+
+
+def test_refiner_sharpens_without_harm():
+    random = StepRandom.of("test", 0)
+    clip, prompt = random_clip(random.scenes)
+    frames, truth = refiner.render_input(clip, 4, random), clip.render(0, 4, 128)
+    refined, bilinear = refiner.refine(refiner.load_toy_refiner(), frames, prompt), refiner.upscale_bilinear(frames)
+    assert refiner.psnr(refined, truth) > refiner.psnr(bilinear, truth) - 0.7
+    assert refiner.measure_sharpness(refined) > 1.2 * refiner.measure_sharpness(bilinear)
+
+
+def test_weights_stay_within_their_budget_and_name_no_local_path():
+    files = [path for path in WEIGHTS_DIR.rglob("*") if path.is_file()]
+    assert sum(path.stat().st_size for path in files) < 51e6
+    assert not [path for path in files if path.name == "config.json" and '": "/' in path.read_text(encoding="utf-8")]
