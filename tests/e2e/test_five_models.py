@@ -11,7 +11,7 @@ from bench.config.catalog import find_plugins
 from bench.reporting.tables.display import arrange_for_display
 from bench.reporting.terminal.summary import format_summary
 from bench.store.bundles import unpack
-from bench.studies.five_models.__main__ import COMMIT, main
+from bench.studies.five_models.__main__ import COMMIT, METRICS, main
 from bench.studies.five_models.variants import compare_variants
 from bench.studies.readme import README, format_readme_scorecard
 from bench.validation.markdown import markdown_table
@@ -50,7 +50,7 @@ def test_the_bundle_is_small_and_has_no_frame_and_no_prompt_text(sources):
 def test_the_scores_come_from_the_current_metrics(sources):
     metrics = find_plugins().metrics
     stored = {(name, score.version) for record in sources.records for name, score in record.scores.items()}
-    assert stored == {(name, metrics[name].info.version) for name, _ in stored}
+    assert stored == {(name, metrics[name].info.version) for name in METRICS}
 
 
 def test_all_models_are_ranked_and_their_typical_failures_are_named(report):

@@ -6,6 +6,10 @@ import pytest
 from bench.analysis.dataframes.comparisons import paired_values, significant_pairs
 from bench.analysis.records.sources import gather
 from bench.analysis.stats.intervals import summarize_rows
+from bench.config.catalog import find_plugins
+from bench.config.profile import load_profile
+from bench.planning.grid import plan
+from bench.planning.task import TaskPlanner
 from bench.reporting.templates import format_results_markdown
 from bench.store.bundles import unpack
 from bench.studies.readme import PAGE, short_table
@@ -13,6 +17,8 @@ from tests.conftest import REPOSITORY
 from tests.support.reports import make_report
 
 BUNDLE = REPOSITORY / "results/published/mini-50.zip"
+
+AWAITS_NEW_RUN = pytest.mark.xfail(raises=AssertionError, reason="mini-50.zip has not been generated again for 0.9.0")
 
 
 @pytest.fixture(scope="module")
@@ -29,6 +35,27 @@ def test_the_published_table_has_every_score_and_the_videos_of_four_prompts(sour
     assert BUNDLE.stat().st_size < 15e6
     assert [row.ok for row in data.rows] == [50] * 15
     assert len(sources.viewable_keys) == 15 * 4
+
+
+@pytest.fixture(scope="module")
+def grid():
+    """Return the videos and metrics that the bundle's command would ask for today."""
+    return plan(find_plugins(), load_profile("mini"), methods="all", prompts="50")
+
+
+@AWAITS_NEW_RUN
+def test_the_bundle_comes_from_the_bundled_weights(sources, grid):
+    """A video's key includes the hashes of its model's weights and of those that generate its first chunk."""
+    stored = {record.key for record in sources.records}
+    assert {cell.method for cell in grid.cells if cell.key not in stored} == set()
+
+
+@AWAITS_NEW_RUN
+def test_the_bundle_has_the_current_version_of_every_default_metric(sources, grid):
+    planner = TaskPlanner.for_grid(grid, find_plugins())
+    cells = {(cell.method, cell.prompt.id): cell for cell in grid.cells}
+    outdated = [planner.stale(cells[record.method, record.prompt.id], record) for record in sources.records]
+    assert {reason for reasons in outdated for reason in reasons.values()} == set()
 
 
 def test_bundle_marks_trivial_baselines_and_models_without_the_shared_chunk(data):
