@@ -13,9 +13,10 @@ import numpy as np
 import pandas as pd
 
 from bench.studies.attribute_accuracy import check_attributes
-from generators.api import Frames, InitialChunk, Method, Request
+from generators.api import Frames, InitialChunk, Request
 from generators.mini.grammar import Scene, caption, random_scene, recolor
 from generators.mini.renderer import FPS, SIZE, Clip
+from generators.streaming_t2v.method import StreamingT2V
 from generators.training import StepRandom
 
 FIRST_CHUNK_FRAMES = 16
@@ -33,7 +34,7 @@ class Trial:
     seed: int
     windows: int = 1
 
-    def generate(self, model: Method) -> Frames:
+    def generate(self, model: StreamingT2V) -> Frames:
         """Return the first chunk followed by the model's frames."""
         request = Request(self.prompt, self.seed, len(self.start) + self.windows * WINDOW_FRAMES, SIZE, SIZE, FPS)
         return np.concatenate([self.start, *model.generate(request, InitialChunk(self.start, self.start))])
@@ -45,7 +46,7 @@ class Trial:
 
 def hide_object(scene: Scene, other: Scene, seed: int) -> Trial:
     """The object is absent from the conditioning frames, and the prompt does not name its color."""
-    times = np.arange(FIRST_CHUNK_FRAMES)
+    times = np.arange(FIRST_CHUNK_FRAMES, dtype=np.float32)
     clip = Clip(scene, seed)
     start = [clip.render_at(times[:-WINDOW_FRAMES]), clip.render_at(times[-WINDOW_FRAMES:], hide_objects=True)]
     return Trial(np.concatenate(start), caption(scene, colors=False), scene, seed)
@@ -79,7 +80,7 @@ def draw_trials(condition: str, count: int, seed: int = 0) -> Iterator[Trial]:
         yield CONDITIONS[condition](scene, recolor(scene, rng), int(rng.integers(2**31)))
 
 
-def count_successes(models: Mapping[str, Method], count: int, seed: int = 0) -> pd.DataFrame:
+def count_successes(models: Mapping[str, StreamingT2V], count: int, seed: int = 0) -> pd.DataFrame:
     """Return the number of trials with the expected color, with one row per model and one column per condition."""
     table = pd.DataFrame(0, index=pd.Index(models, name=f"of {count} scenes"), columns=list(CONDITIONS))
     for condition in CONDITIONS:

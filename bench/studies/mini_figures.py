@@ -15,6 +15,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 from matplotlib.figure import Figure
+from matplotlib.layout_engine import ConstrainedLayoutEngine
 from PIL import Image
 
 from bench.config.profile import load_profile
@@ -57,8 +58,8 @@ def draw_contact_sheet(videos: Sequence[Frames], path: Path, columns: int = 8, s
 def draw_frames_and_slices(videos: Mapping[str, Frames], path: Path, columns: int = 6) -> None:
     """Save one labeled row per video: evenly spaced frames, and the middle pixel row over time, which shows cuts."""
     ratios = [1] * columns + [4]
-    figure = Figure(figsize=(0.75 * sum(ratios) + 1.2, 0.75 * len(videos) + 0.35), layout="constrained")
-    figure.get_layout_engine().set(w_pad=0.01, h_pad=0.02, wspace=0, hspace=0)
+    layout = ConstrainedLayoutEngine(w_pad=0.01, h_pad=0.02, wspace=0, hspace=0)
+    figure = Figure(figsize=(0.75 * sum(ratios) + 1.2, 0.75 * len(videos) + 0.35), layout=layout)
     grid = figure.subplots(len(videos), columns + 1, width_ratios=ratios, squeeze=False)
     for row, (title, frames) in zip(grid, videos.items(), strict=True):
         indices = np.linspace(0, len(frames) - 1, columns).round().astype(int)

@@ -82,7 +82,8 @@ def measure_sharpness(frames: Frames) -> float:
 
 def score_video(frames: Frames, truth: Frames, prompt: str) -> dict[str, float | None]:
     """Return the scores of one video, keyed by column header."""
-    scorer = VideoScorer(build_profile_metrics("mini", ["clip"]), prompt, FPS)
+    scorer = VideoScorer({}, prompt, FPS)
+    scorer.add_all(build_profile_metrics("mini", ["clip"]))
     scorer.update(frames)
     return {
         "PSNR, dB ↑": None if frames is truth else psnr(frames, truth),

@@ -85,7 +85,7 @@ class RefinerDecoderTask(TrainingTask):
 
 def steepest_gradients(frames: Tensor, fraction: float = 0.05) -> Tensor:
     """Return the largest luminance gradients [N, count] of frames [N, 3, H, W], sorted and without their positions."""
-    luminance = rgb_to_grayscale(frames)[:, 0]
+    luminance: Tensor = rgb_to_grayscale(frames)[:, 0]
     vertical = luminance[:, 2:, 1:-1] - luminance[:, :-2, 1:-1]
     horizontal = luminance[:, 1:-1, 2:] - luminance[:, 1:-1, :-2]
     magnitudes = (vertical.square() + horizontal.square() + 1e-6).sqrt().flatten(1)  # differentiable at zero
