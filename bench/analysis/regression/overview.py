@@ -37,6 +37,7 @@ class Overview:
         main_cause: The most frequent failure of the new videos, or "".
         new_failures: The videos that newly fail, the earliest failure first.
         motion: The new version's motion as a multiple of the old version's, or None if that is unknown.
+        late_failures: The names of the newly failing videos that fail only after the duration that is compared.
     """
 
     checked: int = 0
@@ -45,6 +46,7 @@ class Overview:
     main_cause: str = ""
     new_failures: tuple[NewFailure, ...] = ()
     motion: float | None = None
+    late_failures: frozenset[str] = frozenset()
 
 
 def build_overview(results: Results) -> Overview:
@@ -54,6 +56,7 @@ def build_overview(results: Results) -> Overview:
     old_failed = 0
     new_videos = {}
     new_failures = []
+    late_failures = set()
     for old, new in pairs:
         before, after = read_record_stability(old), read_record_stability(new)
         if before is None or after is None:
@@ -62,6 +65,8 @@ def build_overview(results: Results) -> Overview:
         new_videos[new.key] = after
         if before.onset is None and after.onset is not None:
             new_failures.append(NewFailure(names[new.key], name_cause(after), after.onset))
+            if after.onset > before.length:
+                late_failures.add(names[new.key])
     new_version = StabilityStatistics(new_videos)
     motion = compare_motion([video for pair in pairs for video in pair], reference={runs.OLD})
     return Overview(
@@ -71,6 +76,7 @@ def build_overview(results: Results) -> Overview:
         main_cause=name_main_cause(new_version),
         new_failures=tuple(sorted(new_failures, key=lambda failure: failure.seconds)),
         motion=motion.get(runs.NEW),
+        late_failures=frozenset(late_failures),
     )
 
 

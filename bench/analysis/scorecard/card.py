@@ -22,9 +22,6 @@ MAX_SHOWN_FINDINGS = 2
 
 NO_VALUE = "–"
 
-AVERAGE_MODEL = "the average model"
-"""The reference of the motion in a table of several models."""
-
 
 @dataclass(frozen=True)
 class ScorecardRow:
@@ -126,11 +123,17 @@ class Scorecard:
         return shown.issuperset(metrics)
 
     @property
+    def motion_reference(self) -> str:
+        """The name of what moves 1×. The average leaves out the models that are not ranked."""
+        is_everyone_ranked = all(row.model.ranked for row in self.rows if row.motion is not None)
+        return "the average model" if is_everyone_ranked else "the average ranked model"
+
+    @property
     def legend(self) -> str:
         """One line on the signs in the table. Empty if it has none."""
         timed_rows = [*self.reviewed_rows.values(), *(() if self.columns else self.rows)]
         has_bound = any(LOWER_BOUND in row.time_text for row in timed_rows)
-        return write_legend(has_bound=has_bound, motion_reference=AVERAGE_MODEL if self.shows_motion else "")
+        return write_legend(has_bound=has_bound, motion_reference=self.motion_reference if self.shows_motion else "")
 
 
 def write_legend(*, has_bound: bool, motion_reference: str) -> str:

@@ -98,7 +98,10 @@ def _has_too_few_prompts(row: Any) -> bool:
 
 def describe_new_failures(comparison: VersionComparison, most: int) -> str:
     """Name at most `most` videos that fail only in the new version, the earliest first. Empty if there is none."""
-    videos = [f"{video} ({cause} at {seconds:.1f} s)" for video, cause, seconds in comparison.overview.new_failures]
+    videos = []
+    for video, cause, seconds in comparison.overview.new_failures:
+        caveat = ", after the compared part" if video in comparison.overview.late_failures else ""
+        videos.append(f"{video} ({cause} at {seconds:.1f} s{caveat})")
     return f"Newly failing: {abbreviate(videos, most)}" if videos else ""
 
 

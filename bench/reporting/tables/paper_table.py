@@ -11,7 +11,7 @@ from bench.analysis.leaderboard.main_columns import find_table_1_columns
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.scorecard.card import AVERAGE_MODEL, NO_VALUE, ScorecardRow, write_legend
+from bench.analysis.scorecard.card import NO_VALUE, ScorecardRow, write_legend
 from bench.analysis.sentences.detector import find_detector_accuracies
 from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
@@ -201,7 +201,7 @@ def _write_caption(
         "" if only_review_has_bold else explain_bold(report, columns),
         describe_review(report.review) if report.review and reviewed_rows else "",
         f"{'; '.join(legend)}." if legend else "",
-        write_legend(has_bound=False, motion_reference=AVERAGE_MODEL if has_motion else ""),
+        write_legend(has_bound=False, motion_reference=report.scorecard.motion_reference if has_motion else ""),
     ]
     return escape_latex(" ".join(filter(None, sentences)))
 

@@ -17,17 +17,17 @@ from tests.report.stable_runs import stability_run, stability_scores
 TERMINAL = Screen(width=80, details=False, height=24)
 
 
-def compare_onsets(folder, old, new, source="videos/{method}/{number}.mp4", short_video=None):
-    """Compare two versions of 12 s videos that degrade at the given seconds. One new video may last only 11 s."""
+def compare_onsets(folder, old, new, source="videos/{method}/{number}.mp4", short_video=None, short_side="new"):
+    """Compare two versions of 12 s videos that degrade at the given seconds. One video may last only 11 s."""
     videos = {"old": list(map(stability_scores, old)), "new": list(map(stability_scores, new))}
     if short_video is not None:
-        videos["new"][short_video] = stability_scores(num_frames=22)
+        videos[short_side][short_video] = stability_scores(num_frames=22)
     info, records = stability_run(videos)
     store = Store(folder)
     store.open(replace(info, settings={}))
     for record in records:
         number = int(record.prompt.id.removeprefix("p"))
-        num_frames = 22 if (record.method, number) == ("new", short_video) else record.num_frames
+        num_frames = 22 if (record.method, number) == (short_side, short_video) else record.num_frames
         path = source.format(method=record.method, number=number)
         store.save(replace(record, source=path, video_bytes=1, num_frames=num_frames))
     return compare(f"{folder}:old", f"{folder}:new")
@@ -50,6 +50,13 @@ def test_few_prompts_still_show_that_failures_rose_and_in_which_files(tmp_path):
     new_failures = "Newly failing: 1.mp4 (blur at 3.0 s), 0.mp4 (blur at 9.0 s)"
     assert new_failures in lines
     assert new_failures in format_comparison_markdown(comparison)
+
+
+def test_a_failure_after_the_end_of_the_old_video_is_qualified(tmp_path):
+    comparison = compare_onsets(tmp_path, [None] * 4, [11.5, 3.0, None, None], short_video=0, short_side="old")
+    assert "Newly failing: 1.mp4 (blur at 3.0 s), 0.mp4 (blur at 11.5 s, after the compared part)" in (
+        format_comparison_markdown(comparison)
+    )
 
 
 def test_files_of_one_name_are_told_apart_by_their_folders(tmp_path):

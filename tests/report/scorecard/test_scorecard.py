@@ -108,6 +108,14 @@ def test_tied_leaders_are_told_apart_by_motion_and_longer_videos_are_advised():
     assert scorecard.notes[0] == "No failure found for Calm and Lively. Use longer videos to tell them apart."
 
 
+def test_the_legend_says_when_the_average_motion_leaves_out_a_model():
+    videos = {name: [with_motion(HOLDS, motion)] * 3 for name, motion in (("a", 2.0), ("b", 8.0))}
+    videos["still"] = [with_motion(STAGNATES, 1.0)] * 3
+    scorecard = stability_report(videos).scorecard
+    assert [row.motion_text for row in scorecard.rows if row.model.ranked] == ["0.5×", "2.0×"]
+    assert scorecard.legend.endswith("Motion: 1× is the average ranked model.")
+
+
 def test_the_paper_table_has_the_motion_of_the_scorecard_which_ignores_broken_videos():
     info, records = stability_run({"calm": [with_motion(HOLDS, 2.0)] * 3, "lively": [with_motion(HOLDS, 8.0)] * 3})
     records[0] = replace(records[0], broken="noise", scores=with_motion(HOLDS, 80.0))
