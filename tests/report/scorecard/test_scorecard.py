@@ -109,9 +109,10 @@ def test_tied_leaders_are_told_apart_by_motion_and_longer_videos_are_advised():
 
 
 def test_the_legend_says_when_the_average_motion_leaves_out_a_model():
-    videos = {name: [with_motion(HOLDS, motion)] * 3 for name, motion in (("a", 2.0), ("b", 8.0))}
-    videos["still"] = [with_motion(STAGNATES, 1.0)] * 3
-    scorecard = stability_report(videos).scorecard
+    motions = {"a": 2.0, "b": 8.0, "short": 40.0}
+    info, records = stability_run({name: [with_motion(HOLDS, motion)] * 3 for name, motion in motions.items()})
+    records = [replace(record, num_frames=4) if record.method == "short" else record for record in records]
+    scorecard = make_report(info, records).scorecard
     assert [row.motion_text for row in scorecard.rows if row.model.ranked] == ["0.5×", "2.0×"]
     assert scorecard.legend.endswith("Motion: 1× is the average ranked model.")
 
