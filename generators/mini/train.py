@@ -1,7 +1,7 @@
 """Train one of the toy models and export its weights.
 
 `raft` and `scorer` are independent. Train the others in this order: `autoencoder`, `narrow_autoencoder` (which replaces
-it), `light_autoencoder`, `image_encoder`, `text_to_image`, `text_to_video`, then the rest.
+it), `light_autoencoder`, `image_encoder`, `text_to_image`, `text_to_video`, the rest, and `refiner_decoder`.
 
 Try a command first with `--steps 20 --batch 2 --cache /tmp/try --weights /tmp/try`. The training data (5.5 GB) is
 rendered once, into `generators/mini/cache/`. Repeat a command to resume it. You can raise `--steps`, but not change the
