@@ -25,7 +25,7 @@ Fingerprints = Mapping[str, str]
 LOCATION_SEPARATOR = "/./"
 
 OUTPUT = "output"
-"""Stands in for the fingerprint of a named file or folder to which the plugin writes. It is never compared."""
+"""The placeholder fingerprint of a named file or folder to which the plugin writes. It is never compared."""
 
 CHECKPOINT_EXTENSIONS = frozenset(
     {".bin", ".ckpt", ".distcp", ".gguf", ".h5", ".msgpack", ".npz", ".onnx", ".pkl", ".pt", ".pth", ".safetensors"}
@@ -120,5 +120,5 @@ def _list_folders(fingerprints: Fingerprints) -> set[str]:
 
 
 def is_inside(name: str, folder: str) -> bool:
-    """Return whether a name is that of a file below a folder."""
+    """Return whether a name refers to a file below a folder."""
     return PurePosixPath(folder) in PurePosixPath(name).parents

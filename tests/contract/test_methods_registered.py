@@ -23,7 +23,7 @@ MIN_STEPS = {"opensora_plan": 4, "seine": 2}
 """Denoising steps of the methods whose sampler needs more than one."""
 
 SIZE = 32
-"""Half of the toy models' own size. tests/e2e/test_all_methods.py runs them at their own size."""
+"""Half of the toy models' own size. tests/e2e/run/test_all_methods.py runs them at their own size."""
 
 QUICK_SETTINGS = {
     "refiner_steps": 1,

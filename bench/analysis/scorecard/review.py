@@ -39,7 +39,7 @@ COMBINATION_RULE = "A video fails as soon as at least half of its reviewers have
 
 
 class Outcome(Enum):
-    """How the review and the automatic checks compare on one video. The value says how the video fails."""
+    """The outcome of comparing the review with the automatic checks on one video. The value describes it."""
 
     AGREE = "in both or in neither"
     ONLY_REVIEW = "only in the review"
@@ -57,7 +57,7 @@ class ComparedVideo:
 
     @property
     def outcome(self) -> Outcome:
-        """Whether the verdicts agree. The kinds of failure may differ, because one event often fits several."""
+        """True if the verdicts agree. The kinds of failure may differ, because one event often fits several."""
         if self.automatic.onset is None:
             return Outcome.AGREE if self.reviewed.onset is None else Outcome.ONLY_REVIEW
         if self.reviewed.onset is None:
@@ -86,7 +86,7 @@ class ReviewSummary:
 
     @property
     def scope(self) -> str:
-        """What the review rests on, such as "6 prompts, 2 reviewers"."""
+        """The size of the review, such as "6 prompts, 2 reviewers"."""
         return f"{count_noun(self.reviews.num_prompts, 'prompt')}, {count_noun(self.reviews.num_reviewers, 'reviewer')}"
 
     @property

@@ -83,7 +83,7 @@ class FileLog:
         elif self._num_data_files < MAX_DATA_FILES and _may_define_model(path, folders) and self._is_input(path):
             self._num_data_files += 1
             self.used[path] = FileVersion(path)
-            if path.name == "config.json":  # `from_pretrained` goes on to open these, which raises no event.
+            if path.name == "config.json":  # `from_pretrained` opens these next, which raises no event.
                 self.used |= {file: FileVersion(file) for file in path.parent.glob("*.safetensors")}
 
     def _is_input(self, path: Path) -> bool:
