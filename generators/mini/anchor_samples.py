@@ -33,7 +33,7 @@ from generators.streaming_t2v.training_samples import Sample
 from generators.training import StepRandom
 
 Past = Literal["same", "hidden", "recolored"]
-"""How the conditioning frames show the object of the target window: the same, not at all, or in another color.
+"""The state of the target window's object in the conditioning frames: unchanged, hidden, or in another color.
 
 The anchor frame shows the other color if the conditioning frames do, and otherwise the object of the target window.
 """

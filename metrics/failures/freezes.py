@@ -1,7 +1,7 @@
 """Find freezes: brief ones, which are breaks, and lasting ones, which are failures.
 
 Both start from the frozen frame pairs of `stillness`. A quiet scene has such pairs too, above all after compression.
-It is told from a freeze by the series `local_change`, unless a moving video comes to a standstill: an on-screen timer
+It is told from a freeze by the series `local_change`, unless a moving video stops almost completely: an on-screen timer
 may then keep running. Results of releases up to 0.7.0 lack that series, and are judged by their frozen pairs alone.
 """
 
@@ -38,7 +38,7 @@ MIN_MOVING_FRACTION = 0.25
 """Motion stops abruptly if this fraction of the last second's frame pairs were not frozen. Others may be repeats."""
 
 STANDSTILL_RATIO = 25.0
-"""A video comes to a standstill if its mean frame difference drops by this factor. Clean videos reach up to 18."""
+"""A video counts as stopped if its mean frame difference drops by this factor. Clean videos reach up to 18."""
 
 
 def find_freezes(series: SeriesByMetric, fps: float) -> Iterator[Finding]:

@@ -62,7 +62,7 @@ MIN_NETWORK_SECONDS, MIN_TORCH_SECONDS = 3.0, 15.0
 
 @dataclass(frozen=True)
 class WorkPlan:
-    """How the pending tasks of a command will be run.
+    """The plan for running the pending tasks of a command.
 
     Attributes:
         grid: The grid for the workers. Its devices and its executor may differ from those that the command stores.
