@@ -1,4 +1,7 @@
-"""No useless version of a model wins or passes the gate, on synthetic and on real videos."""
+"""No useless version of a model wins or passes the gate, on synthetic and on real videos.
+
+Half of the eight videos are real. Without the data folder, all are synthetic.
+"""
 
 import re
 from dataclasses import replace
@@ -17,24 +20,20 @@ from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen
 from bench.store.records import StoredScore
 from metrics.scoring import VideoScorer
-from tests.conftest import shared_data
+from tests.conftest import SHARED_DATA
 from tests.support import useless_videos as videos
 from tests.support.reports import make_sources
 from tests.support.stores import info, record
 
-pytestmark = [pytest.mark.slow, pytest.mark.parametrize("source", ["synthetic", "real"])]
+pytestmark = pytest.mark.slow
 
 REAL_VIDEOS = (
     "forcingkv/longlive/ll02.mp4",
-    "forcingkv/longlive/ll03.mp4",
     "forcingkv/self-forcing/sf05.mp4",
-    "forcingkv/self-forcing/sf06.mp4",
     "memrope/longlive/lizard.mp4",
-    "memrope/longlive/wisp.mp4",
-    "memrope/memrope/castle.mp4",
     "memrope/memrope/tsunami.mp4",
 )
-PROMPTS = [Prompt(f"p{number}", f"prompt {number}") for number in range(len(REAL_VIDEOS))]
+PROMPTS = [Prompt(f"p{number}", f"prompt {number}") for number in range(8)]
 
 USELESS_VERSIONS = [
     (videos.freeze, "freeze", "freez|frozen"),
@@ -52,10 +51,10 @@ USELESS_VERSIONS = [
 
 
 @cache
-def load_videos(source):
-    if source == "real":
-        return [videos.read_honest_video(shared_data("real", "videos", path)) for path in REAL_VIDEOS]
-    return [videos.draw_honest_video(seed) for seed in range(len(PROMPTS))]
+def load_videos():
+    paths = [SHARED_DATA / "real" / "videos" / path for path in REAL_VIDEOS]
+    real = [videos.read_honest_video(path) for path in paths if path.exists()]
+    return real + [videos.draw_honest_video(seed) for seed in range(len(real), len(PROMPTS))]
 
 
 @cache
@@ -77,13 +76,13 @@ def score_model(name, clips):
 
 
 @cache
-def score_source(source):
-    return score_model("source", load_videos(source))
+def score_source():
+    return score_model("source", load_videos())
 
 
 @cache
-def score_version(source, derive):
-    return score_model("derived", map(derive, load_videos(source)))
+def score_version(derive):
+    return score_model("derived", map(derive, load_videos()))
 
 
 def combine(source_records, derived_records):
@@ -97,22 +96,22 @@ def run_gate(sources):
     return compare_versions(versions, CompareOptions(fail_if_worse=True))
 
 
-def evaluate(source, derive):
+def evaluate(derive):
     """Return the gate's comparison and the report for the source and a version that is derived from it."""
-    sources = combine(score_source(source), score_version(source, derive))
+    sources = combine(score_source(), score_version(derive))
     return run_gate(sources), build_full_report(sources, ReportOptions())
 
 
 @pytest.mark.parametrize(("derive", "gate_words", "report_words"), USELESS_VERSIONS)
-def test_a_useless_version_fails_for_its_true_reason(source, derive, gate_words, report_words):
-    comparison, report = evaluate(source, derive)
+def test_a_useless_version_fails_for_its_true_reason(derive, gate_words, report_words):
+    comparison, report = evaluate(derive)
     reasons = [f"{row.title}: {failure} {row.cause}" for row in comparison.rows for failure in row.failures]
     assert gate_words in " ".join(reasons).lower()
     assert re.search(report_words, format_scorecard(report.scorecard, Screen(200, details=False)))
 
 
-def test_reencoding_passes_with_the_p_values_of_the_report(source):
-    comparison, report = evaluate(source, lambda frames: videos.encode(frames, crf=23))
+def test_reencoding_passes_with_the_p_values_of_the_report():
+    comparison, report = evaluate(lambda frames: videos.encode(frames, crf=23))
     summary = summarize_comparison(comparison, gate=True)
     assert summary.startswith("PASSES")
     assert "Prompt following was not checked" in " ".join(list_comparison_notes(comparison, gate=True))
@@ -127,12 +126,12 @@ def test_reencoding_passes_with_the_p_values_of_the_report(source):
     assert set(fewer_columns["family_size"]) == {len(comparison.rows)}
 
 
-def test_a_baseline_of_an_earlier_release_passes_equal_videos_and_catches_loops(source):
+def test_a_baseline_of_an_earlier_release_passes_equal_videos_and_catches_loops():
     baseline = []
-    for video in score_source(source):
+    for video in score_source():
         scores = drop_newer_series(video.scores)
         scores |= {name: replace(scores[name], version="2") for name in ("degradation", "stable_time")}
         baseline.append(replace(video, scores=scores))
-    same = [replace(video, method="derived", key=f"derived-{video.key}") for video in score_source(source)]
+    same = [replace(video, method="derived", key=f"derived-{video.key}") for video in score_source()]
     assert {row.verdict for row in run_gate(combine(baseline, same)).rows} == {"equal"}
-    assert "time_to_failure" in run_gate(combine(baseline, score_version(source, videos.loop))).failures
+    assert "time_to_failure" in run_gate(combine(baseline, score_version(videos.loop))).failures

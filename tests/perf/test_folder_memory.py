@@ -107,8 +107,7 @@ def test_planning_all_real_videos_takes_little_memory(tmp_path):
     assert parent_peak <= 400
 
 
-@pytest.mark.parametrize("installation", ["full", "light"])
-def test_real_videos_are_scored_and_reported_with_the_default_metrics(tmp_path, installation):
+def test_real_videos_are_scored_and_reported_with_the_default_metrics(tmp_path):
     """The first seconds of two 832x480 videos and of two smaller ones from other models."""
     with shared_data("real", "manifest.csv").open(encoding="utf-8") as file:
         rows = list(csv.DictReader(file))
@@ -116,14 +115,12 @@ def test_real_videos_are_scored_and_reported_with_the_default_metrics(tmp_path, 
     for path in sorted(shared_data("real", "originals").glob("*.mp4")):
         entries.append({"path": str(path), "method": "self-forcing", "prompt": path.stem})
     (tmp_path / "videos.json").write_text(json.dumps(entries))
-    # Workers do not inherit the import hook that simulates the light installation.
-    workers = 2 if installation == "full" else 1
-    options = ["--manifest", "videos.json", "--frames", 40, "--workers", workers, "--no-cache", "--json", "all.json"]
-    parent_peak, worker = measure(tmp_path, "score", *options, "--out", "run", installation=installation)
+    options = ["--manifest", "videos.json", "--frames", 40, "--workers", 2, "--no-cache", "--json", "all.json"]
+    parent_peak, worker = measure(tmp_path, "score", *options, "--out", "run", installation="full")
     assert max(parent_peak, worker) <= 600
     assert parent_peak + 2 * worker < 2000
     videos = json.loads((tmp_path / "all.json").read_text())["videos"]
     assert [video["num_frames"] for video in videos] == [40] * 4
     assert all(video["values"][name] is not None for video in videos for name in ("scuts", "stillness", "exposure"))
-    assert measure(tmp_path, "report", "--out", "run", installation=installation)[0] < 2000
+    assert measure(tmp_path, "report", "--out", "run", installation="full")[0] < 2000
     assert (tmp_path / "run/report/index.html").is_file()

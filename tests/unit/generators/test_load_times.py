@@ -15,7 +15,7 @@ FIRST_CHUNK = """
 import gc; gc.disable()
 import contextlib, multiprocessing, sys, types
 import numpy as np
-import torch, torch._dynamo, torchvision, transformers.modeling_utils
+import diffusers, peft, scipy.stats, torch, torch._dynamo, torchvision, transformers.modeling_utils
 import generators.load_times as times
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
