@@ -5,8 +5,8 @@ color, so the network learns to ignore the anchor. Here, many captions omit the 
 the object. Other samples contradict a complete caption with their anchor or their conditioning frames. They teach the
 network that the caption takes precedence, so that a change of the prompt still changes the video.
 
-Hidden objects also teach CAM to distrust its frames, which makes seams larger. The ordinary samples are therefore
-marked as `rehearsed`, so that training can preserve the first stage's predictions for them.
+Hidden objects also teach CAM to distrust its frames, which causes cuts. They therefore come only with short captions.
+For complete captions, training preserves the first stage's predictions (`denoising.Rehearsal`).
 """
 
 from __future__ import annotations
@@ -41,14 +41,14 @@ The anchor frame shows the other color if the conditioning frames do, and otherw
 NUM_WINDOWS: dict[Past, int] = {"same": 480, "hidden": 280, "recolored": 120}
 """Number of training windows of each kind."""
 
-PAST_RATES: dict[Past, float] = {"same": 0.5, "hidden": 0.4, "recolored": 0.1}
+PAST_RATES: dict[Past, float] = {"same": 0.35, "hidden": 0.55, "recolored": 0.1}
 """Fraction of the samples of each kind."""
 
-SHORT_CAPTION_RATES: dict[Past, float] = {"same": 0.5, "hidden": 0.75, "recolored": 0.0}
+SHORT_CAPTION_RATES: dict[Past, float] = {"same": 0.25, "hidden": 1.0, "recolored": 0.0}
 """Fraction of the captions that omit the color. A third of these also omit the background."""
 
 UNRELATED_ANCHOR_RATE = 0.5
-"""Fraction of the complete captions that come with the anchor frame of another scene."""
+"""Among the samples with a complete caption and an unchanged past, the fraction with another scene's anchor frame."""
 
 
 @dataclass(frozen=True)
@@ -77,7 +77,7 @@ class AnchorSampler:
 
     Attributes:
         gray_anchor: the image embedding [W] of a mid-gray image, which represents a dropped anchor.
-        dropout: fraction of samples without a caption and an anchor.
+        dropout: fraction of the samples with an unchanged past that have no caption and no anchor.
     """
 
     windows: dict[Past, list[TrainingWindow]]
@@ -89,8 +89,8 @@ class AnchorSampler:
         """Return a random sample that depends only on the state of `rng`."""
         window = self._draw_window(rng)
         frames = window.frames.float() / 127.5 - 1
-        build_sample = partial(Sample, window.latents, frames, window.known, rehearsed=window.past == "same")
-        if rng.random() < self.dropout:
+        build_sample = partial(Sample, window.latents, frames, window.known)
+        if window.past == "same" and rng.random() < self.dropout:
             return build_sample(self._encode(""), self.gray_anchor)
 
         full_text = self._encode(caption(window.scene))
@@ -98,7 +98,7 @@ class AnchorSampler:
         if has_one_object and rng.random() < SHORT_CAPTION_RATES[window.past]:
             short_caption = caption(window.scene, colors=False, background=rng.random() >= 1 / 3)
             return build_sample(self._encode(short_caption), window.anchor, full_text)
-        if window.past != "recolored" and rng.random() < UNRELATED_ANCHOR_RATE:
+        if window.past == "same" and rng.random() < UNRELATED_ANCHOR_RATE:
             return build_sample(full_text, self._draw_window(rng).anchor)
         return build_sample(full_text, window.anchor)
 

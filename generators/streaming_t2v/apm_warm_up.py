@@ -73,13 +73,9 @@ def warm_up_apm(
     """Open APM's gates, train APM alone, and yield the relative error of each step.
 
     For a network without APM, or with `steps` = 0, nothing is changed or yielded.
-
-    Raises:
-        ValueError: no caption of the first samples is shortened, so APM would learn to ignore the anchor.
     """
     if network.anchor_tokens is None or steps == 0:
         return
-    _check_for_shortened_captions(data, seed)
     layers = _record_layers(network, data, scheduler, seed)
     original = OriginalApm(copy.deepcopy(network.anchor_tokens), [copy.deepcopy(layer.attention) for layer in layers])
     for layer in layers:
@@ -96,15 +92,6 @@ def warm_up_apm(
         optimizer.step()
         optimizer.zero_grad()
         yield float(loss.detach())
-
-
-def _check_for_shortened_captions(data: SampleSource, seed: int, count: int = 200) -> None:
-    rng = StepRandom.of("apm_captions", 0, seed=seed).scenes
-    if all(data.sample(rng).full_text is None for _ in range(count)):
-        raise ValueError(
-            f"none of the first {count} training samples has a shortened caption, so APM's warm-up has nothing to "
-            "teach. Pass --samples with a source that sets Sample.full_text, or omit --apm-steps"
-        )
 
 
 @torch.no_grad()

@@ -106,18 +106,14 @@ def parameter_table(network: StreamingNetwork) -> list[ParameterCount]:
 
 @dataclass(frozen=True)
 class Rehearsal:
-    """Distillation during fine-tuning, with predictions for the complete caption as targets. This is our addition.
+    """Distillation that keeps a network's behavior for complete captions during fine-tuning. This is our addition.
 
-    Unlike the true targets, predictions contain no sampling noise, so they can get a large weight. There are two cases:
-
-    - A `rehearsed` sample gets the frozen network's prediction instead of its true target. This preserves what the
-      network could already do.
-    - Any other sample with a shortened caption also gets the trained network's own prediction. This teaches APM to
-      replace the missing words.
+    Only samples with a shortened caption (`Sample.full_text`) get their true target. The others get the frozen
+    network's prediction. It contains no sampling noise, so its error can have a large weight.
 
     Attributes:
         network: the frozen network from before the fine-tuning.
-        weight: the weight of these errors in the loss. The error from a true target has weight 1.
+        weight: the weight of that error in the loss. The error from a true target has weight 1.
 
     Source: Li and Hoiem, Learning without Forgetting (arXiv:1606.09282).
     """
@@ -155,23 +151,15 @@ def denoising_loss(
     if rehearsal is None:
         return mse_loss(predicted, target)
 
-    errors = []
-    for row, sample in enumerate(samples):
-        full_inputs = (noisy[row, None], timesteps[row, None], *_stack_conditioning([sample.with_full_text()], device))
-        if sample.rehearsed:
-            errors.append(rehearsal.weight * _distillation_error(predicted[row], rehearsal.network, full_inputs))
-            continue
-        errors.append(mse_loss(predicted[row], target[row]))
-        if sample.full_text is not None:
-            errors.append(rehearsal.weight * _distillation_error(predicted[row], network, full_inputs))
-    return torch.stack(errors).sum() / len(samples)
-
-
-def _distillation_error(predicted: Tensor, teacher: nn.Module, inputs: tuple[Tensor, ...]) -> Tensor:
-    """Return the mean squared error of one sample's prediction from the teacher's. The teacher gets no gradient."""
-    with torch.no_grad():
-        target = teacher(*inputs)[0].float()
-    return mse_loss(predicted, target)
+    weights = torch.ones(len(samples), device=device)
+    rows = [row for row, sample in enumerate(samples) if sample.full_text is None]
+    if rows:
+        conditioning = _stack_conditioning([samples[row] for row in rows], device)
+        with torch.no_grad():
+            target[rows] = rehearsal.network(noisy[rows], timesteps[rows], *conditioning).to(target.dtype)
+        weights[rows] = rehearsal.weight
+    errors = mse_loss(predicted, target, reduction="none").flatten(1).mean(dim=1)
+    return (weights * errors).mean()
 
 
 def _stack_conditioning(samples: list[Sample], device: torch.device) -> list[Tensor]:

@@ -42,7 +42,7 @@ from generators.streaming_t2v.denoising import (
 )
 from generators.streaming_t2v.network import NetworkConfig, ShortTerm, StreamingNetwork
 from generators.streaming_t2v.training_samples import EncodedClips, SampleSource
-from generators.training import Recipe, Schedule, latest_checkpoint, train
+from generators.training import Recipe, Schedule, StepRandom, latest_checkpoint, train
 from generators.weights import resolve_weights
 
 
@@ -79,7 +79,7 @@ def build_parser() -> argparse.ArgumentParser:
     add("--frame-encoder-steps", type=int, default=0, help="pretrain the frame encoder alone for this many steps")
     add("--apm-steps", type=int, default=0, help="open APM's gates and pretrain APM alone for this many steps")
     add("--apm-learning-rate-factor", type=float, default=1.0, help="APM's learning rate relative to the others'")
-    rehearsal_help = "weight of the distillation losses, which preserve the predictions of --init (default: off)"
+    rehearsal_help = "weight of the loss that keeps the predictions of --init for complete captions (default: off)"
     add("--rehearsal-weight", type=float, default=0.0, help=rehearsal_help)
     add("--ema-decay", type=float, default=0.999, help="decay of the moving average of the weights")
     add("--mixed-precision", choices=("no", "fp16", "bf16"), default="no", help="mixed-precision mode")
@@ -136,6 +136,12 @@ def load_samples(options: argparse.Namespace, config: NetworkConfig, folders: Se
     )
 
 
+def has_shortened_captions(samples: SampleSource, seed: int, count: int = 200) -> bool:
+    """Return whether any of `count` random samples has a shortened caption."""
+    rng = StepRandom.of("shortened_captions", 0, seed=seed).scenes
+    return any(samples.sample(rng).full_text is not None for _ in range(count))
+
+
 def main(arguments: list[str]) -> None:
     """Run the training command. It prints the parameter counts, and the loss after every step."""
     parser = build_parser()
@@ -170,6 +176,11 @@ def main(arguments: list[str]) -> None:
     for row in parameter_table(network):
         print(f"{row.part:32} {row.parameters:>14,} parameters, {row.trained:>14,} trained")
     samples = load_samples(options, network.config, folders)
+    if (options.apm_steps or options.rehearsal_weight) and not has_shortened_captions(samples, options.seed):
+        parser.error(
+            "--apm-steps and --rehearsal-weight learn from shortened captions, but the training samples have none. "
+            "Pass --samples with a source that sets Sample.full_text, or omit both options"
+        )
     scheduler = load_scheduler(folders)
     if latest_checkpoint(options.out) is None:
         for error in warm_up_frame_encoder(network, samples, options.frame_encoder_steps, recipe.batch, recipe.seed):

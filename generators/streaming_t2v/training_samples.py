@@ -36,8 +36,6 @@ class Sample:
         anchor: CLIP embedding [W] of the anchor frame, or of a mid-gray image if the anchor is dropped.
         full_text: text embeddings [N, D] of the complete caption, if `text` omits something that the anchor frame
             shows.
-        rehearsed: True if a trained network already handles this sample, given the complete caption. Fine-tuning can
-            then preserve that network's prediction (see `denoising.Rehearsal`).
     """
 
     latents: Tensor
@@ -46,7 +44,6 @@ class Sample:
     text: Tensor
     anchor: Tensor
     full_text: Tensor | None = None
-    rehearsed: bool = False
 
     def with_full_text(self) -> Sample:
         """Return this sample with its complete caption."""

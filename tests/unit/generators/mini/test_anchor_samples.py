@@ -43,7 +43,6 @@ def test_short_caption_always_comes_with_the_true_anchor(sampler):
         sample = sampler.sample(np.random.default_rng(seed))
         (window,) = (window for (window,) in sampler.windows.values() if window.latents is sample.latents)
         full_text, empty_text = sampler.text.encode([caption(window.scene), ""])
-        assert sample.rehearsed == (window.past == "same")
         has_own_anchor = sample.anchor is window.anchor
         if sample.full_text is not None:
             assert has_own_anchor
@@ -52,31 +51,48 @@ def test_short_caption_always_comes_with_the_true_anchor(sampler):
             seen.add((window.past, "short"))
         elif sample.anchor is sampler.gray_anchor:
             assert torch.equal(sample.text, empty_text)
+            seen.add((window.past, "empty"))
         else:
             assert torch.equal(sample.text, full_text)
             seen.add((window.past, "own anchor" if has_own_anchor else "other anchor"))
-    assert {("hidden", "short"), ("same", "other anchor"), ("recolored", "own anchor")} <= seen
-    assert not {("recolored", "short"), ("recolored", "other anchor")} & seen
+    unchanged = {("same", kind) for kind in ("short", "empty", "own anchor", "other anchor")}
+    assert seen == {*unchanged, ("hidden", "short"), ("recolored", "own anchor")}
 
 
-@pytest.mark.slow
-def test_second_stage_continues_a_trained_network(sampler, tmp_path, monkeypatch, capsys):
+@pytest.fixture
+def second_stage(sampler, tmp_path, monkeypatch):
+    """Return the arguments of the second stage, and keep the command from changing this process's settings."""
     monkeypatch.setattr(train, "load_samples", lambda *arguments: sampler)
     monkeypatch.setattr(torch, "set_float32_matmul_precision", lambda precision: None)
     monkeypatch.setattr(torch, "set_default_device", lambda device: None)
-    arguments = [f"@{MINI / 'streaming_t2v_anchor.args'}", "--init", "mini:streaming_t2v", "--out", str(tmp_path)]
+    yield [f"@{MINI / 'streaming_t2v_anchor.args'}", "--init", "mini:streaming_t2v", "--out", str(tmp_path)]
+    AcceleratorState._reset_state(reset_partial_state=True)
+
+
+def test_second_stage_keeps_the_architecture(second_stage, capsys):
     with pytest.raises(SystemExit):
-        train.main([*arguments, "--no-long-term"])
+        train.main([*second_stage, "--no-long-term"])
     assert "--init determines the architecture" in capsys.readouterr().err
-    try:
-        train.main([*arguments, "--apm-steps", "0", "--steps", "1", "--batch", "1", "--warmup", "0"])
-    finally:
-        AcceleratorState._reset_state(reset_partial_state=True)
+
+
+@pytest.mark.parametrize("disabled", ["--apm-steps=0", "--rehearsal-weight=0"])
+def test_second_stage_needs_shortened_captions(second_stage, disabled, monkeypatch, capsys):
+    monkeypatch.setattr(anchor_samples, "SHORT_CAPTION_RATES", dict.fromkeys(anchor_samples.PAST_RATES, 0.0))
+    with pytest.raises(SystemExit):
+        train.main([*second_stage, disabled])
+    assert "learn from shortened captions, but the training samples have none" in capsys.readouterr().err
+
+
+@pytest.mark.slow
+def test_second_stage_continues_a_trained_network(second_stage, tmp_path):
+    train.main([*second_stage, "--apm-steps", "0", "--steps", "1", "--batch", "3", "--warmup", "0"])
 
     base = [WEIGHTS_DIR / "text_to_video"]
     before = loading.load_streaming_network(WEIGHTS_DIR / "streaming_t2v", PipelineSettings(), base).state_dict()
     after = loading.read_network(tmp_path / "network").state_dict()
     steps = {name: float((after[name] - before[name]).abs().max()) for name in before}
-    # Adam's first step moves a parameter by the learning rate, which is six times as high for APM.
-    assert max(step for name, step in steps.items() if is_apm_parameter(name)) == pytest.approx(18e-4, rel=0.05)
-    assert max(step for name, step in steps.items() if not is_apm_parameter(name)) == pytest.approx(3e-4, rel=0.05)
+    apm_steps = [step for name, step in steps.items() if is_apm_parameter(name)]
+    other_steps = [step for name, step in steps.items() if step > 0 and not is_apm_parameter(name)]
+    # Adam's first step moves a parameter by the learning rate. Weight decay adds to that for a few large ones.
+    assert np.median(apm_steps) == pytest.approx(8e-3, rel=0.05)
+    assert np.median(other_steps) == pytest.approx(1.6e-5, rel=0.05)

@@ -168,21 +168,20 @@ class TextLevel(torch.nn.Module):
         return torch.zeros_like(noisy) + text.mean(dim=(1, 2)).view(-1, 1, 1, 1, 1) + self.offset
 
 
-def test_rehearsal_adds_the_predictions_for_the_complete_caption_as_targets() -> None:
-    network, frozen = TextLevel(0.0), TextLevel(1.0)
-    plain = replace(make_samples().sample(np.random.default_rng(0)), text=torch.zeros(5, 8))
-    shortened = replace(plain, full_text=torch.full((5, 8), 2.0))
+def test_rehearsal_replaces_the_target_of_complete_captions_only() -> None:
+    network, frozen = TextLevel(0.0), TextLevel(3.0)
+    complete = replace(make_samples().sample(np.random.default_rng(0)), text=torch.zeros(5, 8))
+    shortened = replace(complete, full_text=torch.ones(5, 8))
 
-    def loss(sample: Sample, weight: float | None) -> float:
+    def loss(samples: list[Sample], weight: float | None) -> float:
         rehearsal = None if weight is None else Rehearsal(frozen, weight)
-        value = denoising_loss(network, [sample], scheduler(), torch.Generator().manual_seed(0), rehearsal=rehearsal)
+        value = denoising_loss(network, samples, scheduler(), torch.Generator().manual_seed(0), rehearsal=rehearsal)
         value.backward()
         return value.item()
 
-    denoising_error = loss(plain, None)
-    assert loss(replace(shortened, rehearsed=True), None) == loss(plain, 5) == pytest.approx(denoising_error)
-    assert loss(shortened, 5) == pytest.approx(denoising_error + 5 * 2**2)
-    assert loss(replace(shortened, rehearsed=True), 5) == pytest.approx(5 * 3**2)
+    assert loss([shortened], 5) == pytest.approx(loss([complete], None))
+    assert loss([complete], 5) == pytest.approx(5 * 3**2)
+    assert loss([shortened, complete], 5) - loss([shortened, complete], 0) == pytest.approx(5 * 3**2 / 2)
     assert frozen.offset.grad is None
 
 
@@ -245,12 +244,10 @@ def test_warm_up_of_apm_opens_the_gates_and_trains_nothing_else(monkeypatch: pyt
     assert all(parameter.grad is None for parameter in network.parameters())
 
 
-def test_warm_up_of_apm_needs_apm_and_shortened_captions() -> None:
+def test_warm_up_of_apm_skips_a_network_without_apm() -> None:
     base = make_base_model().state_dict()
     without_apm = new_network(replace(SIZES, long_term=False), base)
     assert not list(warm_up_apm(without_apm, ShortenedCaptions(), scheduler(), steps=1, seed=0))
-    with pytest.raises(ValueError, match=r"has a shortened caption.*omit --apm-steps"):
-        next(warm_up_apm(new_network(SIZES, base), make_samples(keep=True), scheduler(), steps=1, seed=0))
 
 
 def test_trainable_parameter_sets() -> None:
