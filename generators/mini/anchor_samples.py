@@ -48,7 +48,7 @@ SHORT_CAPTION_RATES: dict[Past, float] = {"same": 0.25, "hidden": 1.0, "recolore
 """Fraction of the captions that omit the color. A third of these also omit the background."""
 
 UNRELATED_ANCHOR_RATE = 0.5
-"""Among the samples with a complete caption and an unchanged past, the fraction with another scene's anchor frame."""
+"""Fraction of the complete captions that come with the anchor frame of another scene, in samples of kind "same"."""
 
 
 @dataclass(frozen=True)
@@ -77,7 +77,7 @@ class AnchorSampler:
 
     Attributes:
         gray_anchor: the image embedding [W] of a mid-gray image, which represents a dropped anchor.
-        dropout: fraction of the samples with an unchanged past that have no caption and no anchor.
+        dropout: fraction of the samples of kind "same" that have no caption and no anchor.
     """
 
     windows: dict[Past, list[TrainingWindow]]
