@@ -20,6 +20,7 @@ import hashlib
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache
 from importlib.metadata import EntryPoint
 from pathlib import Path
 from typing import Any, Generic, TypeVar
@@ -87,10 +88,15 @@ def find_section(plugin: Plugin[Any], profile: Profile) -> Settings:
     section: Settings = getattr(profile, kind).get(name, {})
     if not section or plugin.is_built_in or plugin.digest == section.get(CLASS_KEY):
         return section
-    packaged = [getattr(load_profile(source), kind).get(name, {}) for source in packaged_profiles()]
+    packaged = [getattr(other, kind).get(name, {}) for other in _load_packaged_profiles()]
     # The section extends a packaged one only if it has all of its keys.
     inherited = [other for other in packaged if other.keys() <= section.keys()]
     return {key: value for key, value in section.items() if all(other.get(key) != value for other in inherited)}
+
+
+@cache
+def _load_packaged_profiles() -> tuple[Profile, ...]:
+    return tuple(map(load_profile, packaged_profiles()))
 
 
 def strip_description(section: Settings) -> Settings:
