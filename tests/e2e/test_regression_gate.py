@@ -8,15 +8,10 @@ import sys
 from pathlib import Path
 from xml.etree import ElementTree
 
-import av
-import numpy as np
 import pytest
 import yaml
 
-from bench import compare, score
-from generators.mini.faults import Fault, FaultyClip
-from generators.mini.grammar import SHAPES, random_scene
-from metrics import read_frames
+from generators.mini.grammar import SHAPES
 from tests.conftest import REPOSITORY
 from tests.support.tiny_grid import environment
 
@@ -56,39 +51,6 @@ def steps(folder: Path, seed: int, loss: float, names: tuple[str, ...]) -> int:
         if code:
             return code
     return 0
-
-
-def code(frames: np.ndarray, path: Path, quality: int) -> np.ndarray:
-    """Encode frames as H.264 with the given CRF, and return the decoded frames."""
-    path.parent.mkdir(exist_ok=True)
-    with av.open(str(path), "w") as target:
-        options = {"crf": str(quality), "x264-params": "cpu-independent=1:threads=1"}  # the same on every machine
-        stream = target.add_stream("libx264", rate=10, options=options)
-        stream.height, stream.width, stream.pix_fmt = *frames.shape[1:3], "yuv420p"
-        for frame in frames:
-            target.mux(stream.encode(av.VideoFrame.from_ndarray(frame, format="rgb24")))
-        target.mux(stream.encode())
-    return np.concatenate(list(read_frames(path)))
-
-
-@pytest.mark.slow
-def test_reencoded_videos_pass_and_frozen_videos_win_no_metric(tmp_path: Path) -> None:
-    for number in range(9):
-        clip = FaultyClip(random_scene(np.random.default_rng(number)), number, Fault("freeze", 0.0), 24)
-        file = f"{number}.mp4"
-        # At 64 pixels, CRF 30 changes the exposure by more than the gate's limit, which it does not in real videos.
-        enlarged = clip.render(0, 24).repeat(4, axis=1).repeat(4, axis=2)
-        frames = code(enlarged, tmp_path / "old" / file, quality=18)
-        code(frames, tmp_path / "again" / file, quality=30)
-        code(np.repeat(frames[:1], 24, axis=0), tmp_path / "frozen" / file, quality=18)
-    runs = {name: tmp_path / "runs" / name for name in ("old", "again", "frozen")}
-    for name, run in runs.items():
-        score(tmp_path / name, profile="gate", out=run, executor="serial")
-    again, frozen = (compare(runs["old"], runs[name]) for name in ("again", "frozen"))
-    assert again.passed, again.failures
-    assert "stillness" in frozen.failures
-    assert "better" not in {*frozen.table.verdict}
-    assert "No improvement counts" in " ".join(frozen.notes)
 
 
 @pytest.mark.slow

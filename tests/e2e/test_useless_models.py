@@ -110,6 +110,12 @@ def test_a_useless_version_fails_for_its_true_reason(derive, gate_words, report_
     assert re.search(report_words, format_scorecard(report.scorecard, Screen(200, details=False)))
 
 
+def test_frozen_videos_win_no_metric():
+    comparison = run_gate(combine(score_source(), score_version(videos.freeze)))
+    assert "better" not in {*comparison.table.verdict}
+    assert "No improvement counts" in " ".join(comparison.notes)
+
+
 def test_reencoding_passes_with_the_p_values_of_the_report():
     comparison, report = evaluate(lambda frames: videos.encode(frames, crf=23))
     summary = summarize_comparison(comparison, gate=True)

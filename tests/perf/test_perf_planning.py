@@ -47,13 +47,13 @@ if phase == "fill":
             store.save(record)
             templates[kind] = {k: v for k, v in json.loads(path.read_text()).items() if k != "checksum"}
         path.with_suffix(".mkv").write_bytes(b"mkv.")
-left = find_pending_work(spec, catalog, store).tasks if phase != "plan" else None
+left = find_pending_work(spec, catalog, store).tasks
 print(json.dumps({
     "seconds": time.process_time(),  # CPU time, so that other processes do not count
     "wall": time.perf_counter() - began,
     # `ru_maxrss` is unsuitable, because a process inherits it from its parent.
     "megabytes": int(Path("/proc/self/status").read_text().split("VmHWM:")[1].split()[0]) / 1e3,
-    "left": len(left) if left is not None else cells,
+    "left": len(left),
     "torch": "torch" in sys.modules,
 }))
 """
@@ -77,24 +77,21 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="module")
-def measurements(folder: Path) -> dict[str, dict[str, float]]:
-    results = {name: measure_phase(folder, name) for name in ("plan", "resume")}
-    print("\n".join(f"{name}: {result}" for name, result in results.items()))
-    return results
+def resumed(folder: Path) -> dict[str, float]:
+    """Return the cost of planning the finished run and finding that nothing is left."""
+    result = measure_phase(folder, "resume")
+    print(result)
+    return result
 
 
 @pytest.mark.slow
-def test_ten_thousand_finished_videos_resume_with_little_memory_and_without_torch(
-    measurements: dict[str, dict[str, float]],
-) -> None:
-    assert measurements["resume"]["left"] == 0
-    assert not measurements["resume"]["torch"]
-    assert max(result["megabytes"] for result in measurements.values()) < 200  # 7 kB per video; 300 with series
+def test_ten_thousand_finished_videos_resume_with_little_memory_and_without_torch(resumed: dict[str, float]) -> None:
+    assert resumed["left"] == 0
+    assert not resumed["torch"]
+    assert resumed["megabytes"] < 200  # 7 kB per video; 300 with series
 
 
 @pytest.mark.slow
 @pytest.mark.by_hand  # a busy machine inflates CPU time as well
-def test_ten_thousand_finished_videos_resume_in_seconds(
-    folder: Path, measurements: dict[str, dict[str, float]]
-) -> None:
-    assert min(measurements["resume"]["seconds"], measure_phase(folder, "resume")["seconds"]) < 10
+def test_ten_thousand_finished_videos_resume_in_seconds(folder: Path, resumed: dict[str, float]) -> None:
+    assert min(resumed["seconds"], measure_phase(folder, "resume")["seconds"]) < 10

@@ -8,6 +8,7 @@ import shlex
 import subprocess
 import sys
 from dataclasses import dataclass
+from importlib import import_module
 from pathlib import Path
 from runpy import run_module
 from typing import Any, NoReturn
@@ -46,11 +47,15 @@ pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated; use :Deprecati
         "from metrics.tracks import Source, Track, TrackReader",
         "from metrics.dynamic_degree import DynamicDegree",
         "from metrics.repetition import norepeat",
-        "import baselines.miniature.train as t; t.TASKS",
     ],
 )
 def test_old_import_works_in_a_fresh_process(line: str) -> None:
     subprocess.run([sys.executable, "-c", line], check=True)
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_the_training_tasks_keep_their_old_module() -> None:
+    assert import_module("baselines.miniature.train").TASKS is import_module("baselines.train").TASKS
 
 
 @pytest.mark.filterwarnings("ignore:.*found in sys.modules:RuntimeWarning")  # another test may have imported it

@@ -96,6 +96,14 @@ def test_scores_open_with_their_original_numbers(sample: Path) -> None:
     assert sorted(path.name for path in (sample / "scores").iterdir()) == before
 
 
+@pytest.mark.parametrize("sample", [HERE / "d6e5b39", HERE / "56d0f12"], indirect=True, ids=lambda path: path.name)
+def test_a_report_is_kept_beside_old_scores(sample: Path) -> None:
+    """One release per format: without and with run.json."""
+    assert "Open scores/report/index.html" in bench("report", "--out", "scores").output
+    assert (sample / "scores/report/index.html").is_file()
+    assert not load("scores").empty
+
+
 def recorded_opencv_versions(folder: Path) -> set[str]:
     records = "".join(path.read_text() for path in folder.rglob("*.json"))
     return set(re.findall(r'"opencv": "([^"]+)"', records))
@@ -137,13 +145,6 @@ def test_scores_json_keeps_its_keys(sample: Path) -> None:
         assert old.get("seconds", {}).keys() <= new["seconds"].keys()
     for old, new in zip(then.get("groups", []), now["groups"], strict=False):
         assert {**old, "mean": 0} == {**{key: new[key] for key in old}, "mean": 0}
-
-
-@pytest.mark.usefixtures("blank_figures")
-def test_a_report_is_kept_beside_old_scores(sample: Path) -> None:
-    assert "Open scores/report/index.html" in bench("report", "--out", "scores").output
-    assert (sample / "scores/report/index.html").is_file()
-    assert not load("scores").empty
 
 
 @pytest.mark.usefixtures("blank_figures")

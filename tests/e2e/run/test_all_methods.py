@@ -31,6 +31,7 @@ def few_steps() -> list[str]:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("blank_figures")
 def test_every_default_model_is_generated_and_reported(tmp_path: Path) -> None:
     out = str(tmp_path / "run")
     size = ["--prompts", "1", "--frames", "20", "--metrics", "scuts,clip", "--executor", "serial"]

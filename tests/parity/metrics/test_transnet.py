@@ -25,9 +25,9 @@ SCENES = json.loads(golden("quality", "transnet_scenes.json", bundled=False).rea
 CLIPS = [
     pytest.param(name, marks=pytest.mark.slow if facts["frames"] >= 150 else ())
     for name, facts in REFERENCES.items()
-    if not name.startswith("_") and (facts["frames"] < 150 or facts["cuts_at_0_1"])
+    if not name.startswith("_") and (facts["frames"] < 50 or facts["cuts_at_0_1"])
 ]
-"""The tested clips. Long clips without a cut are skipped, because they add no coverage."""
+"""The tested clips. Those without a cut are skipped if they need several windows, because they add no coverage."""
 
 
 @pytest.fixture(scope="module")

@@ -258,11 +258,8 @@ def sound() -> dict[VideoSpec, dict[str, StoredScore]]:
 @pytest.mark.parametrize(
     ("fault", "seen"),
     [
-        (("freeze", 20), "stillness"),
-        (("loop", 0.65), "breaks"),
         (("cut", 0.8), "breaks"),
         (("drift", 32), "exposure"),
-        (("blur", 2.5), "blur"),
         (("noise", 4), "noise"),
         (NO_FAULT, ""),
     ],
@@ -270,6 +267,7 @@ def sound() -> dict[VideoSpec, dict[str, StoredScore]]:
 def test_the_gate_detects_common_failures_without_weights_or_flow(
     sound: dict[VideoSpec, dict[str, StoredScore]], fault: tuple[str, float], seen: str
 ) -> None:
+    """tests/e2e/test_useless_models.py covers freezes, loops and blur."""
     old = [VideoSpec(scene, 0) for scene in range(10)]
     new = [VideoSpec(scene, 1, fault) for scene in range(10)]
     scores = sound | {task: render_and_score(task) for task in new if task not in sound}
