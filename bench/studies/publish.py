@@ -25,7 +25,7 @@ from bench.reporting.html.previews import write_previews
 from bench.store.records import Record, StoredScore
 from bench.store.store import open_store
 
-SERIES_DIGITS = 5
+SERIES_DIGITS = 4
 """Significant digits kept in a series. Plots need only three."""
 
 
@@ -66,10 +66,9 @@ def publish(run: str, prompts: int, target: Path, showcase: str = "") -> None:
         name: sources.info.provenance[name] for name in ("packages", "python") if name in sources.info.provenance
     }
     files = {"run.json": encode_json(replace(redactor.redact_run_info(sources.info), provenance=versions))}
-    files |= {
-        f"cells/{record.method}/{record.key}.json": encode_json(redactor.redact_record(strip_record(record)))
-        for record in sources.records
-    }
+    for record in sources.records:
+        published = redactor.redact_record(strip_record(record))
+        files[f"cells/{record.method}/{record.key}.json"] = encode_json(published, compact=True)
     with TemporaryDirectory() as scratch:
         folder = ReportFolder(Path(scratch))
         previews = write_previews(sources, select_preview_videos(sources, prompts, showcase), folder)

@@ -18,8 +18,6 @@ from tests.support.reports import make_report
 
 BUNDLE = REPOSITORY / "results/published/mini-50.zip"
 
-AWAITS_NEW_RUN = pytest.mark.xfail(raises=AssertionError, reason="mini-50.zip has not been generated again for 0.9.0")
-
 
 @pytest.fixture(scope="module")
 def sources(tmp_path_factory):
@@ -43,14 +41,12 @@ def grid():
     return plan(find_plugins(), load_profile("mini"), methods="all", prompts="50")
 
 
-@AWAITS_NEW_RUN
 def test_the_bundle_comes_from_the_bundled_weights(sources, grid):
     """A video's key includes the hashes of its model's weights and of those that generate its first chunk."""
     stored = {record.key for record in sources.records}
     assert {cell.method for cell in grid.cells if cell.key not in stored} == set()
 
 
-@AWAITS_NEW_RUN
 def test_the_bundle_has_the_current_version_of_every_default_metric(sources, grid):
     planner = TaskPlanner.for_grid(grid, find_plugins())
     cells = {(cell.method, cell.prompt.id): cell for cell in grid.cells}
@@ -59,7 +55,9 @@ def test_the_bundle_has_the_current_version_of_every_default_metric(sources, gri
 
 
 def test_bundle_marks_trivial_baselines_and_models_without_the_shared_chunk(data):
-    assert [row.method for row in data.rows if not row.ranked] == ["naive", "pan", "still", "truth"]
+    """FreeNoise (AnimateDiff) is not ranked either, because most of its videos loop."""
+    unranked = [row.method for row in data.rows if not row.ranked]
+    assert unranked == ["freenoise_animatediff", "naive", "pan", "still", "truth"]
     assert [row.method for row in data.rows if row.own_start] == ["freenoise", "freenoise_animatediff", "truth"]
 
 

@@ -88,7 +88,8 @@ def write_zip(files: Mapping[str, bytes], run: str, target: Path, compression: i
             bundle.writestr(entry, content, zipfile.ZIP_STORED if is_compressed else compression)
 
 
-def encode_json(part: RunInfo | Record) -> bytes:
-    """Encode a run description or a record as JSON."""
-    text = json.dumps(nan_to_none(part), indent=1, ensure_ascii=False, allow_nan=False)
+def encode_json(part: RunInfo | Record, *, compact: bool = False) -> bytes:
+    """Encode a run description or a record as JSON. Compact JSON has no white space."""
+    indent, separators = (None, (",", ":")) if compact else (1, None)
+    text = json.dumps(nan_to_none(part), indent=indent, separators=separators, ensure_ascii=False, allow_nan=False)
     return text.encode("utf-8", "backslashreplace")
