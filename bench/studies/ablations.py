@@ -25,6 +25,7 @@ import pandas as pd
 
 from bench import load
 from bench.analysis.scores import Scores
+from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import ConfigError
 from bench.inputs.prompt_lists import load_prompts
@@ -172,7 +173,9 @@ def main(arguments: Sequence[str] | None = None) -> None:
     variants = parse_variants(options.variant)
     methods, *run_arguments = STUDIES[options.study]
     if options.stored:
-        print_tables(load(options.run, methods=methods), options.study)
+        catalog = find_plugins()
+        names = [name for entry in methods.split(",") for name in catalog.choose_methods(entry)]  # `load` has no groups
+        print_tables(load(options.run, methods=",".join(names)), options.study)
         return
     if options.study == "forgetting":
         prompts = write_colorless_prompts(options.run.with_name(f"{options.run.name}.jsonl"), NUM_COLORLESS_PROMPTS)

@@ -68,6 +68,16 @@ def test_the_study_runs_the_command_line(tmp_path: Path) -> None:
     assert ablations.run_and_load(arguments, tmp_path / "run").frames.tolist() == [17]
 
 
+def test_stored_study_expands_its_group_of_ablations(monkeypatch: pytest.MonkeyPatch) -> None:
+    selections: list[str] = []
+    monkeypatch.setattr(ablations, "load", lambda run, methods: selections.extend(methods.split(",")))
+    monkeypatch.setattr(ablations, "print_tables", lambda scores, study: None)
+    main(["memories", "run", "--stored"])
+    assert selections[0] == "streaming_t2v"
+    assert "streaming_t2v_no_apm" in selections
+    assert "ablations" not in selections
+
+
 @pytest.mark.usefixtures("in_this_process")
 def test_study_resumes_and_lists_a_variant_as_a_separate_model(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
