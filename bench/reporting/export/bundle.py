@@ -90,6 +90,7 @@ def write_zip(files: Mapping[str, bytes], run: str, target: Path, compression: i
 
 def encode_json(part: RunInfo | Record, *, compact: bool = False) -> bytes:
     """Encode a run description or a record as JSON. Compact JSON has no white space."""
-    indent, separators = (None, (",", ":")) if compact else (1, None)
+    indent = None if compact else 1
+    separators = (",", ":") if compact else None
     text = json.dumps(nan_to_none(part), indent=indent, separators=separators, ensure_ascii=False, allow_nan=False)
     return text.encode("utf-8", "backslashreplace")
