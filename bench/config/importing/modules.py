@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterable, Mapping
 from functools import cache
 from importlib.machinery import ModuleSpec
+from itertools import takewhile
 from pathlib import Path
 from types import ModuleType
 from weakref import WeakSet
@@ -83,23 +84,38 @@ class LocalModules:
 
     def __init__(self) -> None:
         self._other_names: set[str] = set()
+        self._leading_names: list[str] = []
         self._known: dict[str, ModuleType] = {}
         self._left_by_plugins: WeakSet[ModuleType] = WeakSet()
 
     def list_loaded(self) -> dict[str, ModuleType]:
         """Return the local modules by name, each after its package."""
-        modules = sys.modules.copy()
-        names = modules.keys() - self._other_names
-        if len(names) + len(self._other_names) != len(modules):  # A module was removed, and its name is free again.
-            self._other_names.intersection_update(modules)
         local: dict[str, ModuleType] = {}
-        for name in sorted(names):
-            module = modules[name]
+        for name in sorted(self._list_candidates()):
+            if name not in sys.modules:  # Another thread has just removed it.
+                continue
+            module = sys.modules[name]
             if name.rpartition(".")[0] in local or self._known.get(name, self) is module or _is_local(name, module):
                 local[name] = self._known[name] = module
             else:
                 self._other_names.add(name)
         return local
+
+    def _list_candidates(self) -> set[str]:
+        """Return the names in `sys.modules` that may belong to local modules.
+
+        This runs twice for each chunk that a plugin generates or scores. Exchanging the local modules moves them to the
+        end of `sys.modules`, so one comparison of lists can confirm the thousands of names before them.
+        """
+        names = list(sys.modules)
+        if names[: len(self._leading_names)] != self._leading_names:
+            self._leading_names = []
+        remaining = names[len(self._leading_names) :]
+        self._leading_names += takewhile(self._other_names.__contains__, remaining)
+        candidates = set(remaining) - self._other_names
+        if len(candidates) + len(self._other_names) != len(names):  # A module was removed, and its name is free again.
+            self._other_names.intersection_update(names)
+        return candidates
 
     def may_be_local(self, name: str) -> bool:
         """Return whether a submodule belongs to a local package or to `baselines`."""
