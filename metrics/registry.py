@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from functools import lru_cache
 from importlib import import_module
-from importlib.metadata import EntryPoint, EntryPoints, entry_points
+from importlib.metadata import EntryPoint, EntryPoints, distributions, entry_points
 from pathlib import Path
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
@@ -82,8 +82,15 @@ RESERVED_METRICS = frozenset({"clip", "mawe", "scuts", "seams", "stillness"})
 
 def find_entry_points(group: str) -> EntryPoints:
     """Return the entry points that installed packages register in `group`."""
-    folders = tuple((folder, _read_modification_time(folder)) for folder in sys.path)
-    return _scan_entry_points(folders)(group=group)
+    folders = [(folder, _read_modification_time(folder)) for folder in sys.path]
+    package_folders = tuple(folder for folder in folders if _has_packages(*folder))
+    return _scan_entry_points(package_folders)(group=group)
+
+
+@lru_cache(maxsize=256)
+def _has_packages(folder: str, modification_time: int) -> bool:
+    """Return whether packages are installed in a folder. Writing results into another folder must not cause a scan."""
+    return any(distributions(path=[folder]))
 
 
 @lru_cache(maxsize=1)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import os
 import pickle
 import sys
 from collections.abc import Iterator
@@ -98,6 +99,15 @@ def test_package_installed_at_runtime_is_found(tmp_path: Path, monkeypatch: pyte
     before = metric_entry_points()
     install_plugin(tmp_path)
     assert metric_entry_points().keys() - before == {"length", "misnamed", "absent", "homeless"}
+
+
+def test_writing_results_does_not_read_the_packages_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.syspath_prepend(str(tmp_path))
+    before = metric_entry_points()
+    (tmp_path / "results").mkdir()
+    os.utime(tmp_path, (0, 0))
+    monkeypatch.setattr("metrics.registry.entry_points", lambda: pytest.fail("the packages were read again"))
+    assert metric_entry_points() == before
 
 
 @pytest.mark.usefixtures("installed")
