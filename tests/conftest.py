@@ -13,6 +13,7 @@ from __future__ import annotations
 import gc
 import os
 import signal
+import sys
 import tempfile
 from pathlib import Path
 
@@ -22,6 +23,7 @@ from hypothesis.internal.conjecture import providers
 
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
 from bench._system.resources import available_memory, count_usable_cores
+from bench.config.importing.scopes import list_plugin_folders
 
 TESTS = Path(__file__).resolve().parent
 REPOSITORY = TESTS.parent
@@ -99,6 +101,13 @@ def _quick_collections() -> None:
     """Exclude existing objects from garbage collection. Scanning PyTorch's objects takes a second each time."""
     gc.collect()
     gc.freeze()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _forget_earlier_plugin_folders() -> None:
+    """Take the plugins of earlier test files off `sys.path`. Every search for a module or entry point visits them."""
+    for folder in list_plugin_folders():
+        sys.path.remove(folder)
 
 
 @pytest.fixture(autouse=True)

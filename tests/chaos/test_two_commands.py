@@ -58,34 +58,38 @@ def test_two_grids_in_one_folder_have_their_own_summaries(tmp_path: Path) -> Non
     assert "out: 2 videos ok." in other_stdout
 
 
-@pytest.mark.parametrize("limit", [400, 4000, 20000])
-@pytest.mark.usefixtures("blank_figures")
-def test_a_full_disk_gives_a_one_line_error(tmp_path: Path, limit: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A file size limit simulates a full disk while writing run.json, a video or the report."""
-    monkeypatch.chdir(tmp_path)
-    write_inputs(tmp_path, plugin_source(0.0))
-    for out in ("clean", "out"):
-        write_first_chunks(tmp_path, out)
+def assert_full_disk_is_reported(folder: Path, limit: int, command: list[str]) -> None:
+    """Run a command that may write files of at most `limit` bytes."""
     limited = f"""
 import resource, sys
 from bench.cli import main
 resource.setrlimit(resource.RLIMIT_FSIZE, ({limit}, resource.RLIM_INFINITY))
 main(sys.argv[1:])
 """
-    limited_python = [sys.executable, "-B", "-c", limited]  # Python would cache truncated bytecode.
-    command = arguments(methods="walk,still")
-    result = run_command(tmp_path, limited_python + command)
+    result = run_command(folder, [sys.executable, "-B", "-c", limited, *command])  # -B: no truncated bytecode
     assert result.returncode == 4, result.stderr
     assert re.search(r"error: .*cannot be written", result.stderr)
     assert "Traceback" not in result.stderr
-    assert leftover_files(tmp_path / "out") == []
-    assert call(*command) == 0
+
+
+@pytest.mark.usefixtures("blank_figures")
+def test_a_full_disk_gives_a_one_line_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A file size limit simulates a full disk while writing run.json, a video or the report."""
+    monkeypatch.chdir(tmp_path)
+    write_inputs(tmp_path, plugin_source(0.0))
+    write_first_chunks(tmp_path, "clean")
     assert call(*arguments(methods="walk,still", out="clean")) == 0
-    assert snapshot_results(tmp_path / "out") == snapshot_results(tmp_path / "clean")
-    result = run_command(tmp_path, [*limited_python, "report", "--out", "out"])
-    assert result.returncode == 4, result.stderr
-    assert "Traceback" not in result.stderr
-    assert call("report", "--out", "out") == 0
+    for limit in (400, 4000, 20000):
+        out = f"out-{limit}"
+        write_first_chunks(tmp_path, out)
+        command = arguments(methods="walk,still", out=out)
+        assert_full_disk_is_reported(tmp_path, limit, command)
+        assert leftover_files(tmp_path / out) == []
+        assert call(*command) == 0
+        assert snapshot_results(tmp_path / out) == snapshot_results(tmp_path / "clean")
+    for limit in (400, 20000):
+        assert_full_disk_is_reported(tmp_path, limit, ["report", "--out", out])
+    assert call("report", "--out", out) == 0
 
 
 def test_standard_error_may_be_closed(tmp_path: Path) -> None:

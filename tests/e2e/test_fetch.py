@@ -17,11 +17,12 @@ import huggingface_hub
 import numpy as np
 import pytest
 import torch
+from click.testing import CliRunner
 from huggingface_hub import constants
 from msgspec.structs import replace
 
 from baselines.svd import Svd
-from bench.cli import main
+from bench.cli import cli, main
 from bench.config.settings import with_local_weights
 from generators.api import InitialChunk, Request
 from generators.weights import MissingWeightsError, Weights, find_weights, required_weights, resolve_weights
@@ -98,7 +99,7 @@ def test_interrupted_fetch_resumes_and_the_weights_are_usable(place: str, tmp_pa
         assert str(weights_path) in again.stdout
         assert weights_path == (Path(folder) / SVD.repository if folder else weights_path)
         assert resolve_weights(f"hub:{SVD.repository}/unet", folder) == weights_path / "unet"
-        doctor = subprocess.check_output(bench("doctor", "--all", *dir_option), text=True)
+        doctor = CliRunner().invoke(cli, ["doctor", "--all", *dir_option], catch_exceptions=False).stdout
         (row,) = (line for line in doctor.splitlines() if line.startswith(SVD.repository))
         assert row.endswith("present")
         frames = generate_frames(folder)

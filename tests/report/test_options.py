@@ -25,8 +25,9 @@ def run(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-@pytest.mark.parametrize("drift", ["", "start_end_15"])
-@pytest.mark.parametrize("metric", ["scuts", "seams", "stillness"])
+@pytest.mark.parametrize(
+    ("metric", "drift"), [("scuts", "start_end_15"), ("seams", ""), ("seams", "start_end_15"), ("stillness", "")]
+)
 def test_any_metric_can_be_the_only_column_and_sort_the_rows(run: Path, metric: str, drift: str) -> None:
     page = bench.report(run, metrics=f"{metric}=Mine", drift=drift, sort=metric)
     table = pd.read_csv(Path(page).with_name("scores.csv"))

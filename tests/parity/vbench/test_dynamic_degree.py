@@ -2,6 +2,7 @@
 
 import importlib.util
 import json
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -86,8 +87,10 @@ def network():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("clip", clips_in("dynamic.npz", "raft__(.+)__top5"))
-def test_raft_end_to_end(expected, network, clip):
+def test_raft_end_to_end(expected, network, clip, monkeypatch):
     """Only the first pairs go through the network. The decision uses the stored scores of all pairs."""
+    measure = Mock(wraps=mean_top_magnitudes)
+    monkeypatch.setattr("metrics.vbench.dynamic_degree.mean_top_magnitudes", measure)
     path = clip_path(clip)
     step, tops = sampling_step(probe(path).fps), expected[f"raft__{clip}__top5"]
     accumulator = _SampledFlow(DynamicDegree(), network, step)
@@ -95,24 +98,15 @@ def test_raft_end_to_end(expected, network, clip):
     for start in range(0, len(frames), 5):
         accumulator.update(frames[start : start + 5])
     score = accumulator.compute()
+    first_flow = measure.call_args_list[0].args[0][0]
+    assert tuple(first_flow.shape[-2:]) == tuple(expected[f"raft__{clip}__padded_hw"])
+    np.testing.assert_allclose(first_flow, expected[f"raft__{clip}__flow_pair0"], atol=1e-3)
     np.testing.assert_allclose(score.series["top5"], tops[:PAIRS], rtol=1e-4)
     limit, _ = expected[f"raft__{clip}__threshold_count"]
     assert score.parts["threshold"] == pytest.approx(limit)
     assert score.value == pytest.approx(np.mean(score.series["top5"]) / limit)
     assert score.parts["dynamic"] == is_dynamic(tops[:PAIRS], PAIRS + 1, limit)
     assert is_dynamic(tops, len(tops) + 1, limit) == bool(expected[f"raft__{clip}__decision"])
-
-
-@pytest.mark.slow
-def test_flow_of_the_first_pair(expected, network):
-    for clip in matching_names("raft__(.+)__flow_pair0", expected):
-        path = clip_path(clip)
-        frames = np.concatenate(list(read_frames(path)))[:: sampling_step(probe(path).fps)][:2]
-        pixels = pad_to_multiple(torch.from_numpy(frames).permute(0, 3, 1, 2), 8)
-        assert tuple(pixels.shape[-2:]) == tuple(expected[f"raft__{clip}__padded_hw"])
-        stream = network.stream()
-        pairs = [*stream.push(pixels), *stream.flush()]
-        np.testing.assert_allclose(pairs[0].flow[0], expected[f"raft__{clip}__flow_pair0"], atol=1e-3)
 
 
 @pytest.mark.slow

@@ -202,7 +202,8 @@ def check_gate(sources, run, old_models):
 
 
 @pytest.mark.parametrize("seed", range(26))
-def test_the_sentence_the_bold_cells_the_evidence_and_the_gate_follow_from_the_videos(seed):
+def test_the_sentence_the_bold_cells_the_evidence_and_the_gate_follow_from_the_videos(seed, monkeypatch):
+    monkeypatch.setattr("bench.reporting.tables.paper_table.list_comments", lambda *_: [])  # Slow, and not read here.
     run, old_models = draw_run(random.Random(seed))
     sources = build_sources(run, old_models)
     report = build_run_report(sources)
