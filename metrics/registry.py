@@ -89,7 +89,10 @@ def find_entry_points(group: str) -> EntryPoints:
 
 @lru_cache(maxsize=256)
 def _has_packages(folder: str, modification_time: int) -> bool:
-    """Return whether packages are installed in a folder. Writing results into another folder must not cause a scan."""
+    """Return whether packages are installed in a folder. `modification_time` is only the cache key.
+
+    Only such folders can change the entry points. The working directory, for example, changes with every result.
+    """
     return any(distributions(path=[folder]))
 
 

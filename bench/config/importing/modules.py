@@ -84,7 +84,7 @@ class LocalModules:
 
     def __init__(self) -> None:
         self._other_names: set[str] = set()
-        self._leading_names: list[str] = []
+        self._leading_names: list[str] = []  # The names at the start of `sys.modules`, none of which is local.
         self._known: dict[str, ModuleType] = {}
         self._left_by_plugins: WeakSet[ModuleType] = WeakSet()
 

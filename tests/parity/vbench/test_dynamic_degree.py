@@ -98,7 +98,8 @@ def test_raft_end_to_end(expected, network, clip, monkeypatch):
     for start in range(0, len(frames), 5):
         accumulator.update(frames[start : start + 5])
     score = accumulator.compute()
-    first_flow = measure.call_args_list[0].args[0][0]
+    flows, _ = measure.call_args_list[0].args
+    first_flow = flows[0]
     assert tuple(first_flow.shape[-2:]) == tuple(expected[f"raft__{clip}__padded_hw"])
     np.testing.assert_allclose(first_flow, expected[f"raft__{clip}__flow_pair0"], atol=1e-3)
     np.testing.assert_allclose(score.series["top5"], tops[:PAIRS], rtol=1e-4)
