@@ -105,7 +105,7 @@ def read_review(path: Path) -> Review | None:
     """Read an export of the blind review. Return None for any other file, or if it cannot be read.
 
     Raises:
-        ConfigError: The file is an export, but is invalid or has no answers.
+        ConfigError: The file is an export, but is invalid.
         StoreError: A later release wrote it.
     """
     try:
@@ -136,8 +136,6 @@ def _parse_review(path: Path, text: str | bytes) -> Review:
     reviewer = to_one_line(review.reviewer)
     if not reviewer:
         raise ValueError("the review does not name its reviewer")
-    if not review.answers:
-        raise ValueError("the review has no answers")
     for number, answer in enumerate(review.answers, start=1):
         if answer.kind not in (*REVIEW_KINDS, NO_FAILURE, WITHDRAWN):
             raise ValueError(f"answer {number} has the unknown kind {answer.kind!r}")

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from bench._system.console import log_message
 from bench.analysis.human_eval.bradley_terry import Strength, estimate_strengths
 from bench.errors import ConfigError, StoreError
 from bench.inputs.tables.columns import TableSchema
@@ -60,12 +61,12 @@ def read_judgements(path: Path, records: Sequence[Record]) -> list[Judgement]:
         records: The records of the judged run.
 
     Raises:
-        ConfigError: The file is not an export, is empty, or none of its videos belongs to this run.
+        ConfigError: The file is not an export, or none of its videos belongs to this run.
     """
     export = _read_export(path)
     answers = export["answers"]
     if not answers and not export.get(TAKEN_BACK):
-        raise ConfigError(f"{path}: has no answers. Pass a file that the page's blind review or comparison exported")
+        log_message(f"warning: {path} has no answers. Once it has some, run the same command again")
     judgements, others = _parse_answers([(path, number, answer) for number, answer in enumerate(answers, 1)], records)
     if others and not judgements:
         raise ConfigError(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from bench._system.console import count_noun, escape_text
+from bench._system.console import count_noun, escape_text, log_message
 from bench.analysis.records.sources import Sources
 from bench.errors import ConfigError
 from bench.store.reviews import WITHDRAWN, Review, identify_video, remove_review, save_review
@@ -13,8 +13,10 @@ ALL_RUNS_HINT = "Pass the reviewed run with --run, and all of the runs if the pa
 
 
 def check_review(file: Path, review: Review, sources: Sources) -> None:
-    """Raise ConfigError if none of a review's answers is about a video of `sources`."""
-    if not review.select({identify_video(record) for record in sources.records}).answers:
+    """Raise ConfigError if a review has answers, but none about a video of `sources`."""
+    if not review.answers:
+        log_message(f"warning: {file} has no answers. Once it has some, run the same command again")
+    elif not review.select({identify_video(record) for record in sources.records}).answers:
         raise ConfigError(
             f"{escape_text(str(file))}: this run has none of the reviewed videos, or they have changed. {ALL_RUNS_HINT}"
         )

@@ -237,10 +237,8 @@ EXPORT = {"format": REVIEW_FORMAT, "reviewer": "ann", "answers": [ANSWER]}
 @pytest.mark.parametrize(
     ("content", "message"),
     [
-        ("", "has no answers"),
         (json.dumps(EXPORT)[:-9], "Export the review from the page again"),
         ({"name": "a package"}, "pass a file that the page"),
-        ({**EXPORT, "answers": []}, "has no answers"),
         ({**EXPORT, "reviewer": " "}, "does not name its reviewer"),
         ({**EXPORT, "format": "longvideo-bench review 2"}, "Update longvideo-bench"),
         ({**EXPORT, "answers": [{**ANSWER, "video": "another"}]}, "has none of the reviewed videos"),
