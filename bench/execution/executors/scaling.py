@@ -161,7 +161,9 @@ def _explain_unused_gpu(on_gpu: WorkPlan) -> str:
     option = "--executor serial"
     if get_device_type(device) == "cuda":
         slots = on_gpu.list_slots()
-        option = f"--gpus-per-worker {1 / slots.count(slots[0]):.2g}"
+        workers_per_gpu = slots.count(slots[0])
+        fraction = (10_000 // workers_per_gpu) / 10_000  # Rounding up would leave no room for the last worker.
+        option = f"--gpus-per-worker {fraction:g}"
     return (
         f"scoring on the CPU, which should finish this job sooner than {device}. To use the GPU anyway, pass {option}"
     )

@@ -79,10 +79,17 @@ def test_a_gpu_never_makes_the_plan_slower(plan, metric):
 def test_a_small_network_stays_on_many_cores_unless_the_user_assigns_the_gpu(plan):
     automatic = plan("degradation", [24])
     assert automatic.grid.metrics["degradation"]["device"] == automatic.grid.profile.run.device == "cpu"
-    assert automatic.note.endswith("pass --gpus-per-worker 0.12")
-    assigned = plan("degradation", [24], gpus_per_worker=0.12)
+    assert automatic.note.endswith("pass --gpus-per-worker 0.125")
+    assigned = plan("degradation", [24], gpus_per_worker=0.125)
     assert assigned.grid.metrics["degradation"]["device"] == "cuda"
     assert assigned.list_slots() == ["0"] * 8
+
+
+@pytest.mark.parametrize("workers", [6, 13])
+def test_the_advised_fraction_of_a_gpu_fits_every_worker(plan, workers):
+    advice = scaling._explain_unused_gpu(plan("degradation", [80], workers=workers))
+    assigned = plan("degradation", [80], workers=workers, gpus_per_worker=float(advice.split()[-1]))
+    assert assigned.list_slots() == ["0"] * workers
 
 
 def test_workers_fit_into_the_free_memory_of_each_gpu_and_of_the_host(plan):
