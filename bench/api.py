@@ -419,12 +419,13 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     from bench.inputs.folders import expand_folder_globs
     from bench.inputs.reference_paths import add_reference_paths
     from bench.inputs.timing import match_timings
-    from bench.planning.devices import check_device_option
-    from bench.planning.prepare import prepare_scoring
+    from bench.planning.prepare import check_scoring_device, prepare_scoring
     from bench.planning.scoring_settings import read_prompt_requirements
     from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_plan, summarize_reference_pairs
+    from bench.store.store import open_store
 
-    check_device_option(options, is_dry_run=progress is None)
+    if progress is not None and not open_store(options.out).exists():  # Stored scores may need no device any more.
+        check_scoring_device(options, use_fetched=True)
     paths = add_reference_paths(expand_folder_globs(options.paths), options.reference)
     requirements = read_prompt_requirements(options.profile, options.out) if options.prompts else None
     videos = collect(

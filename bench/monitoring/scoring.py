@@ -23,9 +23,8 @@ from bench.execution.run import execute
 from bench.inputs.manifest import VideoEntry
 from bench.monitoring.request import Reply, Request, read_has_nonfinite, read_video
 from bench.monitoring.step_log import NewVideo, StepLog
-from bench.planning.devices import require_devices
 from bench.planning.options import ScoreOptions
-from bench.planning.prepare import prepare_scoring
+from bench.planning.prepare import check_scoring_device, prepare_scoring
 from bench.store.ffv1 import VideoWriter
 from bench.store.files import file_digest, hold_lock, make_folders
 from bench.store.records import Record
@@ -56,8 +55,7 @@ def _error_reply(error: BenchError | MetricError) -> Reply:
 
 
 def _log(request: Request, stream: IO[bytes]) -> dict[str, float]:
-    if request.overrides.get("run.executor") != "ray":
-        require_devices([str(request.overrides.get("run.device", request.device))], 'device="cpu"')
+    check_scoring_device(_build_options(request), 'device="cpu"')
     log = StepLog(Path(request.out), format_step_name(request.step))
     make_folders(log.folder)
     with TemporaryDirectory(dir=log.folder, prefix=".new-") as folder:
@@ -82,14 +80,8 @@ def _receive(stream: IO[bytes], path: Path, prompt: str, fps: float) -> NewVideo
     return NewVideo(path, prompt, file_digest(path), read_has_nonfinite(stream))
 
 
-def _score(request: Request, videos: Sequence[VideoEntry], *, explain: bool = False) -> dict[str, float]:
-    """Register `videos` as the step's videos, compute the missing scores, and return the mean of each metric.
-
-    If `explain` is true, print why a score failed or a requested metric was skipped.
-    """
-    if not videos:
-        return {}
-    options = ScoreOptions(
+def _build_options(request: Request) -> ScoreOptions:
+    return ScoreOptions(
         title=f"step {request.step}",
         out=request.out,
         profile=request.profile,
@@ -98,7 +90,16 @@ def _score(request: Request, videos: Sequence[VideoEntry], *, explain: bool = Fa
         metrics=request.metrics,
         cache=False,
     )
-    work = prepare_scoring(videos, options)
+
+
+def _score(request: Request, videos: Sequence[VideoEntry], *, explain: bool = False) -> dict[str, float]:
+    """Register `videos` as the step's videos, compute the missing scores, and return the mean of each metric.
+
+    If `explain` is true, print why a score failed or a requested metric was skipped.
+    """
+    if not videos:
+        return {}
+    work = prepare_scoring(videos, _build_options(request))
     summary = execute(work)
     if explain and summary.exit_code:
         log_message("\n".join(summary.remarks()))

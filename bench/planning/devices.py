@@ -6,18 +6,17 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
-from bench._system.devices import check_device_name, describe_device_problem, get_device_type
+from bench._system.console import log_message
+from bench._system.devices import check_device_name, describe_device_problem, get_device_type, is_device_name
 from bench.config.catalog import Catalog
 from bench.config.environment import OUR_PACKAGES
-from bench.config.profile import Overrides, Profile, Settings, merge_overrides
+from bench.config.profile import Overrides, Profile, RunSettings, Settings, merge_overrides
 from bench.errors import ConfigError
-from bench.planning.grid import Grid, first_chunk_class
-from bench.planning.options import ScoreOptions
+from bench.planning.grid import Grid, first_chunk_class, metric_settings
 from bench.planning.readiness import list_torch_networks, missing_weights
-from bench.planning.scoring_settings import scoring_profile
 from bench.planning.task import Task
 from bench.planning.unusable_metrics import lacks_network
-from bench.store.store import Store, open_store
+from bench.store.store import Store
 
 SCORE_ON_CPU, RUN_ON_CPU = "--device cpu", "--set run.device=cpu"
 """The options with which `score` and `run` avoid a device."""
@@ -37,28 +36,68 @@ def find_worker_option(profile: Profile, overrides: Overrides) -> str:
 def apply_worker_options(profile: Profile, overrides: Overrides, *, generates: bool) -> Profile:
     """Make a command's `--workers` and `--gpus-per-worker` take effect, even if its profile is serial.
 
+    An option that cannot take effect is dropped with a warning.
+
     Args:
         profile: The profile, with the overrides applied.
         overrides: The settings from the command itself.
         generates: Whether the command is `run`. `score` starts its workers without changing the stored executor.
-
-    Raises:
-        ConfigError: An option cannot take effect.
     """
-    run = profile.run
     given = merge_overrides(overrides)
-    has_no_gpus = run.executor != "ray" and get_device_type(run.device) != "cuda"
-    if has_no_gpus and run.gpus_per_worker and "run.gpus_per_worker" in given:
-        remedy = "--set run.device=cuda" if generates else "--device cuda"
-        raise ConfigError(f"--gpus-per-worker has no effect on the device {run.device}. Omit it, or pass {remedy}")
+    if reason := _explain_ignored_gpu_share(profile.run, generates=generates):
+        if "run.gpus_per_worker" in given:
+            log_message(f"warning: --gpus-per-worker has no effect {reason}")
+        profile = _with_run_settings(profile, gpus_per_worker=0.0)
     option = find_worker_option(profile, overrides)
-    if not option or run.executor != "serial":
+    if not option or profile.run.executor != "serial":
         return profile
     if "run.executor" in given:
-        raise ConfigError(f"{option} has no effect with --executor serial, which starts no workers. Omit one of them")
-    if not generates:
+        log_message(f"warning: {option} has no effect with --executor serial, which starts no workers")
+        return _with_run_settings(profile, workers=0, gpus_per_worker=0.0)
+    return _with_run_settings(profile, executor="processes") if generates else profile
+
+
+def _explain_ignored_gpu_share(run: RunSettings, *, generates: bool) -> str:
+    """Return where `gpus_per_worker` has no effect and the remedy, or "" if it is unset or has an effect."""
+    if not run.gpus_per_worker or run.executor == "ray" or run.device == "cuda":
+        return ""
+    remedy = "--set run.device=cuda" if generates else "--device cuda"
+    if get_device_type(run.device) != "cuda":
+        return f"on the device {run.device}. To use GPUs, pass {remedy}"
+    if run.gpus_per_worker * max(1, run.workers) > 1:
+        return f"on the single GPU {run.device}. To use several GPUs, pass {remedy}"
+    return ""
+
+
+def _with_run_settings(profile: Profile, **changes: object) -> Profile:
+    return msgspec.structs.replace(profile, run=msgspec.structs.replace(profile.run, **changes))
+
+
+def list_network_devices(profile: Profile, catalog: Catalog) -> list[str]:
+    """Return the devices on which the metrics of a profile run a network."""
+    devices = []
+    for name, settings in metric_settings(catalog, profile).items():
+        # A plugin may give its own `device` setting values that PyTorch does not know.
+        is_torch_device = catalog.metrics[name].info.is_built_in or settings.get("device") == profile.run.device
+        if is_torch_device and may_use_device(name, settings, catalog, profile.run.weights_dir):
+            devices.append(settings["device"])
+    return list(dict.fromkeys(devices))
+
+
+def without_unusable_device(profile: Profile, catalog: Catalog) -> Profile:
+    """Replace the device of a `score` command with the CPU, if it does not work and no metric runs a network on it."""
+    device = profile.run.device
+    if device == "cpu" or profile.run.executor == "ray" or device in list_network_devices(profile, catalog):
         return profile
-    return msgspec.structs.replace(profile, run=msgspec.structs.replace(run, executor="processes"))
+    problem = describe_device_problem(device) if is_device_name(device) else "PyTorch has no such device"
+    if not problem:
+        return profile
+    log_message(f"warning: scoring on the CPU, because these metrics run no network. {device} is unusable: {problem}")
+    sections = {
+        name: {**section, "device": "cpu"} if section.get("device") == device else section
+        for name, section in profile.metrics.items()
+    }
+    return _with_run_settings(msgspec.structs.replace(profile, metrics=sections), device="cpu", gpus_per_worker=0.0)
 
 
 def list_configured_devices(grid: Grid, catalog: Catalog) -> list[str]:
@@ -76,22 +115,27 @@ def list_configured_devices(grid: Grid, catalog: Catalog) -> list[str]:
 
 
 def check_device_names(grid: Grid, catalog: Catalog) -> None:
-    """Raise ConfigError if the name of a device is misspelled."""
+    """Raise ConfigError if the name of a device is misspelled. Only warn if nothing would compute on that device."""
     for device in list_configured_devices(grid, catalog):
-        check_device_name(device)
+        if is_device_name(device):
+            continue
+        models = list(grid.methods.values())
+        if any(cell.start_key for cell in grid.cells):
+            models.append(grid.first_chunk)
+        if device in (*(model.get("device") for model in models), *list_network_devices(grid.profile, catalog)):
+            check_device_name(device)
+        log_message(f"warning: the unknown device {device!r} has no effect, because no network runs on it")
 
 
 def list_needed_devices(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Task]) -> list[str]:
     """Return the devices that must work on this machine for these tasks.
 
-    Generation needs only those on which something will compute. A profile that sets "cuda" can therefore run external
+    Only those are needed on which something will compute. A profile that sets "cuda" can therefore run external
     programs without PyTorch.
     """
     if grid.profile.run.executor == "ray":  # The workers are on other machines.
         return []
     configured = list_configured_devices(grid, catalog)
-    if _only_scores(grid):
-        return configured
     if all(get_device_type(device) == "cpu" for device in configured):
         return []
     cells = [task.cell for task in tasks if task.kind == "video"]
@@ -132,22 +176,6 @@ def require_devices(devices: Iterable[str], cpu_option: str) -> None:
     """Raise ConfigError unless all of these devices work. `cpu_option` is the command's way to avoid them."""
     if message := describe_unusable_device(devices, cpu_option):
         raise ConfigError(message)
-
-
-def check_device_option(options: ScoreOptions, *, is_dry_run: bool) -> None:
-    """Check `score --device` before the videos are found and hashed, which can take minutes.
-
-    A dry run or a Ray cluster needs only a valid name, because the work may be done on another machine.
-    """
-    if not options.device:
-        return
-    check_device_name(options.device)
-    if is_dry_run or not describe_device_problem(options.device):
-        return
-    run = open_store(options.out).info_or_none()
-    profile = scoring_profile(run, options.profile, options.overrides, options.device)
-    if profile.run.executor != "ray":
-        require_devices([profile.run.device], SCORE_ON_CPU)
 
 
 def require_needed_devices(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Task]) -> None:

@@ -20,7 +20,7 @@ from pathlib import Path
 import msgspec
 
 from bench._compat.earlier_videos import default_folder, with_earlier_videos
-from bench._system.console import log_message
+from bench._system.console import log_message, muted_messages
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import quote_argument
 from bench.config.catalog import Catalog, find_plugins
@@ -29,7 +29,15 @@ from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.reference_paths import select_reference_videos
 from bench.planning.changed_files import check_plugin_imports, describe_unverified_scores, note_changed_packages
-from bench.planning.devices import apply_worker_options, check_device_names, find_worker_option
+from bench.planning.devices import (
+    SCORE_ON_CPU,
+    apply_worker_options,
+    check_device_names,
+    find_worker_option,
+    list_network_devices,
+    require_devices,
+    without_unusable_device,
+)
 from bench.planning.external import note_replaced_videos, plan_external
 from bench.planning.grid import Grid, metric_settings, parse_shard, plan, select_shard, with_plugin_metrics
 from bench.planning.options import RunOptions, ScoreOptions
@@ -129,19 +137,50 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
 
     `use_fetched` lets `fetch degradation` change the default variant (see `bench.planning.variants`).
     """
-    metrics, profile = options.metrics, options.profile
     files = _absolute_paths(options.plugins)
     shard = parse_shard(options.shard)
     store = open_store(options.out)
     catalog = find_plugins(files)
+    settings, profile_notes = _choose_scoring_profile(options, catalog, store, use_fetched=use_fetched)
+    settings = without_unusable_device(settings, catalog)
+    chose_executor = is_set_by_user("run.executor", options.profile, options.overrides)
+    chose_serial = chose_executor and settings.run.executor == "serial"
+    scale_workers = not chose_serial or bool(find_worker_option(settings, options.overrides))
+    grid, notes = plan_external(catalog, settings, videos, replace(options, plugins=files), store)
+    check_device_names(grid, catalog)
+    for note in (*profile_notes, *notes, *note_replaced_videos(store, grid)):
+        log_message(f"note: {note}")
+    reference = find_external_reference(grid, store.info_or_none(), options.reference)
+    grid = replace(grid, reference=reference, redo=options.redo, named_metrics=catalog.named_metrics(options.metrics))
+    _check_plugins(grid, catalog, store)
+    return PreparedWork(grid, catalog, store, shard, scale_workers)
+
+
+def check_scoring_device(options: ScoreOptions, cpu_option: str = SCORE_ON_CPU, *, use_fetched: bool = False) -> None:
+    """Raise ConfigError if a metric's network needs the requested device, and that device does not work.
+
+    Call this before the videos are found and hashed, which can take minutes. `cpu_option` is the caller's way to choose
+    the CPU. A Ray cluster is not checked, because its workers are on other machines.
+    """
+    if merge_overrides(options.overrides).get("run.device", options.device) in (None, "", "cpu"):
+        return
+    catalog = find_plugins(_absolute_paths(options.plugins))
+    with muted_messages():  # `prepare_scoring` logs them.
+        profile, _ = _choose_scoring_profile(options, catalog, open_store(options.out), use_fetched=use_fetched)
+    if profile.run.executor != "ray":
+        require_devices(list_network_devices(profile, catalog), cpu_option)
+
+
+def _choose_scoring_profile(
+    options: ScoreOptions, catalog: Catalog, store: Store, *, use_fetched: bool
+) -> tuple[Profile, list[str]]:
+    """Return the settings of a `score` command, and notes on the settings and metrics that it does not take over."""
+    metrics, profile = options.metrics, options.profile
     run = store.info_or_none() if any(map(_is_result, store.records_without_series())) else None
     metrics_override = {"run.metrics": list(metrics)} if metrics else {}
     settings = scoring_profile(run, profile, merge_overrides(options.overrides, metrics_override), options.device)
     settings, kept_conversion = keep_color_conversion(settings, run, profile, options.overrides)
     settings = apply_worker_options(settings, options.overrides, generates=False)
-    chose_executor = is_set_by_user("run.executor", profile, options.overrides)
-    chose_serial = chose_executor and settings.run.executor == "serial"
-    scale_workers = not chose_serial or bool(find_worker_option(settings, options.overrides))
     settings = _without_stored_workers(settings, profile, options.overrides)
     absent: list[str] = []
     if not metrics and profile is None:
@@ -153,14 +192,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     chose_metrics = bool(metrics) or is_set_by_user("run.metrics", profile, options.overrides)
     if use_fetched and not chose_metrics and settings.name == DEFAULT_PROFILE:
         settings = with_dinov2_metrics(settings, catalog, run)
-    grid, notes = plan_external(catalog, settings, videos, replace(options, plugins=files), store)
-    check_device_names(grid, catalog)
-    for note in (*kept_conversion, *absent, *left_out, *notes, *note_replaced_videos(store, grid)):
-        log_message(f"note: {note}")
-    reference = find_external_reference(grid, store.info_or_none(), options.reference)
-    grid = replace(grid, reference=reference, redo=options.redo, named_metrics=catalog.named_metrics(metrics))
-    _check_plugins(grid, catalog, store)
-    return PreparedWork(grid, catalog, store, shard, scale_workers)
+    return settings, [*kept_conversion, *absent, *left_out]
 
 
 def _check_plugins(grid: Grid, catalog: Catalog, store: Store) -> None:

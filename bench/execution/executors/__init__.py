@@ -10,7 +10,6 @@ from bench._system.console import count_noun
 from bench._system.devices import get_device_index
 from bench._system.resources import available_memory, count_usable_cores
 from bench.config.profile import RunSettings
-from bench.errors import ConfigError
 from bench.execution.executors.budget import BYTES_PER_PIXEL, GENERATING_WORKER_BYTES, count_fitting_workers
 from bench.execution.executors.gpus import assign_gpus, check_gpu_index, visible_gpus
 from bench.execution.executors.pool import InProcessWorker, Pool
@@ -72,11 +71,6 @@ def _list_requested_slots(run: RunSettings, gpus: Callable[[], Sequence[str]]) -
         return list(assign_gpus(gpus(), run.gpus_per_worker, run.workers))
     if not run.device.startswith("cuda:"):
         return [None] * (run.workers or max(1, count_usable_cores() // run.threads))
-    if run.gpus_per_worker > 1:
-        raise ConfigError(
-            f"--gpus-per-worker {run.gpus_per_worker:g}: {run.device} is a single GPU. Use the device cuda, and select "
-            "the GPUs with CUDA_VISIBLE_DEVICES"
-        )
     count = run.workers or 1
     if run.gpus_per_worker:
         count = len(assign_gpus([str(get_device_index(run.device))], run.gpus_per_worker, run.workers))

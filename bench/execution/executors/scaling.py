@@ -126,7 +126,7 @@ def plan_work(work: PreparedWork, tasks: Sequence[Task]) -> WorkPlan:
     """Return the fastest way to run these tasks that the command's options allow.
 
     Raises:
-        ConfigError: The job needs a GPU, but the GPUs have no room for one worker, or for the requested number.
+        ConfigError: The job needs a GPU, but the GPUs have no room for one worker.
     """
     grid = work.part
     run = grid.profile.run
@@ -261,7 +261,8 @@ def _add_gpu_workers(
     budget = replace(budget, gpus=tuple(gpus))
     slots = budget.assign_slots()
     if budget.fixed and len(slots) < budget.max_workers:
-        return replace(plan, budget=budget), _describe_excess_workers(budget, budget.expected)
+        note = _describe_excess_workers(budget, budget.expected)
+        budget = replace(budget, max_workers=len(slots))
     if run.executor == "serial" and len(slots) == 1 and slots[0] in (None, *visible_gpus()[:1]):
         return replace(plan, note=note), ""  # This process would use the same GPU.
     return replace(plan, budget=budget, note=note), ""
@@ -271,8 +272,8 @@ def _describe_excess_workers(budget: WorkerBudget, footprint: Footprint) -> str:
     count = budget.count_workers(footprint)
     return (
         f"--workers {budget.max_workers}: the free GPU memory suffices for {count_noun(count, 'worker')} of about "
-        f"{budget.estimate_gpu_bytes(footprint) / GIGABYTE:.1f} GB. Use --workers {count} or fewer, or assign "
-        "the GPUs yourself with a fraction for --gpus-per-worker"
+        f"{budget.estimate_gpu_bytes(footprint) / GIGABYTE:.1f} GB, so no more are started. To assign the GPUs "
+        "yourself, pass a fraction as --gpus-per-worker"
     )
 
 
@@ -329,7 +330,7 @@ def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: Wor
         unused_slots = budget.assign_slots(footprint)
         count = len(unused_slots)
         if budget.fixed and count < budget.max_workers:
-            raise ConfigError(_describe_excess_workers(budget, footprint))
+            log_message(f"note: {_describe_excess_workers(budget, footprint)}")
         for worker in started.copy():
             if worker.slot in unused_slots:
                 unused_slots.remove(worker.slot)

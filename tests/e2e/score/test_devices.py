@@ -106,27 +106,19 @@ def test_workers_that_share_a_gpu_are_not_faster_than_it(plan):
     assert crowded.predict_seconds() > crowded.estimate.gpu_seconds
 
 
-def test_the_number_of_workers_takes_effect_or_is_refused(plan):
+def test_the_number_of_workers_takes_effect_as_far_as_the_memory_allows(plan):
     assert plan("clip", [80], workers=16).list_slots() == ["0"] * 16
-    with pytest.raises(ConfigError, match="--workers 16: the free GPU memory suffices for 2 workers"):
-        plan("mawe", [24], workers=16)
+    crowded = plan("mawe", [24], workers=16)
+    assert crowded.list_slots() == ["0"] * 2
+    assert "--workers 16: the free GPU memory suffices for 2 workers" in crowded.note
     with pytest.raises(ConfigError, match=r"no GPU has 1\.3 GB of free memory"):
         plan("mawe", [1])
 
 
-@pytest.mark.parametrize(
-    ("options", "message"),
-    [
-        (["--executor", "serial", "--workers", "2"], "--workers 2 has no effect with --executor serial"),
-        (["--executor", "serial", "--device", "cuda", "--gpus-per-worker", "1"], "no effect with --executor serial"),
-        (["--gpus-per-worker", "0.5"], "--gpus-per-worker has no effect on the device cpu"),
-        (["--device", "cuda", "--gpus-per-worker", "2"], "this machine has only 1 GPU"),
-    ],
-)
-def test_an_option_that_cannot_take_effect_is_refused(monkeypatch, capsys, options, message):
+def test_more_gpus_than_the_machine_has_are_refused(monkeypatch, capsys):
     report_gpus(monkeypatch, [24])
-    score("clips", *options, code=2)
-    assert message in capsys.readouterr().err
+    score("clips", "--device", "cuda", "--gpus-per-worker", "2", code=2)
+    assert "this machine has only 1 GPU" in capsys.readouterr().err
     assert not Path("results").exists()
 
 
@@ -193,8 +185,9 @@ def test_a_gpu_needs_machine_code_of_its_major_version_or_older_ptx(monkeypatch,
 
 def test_a_dry_run_rejects_a_misspelled_device_and_warns_of_a_missing_one(monkeypatch, capsys):
     report_gpus(monkeypatch, [])
-    assert call("score", "clips", "--metrics", "scuts", "--dry-run", "--device", "gpu") == 2
-    assert call("score", "clips", "--metrics", "scuts", "--dry-run", "--device", "cuda") == 0
+    dry_run = ["score", "clips", "--plugin", "plugin.py", "--metrics", "brightness", "--dry-run"]
+    assert call(*dry_run, "--device", "gpu") == 2
+    assert call(*dry_run, "--device", "cuda") == 0
     assert "warning: cannot use the device cuda" in capsys.readouterr().out
 
 

@@ -236,8 +236,6 @@ def test_a_run_fits_its_workers_into_the_available_memory(monkeypatch: pytest.Mo
 
 def test_workers_share_a_gpu_that_is_named_by_its_index() -> None:
     assert worker_slots(run_of("device=cuda:1", "gpus_per_worker=0.25"), tuple) == [None] * 4
-    with pytest.raises(ConfigError, match="cuda:1 is a single GPU"):
-        worker_slots(run_of("device=cuda:1", "gpus_per_worker=2"), tuple)
 
 
 def test_gpus_are_asked_for_only_where_the_run_uses_them() -> None:
