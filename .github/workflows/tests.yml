@@ -15,7 +15,7 @@ jobs:
     container: python:3.11 # Debian, which tests/browser/install needs
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: bash tests/browser/install
       - run: pip install -c constraints.txt tox-uv
@@ -37,8 +37,8 @@ jobs:
           - os: macos-latest
             python: "3.12"
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
         with:
           python-version: ${{ matrix.python }}
       - run: pip install -c constraints.txt tox-uv
