@@ -11,6 +11,7 @@ Example:
 
 from __future__ import annotations
 
+import math
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -19,6 +20,15 @@ from generators.api import Frames
 
 if TYPE_CHECKING:
     import torch
+
+NON_FINITE_MESSAGE = (
+    'the model produced NaN or infinite values. float16 can overflow: set dtype = "bfloat16" or "float32" for this '
+    "model, and likewise refiner_dtype or part_dtypes if it sets them. If it fails in float32 too, check its weights"
+)
+
+
+class NonFiniteError(ValueError):
+    """Raised when a model's frames contain NaN or infinite values, which uint8 would hide as black or white."""
 
 
 def resize(frames: Frames, height: int, width: int) -> Frames:
@@ -48,14 +58,34 @@ def to_frames(video: torch.Tensor) -> Frames:
     """Convert a decoded video [T, 3, H, W] in 0..1 to uint8 frames, rounding to the nearest value.
 
     Raises:
-        ValueError: a value is NaN or infinite, which can happen in half precision.
+        NonFiniteError: a value is NaN or infinite.
     """
     finite = video.isfinite().all()
     pixels = (video.float() * 255.0).round().clamp(0, 255).byte()
     frames = np.ascontiguousarray(pixels.permute(0, 2, 3, 1).cpu().numpy())
     if not bool(finite):  # checked last, so that there is only one GPU synchronization
-        raise ValueError(
-            f"the model produced values that are not finite (dtype {str(video.dtype).removeprefix('torch.')} after "
-            'decoding): set dtype = "bfloat16" or dtype = "float32" for this method'
-        )
+        raise NonFiniteError(NON_FINITE_MESSAGE)
     return frames
+
+
+def clamp_finite(video: torch.Tensor) -> torch.Tensor:
+    """Clamp decoded frames to -1..1. Infinite values become NaN instead of black or white, so `to_frames` sees them."""
+    return video.clamp(-1, 1).masked_fill_(video.isinf(), math.nan)
+
+
+def require_finite_decoding(vae: object) -> None:
+    """Make a diffusers autoencoder raise NonFiniteError if its decoder's output is not finite.
+
+    A pipeline's output is too late for this check. Autoencoders and pipelines clamp infinite values, and the safety
+    check of NVIDIA's pipelines converts NaN to black.
+    """
+    import torch
+
+    def check_output(decoder: torch.nn.Module, inputs: object, output: object) -> None:
+        video = output[0] if isinstance(output, tuple) else output  # Causal decoders also return their cache.
+        if isinstance(video, torch.Tensor) and not video.isfinite().all():
+            raise NonFiniteError(NON_FINITE_MESSAGE)
+
+    decoder = getattr(vae, "decoder", None)
+    if isinstance(decoder, torch.nn.Module):
+        decoder.register_forward_hook(check_output)

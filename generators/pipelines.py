@@ -17,6 +17,7 @@ from pathlib import Path
 from types import MethodType
 from typing import TYPE_CHECKING, Any
 
+from generators.frames import require_finite_decoding
 from generators.load_times import loading_weights
 from generators.missing_keys import require_all_keys
 from generators.weights import MissingWeightsError
@@ -167,6 +168,8 @@ def load_pipeline(
 ) -> Any:
     """Load a diffusers pipeline from a local folder, in the configured precision and without log output.
 
+    A call of the pipeline raises ValueError if it decodes NaN or infinite values.
+
     Args:
         folder: a folder with a model_index.json. Only safetensors files are read.
         components: components that replace or complete those in the folder.
@@ -191,6 +194,7 @@ def load_pipeline(
             **(components or {}),
         )
     pipeline.set_progress_bar_config(disable=True)
+    require_finite_decoding(getattr(pipeline, "vae", None))
     return pipeline
 
 

@@ -257,7 +257,7 @@ class PixelConverter:
         values = _measure_values(arrays)
         if not (math.isfinite(values.low) and math.isfinite(values.high)):
             if not self._allow_nonfinite:
-                message = "the frames contain NaN or infinity. Replace them, for example with `nan_to_num`."
+                message = "the frames contain NaN or infinity. If float16 overflowed, use bfloat16 or float32."
                 raise FramesError("depth", message)
             self.has_nonfinite = True
         return values

@@ -11,6 +11,7 @@ from torch import Tensor
 from torch.nn.functional import interpolate
 from transformers import CLIPTextModel, CLIPTokenizer, CLIPVisionModelWithProjection
 
+from generators.frames import clamp_finite
 from generators.pipelines import encode_text
 from generators.transfer import copy_to
 
@@ -114,6 +115,6 @@ class LatentCodec:
 
     @torch.no_grad()
     def decode(self, latents: Tensor) -> Tensor:
-        """Decode latents [N, C, h, w] to frames [N, 3, H, W], clamped to -1..1."""
+        """Decode latents [N, C, h, w] to frames [N, 3, H, W], clamped to -1..1. Overflows become NaN."""
         scaled = (latents / self.vae.config.scaling_factor).to(self.vae.dtype)
-        return torch.cat([self.vae.decode(part).sample for part in torch.split(scaled, self.batch)]).clamp(-1, 1)
+        return clamp_finite(torch.cat([self.vae.decode(part).sample for part in torch.split(scaled, self.batch)]))

@@ -59,7 +59,7 @@ def compute_official_mawe(network: torch.nn.Module, frames: Frames) -> float | N
     return official_mawe(np.array(errors), np.array(motions))
 
 
-def test_mawe_matches_the_official_script_and_print_both_times() -> None:
+def test_mawe_matches_the_official_script() -> None:
     torch.manual_seed(0)
     network = raft_large(weights=None).eval()
     with torch.no_grad():
