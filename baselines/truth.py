@@ -1,4 +1,4 @@
-"""Upper bound for the toy dataset: the scene that the prompt describes, rendered instead of generated.
+"""Ground truth for the toy dataset: the scene that the prompt describes, rendered instead of generated.
 
 Only toy prompts and square frames are supported.
 """

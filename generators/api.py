@@ -174,8 +174,8 @@ class MethodInfo:
         paper: citation such as "arXiv:2403.14773"; empty if there is none.
         licence: license of the pretrained weights; "none" if the method needs no weights.
         continues_start: True if the video continues `InitialChunk.frames`; False if the method generates every frame.
-        group: "table" for models and "floor" for trivial baselines, both included in `all`; "ceiling" for an upper
-            bound; or any other name (such as "ablations"), which has to be selected explicitly.
+        group: "table" for models and "floor" for trivial baselines, both included in `all`; "ceiling" for a ground
+            truth; or any other name (such as "ablations"), which has to be selected explicitly.
         follows_prompts: True if the method reads `Request.changes`; False if it uses only the first prompt.
         note: remark shown with the method in tables, such as "not run here"; empty for none.
         reads_start: False if `generate` never uses the shared first chunk, which is then not generated for this method.

@@ -21,7 +21,7 @@ from bench.config.environment import prefer_our_packages, stay_offline, stop_bus
 from bench.errors import BenchError, ConfigError, require_supported_platform, storage_errors
 
 COMMANDS_BY_PURPOSE = {
-    "Evaluate videos": (score.score, run.run, breaks.breaks),
+    "Evaluate videos": (run.run, score.score, breaks.breaks),
     "Analyze results": (report.report, compare.compare, judge.judge),
     "Set up": (list_.list_, doctor.doctor, fetch.fetch),
     "Check correctness": (check.check, verify.verify, audit.audit, validate.validate),
@@ -53,7 +53,8 @@ SCRIPT = "longvideo-bench"
 def cli(context: click.Context) -> None:
     """Generate, score and compare long text-to-video outputs.
 
-    To evaluate your own videos, start with `score` and then run `report`. `COMMAND --help` shows examples.
+    For StreamingT2V's Table 1 and its stability curves, use `run --methods all` and then `report`. To evaluate your
+    own videos, use `score` and then `report`. `COMMAND --help` shows examples.
 
     A method is a model that generates videos. A profile is a named set of settings, and a protocol is a profile that
     reproduces the evaluation of a paper. A bundle is a .zip file of results, written by `report --bundle`.

@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from bench._system.console import join_words, print_output
+from bench._system.console import print_output
 from bench.cli.help import Command
 from bench.cli.options import (
     OUTPUT,
@@ -22,10 +22,10 @@ from bench.cli.options import (
 
 @click.command(
     cls=Command,
-    short_help="Write an HTML report with tables, curves and previews.",
+    short_help="Write Table 1 or a scorecard, with curves and an HTML page.",
     examples=[
+        "report",
         "report results/scores",
-        "report results/table1 --metrics mawe,scuts,clip",
         "report results/ours results/baselines --out comparison",
         "report results/scores --metrics time_to_failure,scuts --highlight ours --filmstrip 'red balloon'",
     ],
@@ -100,12 +100,14 @@ from bench.cli.options import (
     help="Also write the scores in VBench's format.",
 )
 @grouped_option(OUTPUT, "--xlsx", is_flag=True, help="Also write the main tables as a workbook, tables.xlsx.")
-@grouped_option(OUTPUT, "--quiet", is_flag=True, help="Print only the path of the report, not the scorecard.")
+@grouped_option(OUTPUT, "--quiet", is_flag=True, help="Print only the path of the report, not its table.")
 @details_option
 @import_option
 @plugin_option
 def report(runs: tuple[str, ...], out: str | None, quiet: bool, details: bool, **report_options: Any) -> None:
-    """Write an HTML report with tables, curves and previews, plus CSV and LaTeX files.
+    """Print Table 1, and write it as an HTML page with curves and previews, and as LaTeX and CSV files.
+
+    Videos from `score` get a scorecard of their failures instead of Table 1.
 
     RUNS are results folders, s3:// addresses or bundles. Several RUNS are combined in one table. The default is the
     latest folder under results/. A single folder gets its report in the subdirectory report/.
@@ -113,7 +115,7 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, details: bool, *
     from bench.analysis.leaderboard.report import ReportOptions
     from bench.reporting import write_report
     from bench.reporting.folder import list_report_files
-    from bench.reporting.paper_files import list_paper_files
+    from bench.reporting.terminal.paths import format_paths
     from bench.reporting.terminal.progress import TerminalProgress
     from bench.reporting.terminal.screen import detect_screen
     from bench.store.bundles import open_runs
@@ -125,10 +127,7 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, details: bool, *
         with closing(TerminalProgress(screen, quiet=quiet)) as progress:
             page = write_report(*stores, folder=folder, options=options, progress=progress)
             address = stores[0].upload_report(page)
-        last_line = f"Open {address}" + (f"; packed into {options.bundle}" if options.bundle else "")
-        if progress.has_summary:
-            files = join_words([*list_paper_files(list_report_files(page.parent))])
-            last_line = f"For a paper, take {files} from the report's folder. {last_line}"
-        print_output(screen.wrap(last_line))
+        files = list_report_files(page.parent) if progress.has_summary else []
+        print_output(format_paths(str(address), files, options.bundle, screen))
         for store in stores:
             store.raise_if_corrupt()  # The report lists corrupt files, and the exit code must show them too.

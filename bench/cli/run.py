@@ -30,8 +30,9 @@ if TYPE_CHECKING:
 
 @click.command(
     cls=Command,
-    short_help="Generate videos with built-in or plugin models and score them.",
+    short_help="Generate and score videos, and print Table 1.",
     examples=[
+        "run --methods all",
         "run --methods still,pan --prompts 2 --frames 32",
         "run --profile paper --methods svd --prompts prompts.txt --dry-run",
     ],
@@ -59,10 +60,10 @@ if TYPE_CHECKING:
     "--out", default="", metavar="DIR", help="The results folder, or s3://BUCKET/RUN. Default: results/PROFILE-HASH."
 )
 @shared_options
-@grouped_option(OUTPUT, "--quiet", is_flag=True, help="Do not print the scorecard and the tables.")
+@grouped_option(OUTPUT, "--quiet", is_flag=True, help="Do not print the tables.")
 @details_option
 def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **options: Any) -> None:
-    """Generate one video per model, prompt and seed, and score it.
+    """Generate one video per model, prompt and seed, score it, and print Table 1.
 
     Run the same command again to resume. The default profile, mini, uses toy models that run on a CPU.
     """

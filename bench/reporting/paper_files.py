@@ -8,6 +8,7 @@ from bench.analysis.protocols.table_1 import TABLE_1
 
 PAPER_FILES = {
     "mawe-scuts-clip.tex": "Table 1, with its three columns",
+    "curves.pdf": "its stability curves, two columns wide",
     "protocol.tex": "your results beside the published table",
     "paper-table.tex": "the table, with one number per cell",
     "survival.pdf": "how long each model lasts",
@@ -17,8 +18,8 @@ PAPER_FILES = {
 }
 """The description of each candidate, by file name."""
 
-OPTIONAL_FILES = ("window-degradation.pdf", "paper-table.tex")
-"""The candidates to drop from a list that is too long. The survival chart and the other tables cover their content."""
+OPTIONAL_FILES = ("window-degradation.pdf", "paper-table.tex", "survival.pdf")
+"""The candidates to drop from a list that is too long. The other figures and tables cover their content."""
 
 CURVE_PREFIXES = ("training.", "curve-", "window-")
 """The start of the names of the figures that fill up a short list."""

@@ -63,6 +63,7 @@ def create_environment(*, autoescape: bool, **options: Any) -> Environment:
         "group_by_hardware": formatting.group_by_hardware,
         "select_cost_headers": formatting.select_cost_headers,
         "block_titles": formatting.BLOCK_TITLES,
+        "table_1_file": formatting.TABLE_1_FILE,
         "reference_titles": REFERENCE_TITLES,
         "generation_costs": GENERATION_COSTS,
         "live_costs": LIVE_COSTS,

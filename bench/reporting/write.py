@@ -37,8 +37,9 @@ from bench.reporting.html.review import choose_review_sample, list_review_keys
 from bench.reporting.paper_files import list_paper_files
 from bench.reporting.progress import ReportProgress
 from bench.reporting.tables import latex, protocol
-from bench.reporting.tables.display import arrange_for_display, opens_with_table_1
-from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, TABLE_1_FILE, format_paper_table, format_table_1
+from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.tables.formatting import TABLE_1_FILE
+from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, format_paper_table, format_table_1
 from bench.reporting.templates import format_drift_markdown, format_results_markdown
 from bench.reporting.terminal import summary as terminal
 from bench.store.files import path_exists
@@ -179,7 +180,7 @@ def build_text_files(report: Report) -> dict[str, str]:
         "drift.md": format_drift_markdown(report),
         terminal.TERMINAL_TABLE_FILE: terminal.format_summary(report, all_columns=True),
     }
-    if opens_with_table_1(report):
+    if report.has_table_1:
         texts[TABLE_1_FILE] = format_table_1(label_toy_models(report))
     if report.stability:
         texts["stability.tex"] = latex.format_stability_latex(report)

@@ -8,27 +8,35 @@ from bench.analysis.leaderboard.protocol_table import find_protocol
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.protocols.table_1 import TABLE_1, find_published_row
 from bench.analysis.results import Results
+from bench.config.catalog import Catalog
 from metrics.api import MetricInfo
 from metrics.registry import BUILT_IN
 
 
 def find_table_1_columns(results: Results, columns: Sequence[MetricInfo]) -> tuple[MetricInfo, ...]:
-    """Return MAWE, SCuts and CLIP if the table has all three and the run repeats the paper's experiment, or else ()."""
+    """Return MAWE, SCuts and CLIP if the table has all three and the run calls for Table 1, or else ()."""
     by_name = {column.name: column for column in columns}
-    if not by_name.keys() >= {*TABLE_1} or not _repeats_table_1(results):
+    if not by_name.keys() >= {*TABLE_1} or not _calls_for_table_1(results):
         return ()
     return tuple(by_name[name] for name in TABLE_1)
 
 
-def _repeats_table_1(results: Results) -> bool:
-    """Return whether a run follows the paper's protocol, generates one of its models or continues a first chunk."""
+def _calls_for_table_1(results: Results) -> bool:
+    """Return whether a run generates videos or follows the paper's protocol, and has no reference model."""
     if results.info.reference:
         return False
     protocol = find_protocol(results.sources)
-    if protocol is not None:
-        return protocol.columns.keys() >= {*TABLE_1}
-    generated = (record for record in results.records if not record.source)
-    return any(find_published_row(record.method).values or results.shared_frames(record) for record in generated)
+    if protocol is not None and protocol.columns.keys() >= {*TABLE_1}:
+        return True
+    return any(not record.source for record in results.records)
+
+
+def find_variants(catalog: Catalog) -> frozenset[str]:
+    """Return the built-in methods that are not in Table 1, but come from the paper of a model that is."""
+    built_in = [plugin.info for plugin in catalog.methods.values() if plugin.is_built_in]
+    published = [method for method in built_in if find_published_row(method.name).values]
+    papers = {method.paper for method in published}
+    return frozenset(method.name for method in built_in if method.paper in papers and method not in published)
 
 
 def has_own_main_table(results: Results, columns: Sequence[MetricInfo]) -> bool:

@@ -21,7 +21,12 @@ from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.breaks import describe_detector_agreement, describe_encoding_cuts
 from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.leaderboard import fidelity
-from bench.analysis.leaderboard.main_columns import find_table_1_columns, has_own_main_table, omit_diagnostics
+from bench.analysis.leaderboard.main_columns import (
+    find_table_1_columns,
+    find_variants,
+    has_own_main_table,
+    omit_diagnostics,
+)
 from bench.analysis.leaderboard.protocol_table import ProtocolTable, find_protocol, protocol_table
 from bench.analysis.metric_names import HEADLINE_METRICS, STABILITY_METRICS, TIME_TO_FAILURE, is_time_to_failure
 from bench.analysis.model_events.pooling import ModelEvent, pool_events
@@ -115,6 +120,7 @@ class Report:
         warnings: The caveats on the protocol and on outdated scores, which the scorecard repeats.
         uncut_results: The results before that cut, or None if there was no cut.
         review: The result of the blind review, or None if there are no answers.
+        variants: The built-in variants of the paper's models. Table 1 shows them after the user's models.
         event_cache: `model_events` by results and models. Copies of a report share it, because pooling is slow.
     """
 
@@ -134,6 +140,7 @@ class Report:
     warnings: tuple[str, ...] = ()
     uncut_results: Results | None = None
     review: ReviewSummary | None = None
+    variants: frozenset[str] = frozenset()
     event_cache: dict[tuple[Results, frozenset[str]], list[ModelEvent]] = field(default_factory=dict, repr=False)
 
     @property
@@ -151,10 +158,20 @@ class Report:
         has_model = any(model.row.block == "systems" for model in self.stability)
         return has_model and not has_own_main_table(self.results, self.columns)
 
+    @cached_property
+    def has_table_1(self) -> bool:
+        """True if the report opens with StreamingT2V's Table 1: MAWE, SCuts and CLIP."""
+        columns = find_table_1_columns(self.results, self.columns)
+        return any(row.scores[column.name].mean is not None for row in self.rows for column in columns)
+
     @property
     def ordered_rows(self) -> tuple[TableRow, ...]:
         """The rows as people read them: the longest-lasting first, unless the user or a paper gives the order."""
-        if self.has_row_order or not self.leads_with_stability:
+        if self.has_row_order:
+            return self.rows
+        if self.has_table_1:
+            return tuple(sorted(self.rows, key=lambda row: (BLOCKS.index(row.block), row.method in self.variants)))
+        if not self.leads_with_stability:
             return self.rows
         positions = {model.row.method: position for position, model in enumerate(self.stability)}
         rows = sorted(self.rows, key=lambda row: (BLOCKS.index(row.block), positions.get(row.method, len(positions))))
@@ -417,7 +434,8 @@ def _compare_on_all_columns(results: Results, reading: str, shown: Sequence[Metr
 def _describe_detection(results: Results, stability: Sequence[ModelStability]) -> str:
     sentences = []
     if stability:
-        sentences += [describe_detector(results.records), *describe_accuracy_by_length(results.records)]
+        rows = [model.row for model in stability]
+        sentences += [describe_detector(results.records), *describe_accuracy_by_length(results.records, rows)]
     if stability or any(map(is_time_to_failure, results.info.metrics)):
         sentences.append(describe_checks(results.records))
     return " ".join(filter(None, sentences))
@@ -495,6 +513,7 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
         results = Results(replace(all_results.sources, info=info), classes, method_infos)
     reading = options.drift or options.scale or VIDEO
     report = _apply_user_order(build_short_report(results, reading, options.sort, all_results=all_results), options)
+    report = replace(report, variants=find_variants(catalog))
     if common.note:
         uncut_results = Results(replace(whole_results.sources, info=results.info), classes, method_infos)
         report = replace(report, duration_note=common.note, uncut_results=uncut_results)

@@ -19,7 +19,7 @@ from bench.store.run_info import RunInfo, settings_of_runs
 from metrics.api import MetricInfo
 
 Block = Literal["systems", "floors", "ceiling"]
-"""A section of the table: models, trivial baselines or the upper bound. Only models are ranked and tested."""
+"""A section of the table: models, trivial baselines or the ground truth. Only models are ranked and tested."""
 
 BLOCKS: tuple[Block, ...] = ("systems", "floors", "ceiling")
 """The sections of the table, from top to bottom."""
@@ -56,7 +56,7 @@ class TableRow:
         is_toy: True if its videos come from our toy weights instead of the pretrained ones.
         broken: The kind of each broken video. See `metrics.content.KINDS`.
         leads: Columns in which it has or shares a significant lead. Tables print these in bold.
-        marks: "best" or "second" by column, whether or not the difference is significant. Only data files have these.
+        marks: "best" or "second" by column, significant or not. Table 1 and the data files show these.
         tied: Columns in which it does not have the best mean, but is not significantly worse.
         lower_bounds: Columns whose mean is only a lower bound, because some videos end before they fail.
         has_other_duration: True if its videos last longer or shorter than most models' videos of the same prompt.
@@ -101,7 +101,7 @@ class TableRow:
 
     @property
     def reference_note(self) -> str:
-        """The note that a trivial baseline or an upper bound declares to explain its scores. Empty for a model."""
+        """The note that a trivial baseline or the ground truth declares to explain its scores. Empty for a model."""
         if self.block == "systems":
             return ""
         return next((flag.word for flag in self.flags if flag.kind is FlagKind.REMARK), "")

@@ -27,7 +27,7 @@ REVIEWED_METRIC = "reviewed_time_to_failure"
 ORDER_SEED = 0
 
 REFERENCE_GROUPS = ("floor", "ceiling")
-"""Trivial baselines and the upper bound are not ranked, and so not reviewed."""
+"""Trivial baselines and the ground truth are not ranked, and so not reviewed."""
 
 MIN_WATCHED_FRACTION = MIN_DURATION_RATIO
 """An answer counts if the page showed this much of the video, as it does after a cut to the common duration."""

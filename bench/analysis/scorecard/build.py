@@ -67,25 +67,34 @@ def build_scorecard(
         failed_in_review = review.failed_methods if review else ()
         qualifications = list(notes.qualify_failures(rows, comparisons, results, failed_in_review))
 
-    all_notes = [
-        # Warnings on what the scorecard shows.
-        describe_toys(table, shown, records),
-        *warn_about_scores(table, shown, records),
-        *warnings,
-        *list_limiting_scores(results.sources),
-        # How far the verdict can be trusted.
-        *qualifications,
+    score_warnings = [*warn_about_scores(table, shown, records), *warnings, *list_limiting_scores(results.sources)]
+    notes_on_checks = [
         describe_checks(records),
-        " ".join(describe_accuracy_by_length(records)),
+        " ".join(describe_accuracy_by_length(records, table)),
         advise_on_detector(records),
-        # Findings for which the rows have no room.
+    ]
+    notes_on_detector = [notes.describe_borderline(rows), describe_detector(records)]
+    all_notes = [  # The most important note comes first.
+        describe_toys(table, shown, records),
+        *score_warnings,
+        *qualifications,
+        *notes_on_checks,
         *describe_model_events(other_events, titles, also=True),
-        notes.describe_borderline(rows),
-        describe_detector(records),
+        *notes_on_detector,
         *describe_model_events([event for event in events if event not in other_events], titles),
         *remarks,
     ]
-    distinct_notes = dict.fromkeys(filter(None, all_notes))
-    verdict = write_verdict(rows, main_columns, comparisons, results)
-    scorecard = Scorecard(verdict, tuple(main_columns), rows, tuple(distinct_notes))
+    scorecard = Scorecard(
+        verdict=write_verdict(rows, main_columns, comparisons, results),
+        columns=tuple(main_columns),
+        rows=rows,
+        all_notes=_list_distinct(all_notes),
+        warnings=_list_distinct(score_warnings),
+        qualifications=_list_distinct([*qualifications, *remarks]),
+        notes_on_checks=_list_distinct([*notes_on_checks, *notes_on_detector]),
+    )
     return review.add_to(scorecard) if review else scorecard
+
+
+def _list_distinct(sentences: Sequence[str]) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(filter(None, sentences)))

@@ -84,6 +84,9 @@ class Scorecard:
             and the motion. Empty if the verdict is about the time to failure.
         rows: The models, in the order of every table and figure.
         all_notes: Warnings and remarks, the most important first.
+        warnings: The notes without which the rows would be misread, except the one on toy weights.
+        qualifications: The notes on how far the verdict can be trusted, and on what the columns cover.
+        notes_on_checks: The notes on the checks for failures.
         reviewed_rows: The failures and the time of each model in a blind review, by method. Empty without one.
         review_sentences: The result of that review, and its agreement with the automatic checks.
         brief_review: These sentences in one short line, for a full screen.
@@ -93,6 +96,9 @@ class Scorecard:
     columns: tuple[MetricInfo, ...]
     rows: tuple[ScorecardRow, ...]
     all_notes: tuple[str, ...]
+    warnings: tuple[str, ...] = ()
+    qualifications: tuple[str, ...] = ()
+    notes_on_checks: tuple[str, ...] = ()
     reviewed_rows: Mapping[str, ScorecardRow] = field(default_factory=dict)
     review_sentences: tuple[str, ...] = ()
     brief_review: str = ""

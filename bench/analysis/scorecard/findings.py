@@ -17,7 +17,7 @@ from metrics.failures.rules import FAILURE_KINDS, SAME_EVENT_SECONDS
 from metrics.stability import DEGRADATION
 from metrics.stability.kinds import KINDS
 
-REFERENCE_TITLES = {"floors": "trivial baseline", "ceiling": "upper bound"}
+REFERENCE_TITLES = {"floors": "trivial baseline", "ceiling": "ground truth"}
 """The labels of the rows that are only shown for reference, by block."""
 
 RECURRING_FAULTS = {"jump": "cuts", "flash": "flashes"}

@@ -37,7 +37,7 @@ def write_verdict(
     if not any(row.model.ok for row in rows):
         return "No model has a score yet."
     if not models:
-        return "Trivial baselines and the upper bound are references: none is ranked."
+        return "Trivial baselines and the ground truth are references: none is ranked."
     only_model = models[0].stability if len(models) == 1 else None
     if only_model is not None and only_model.row.ok == 1 and not only_model.uncounted:
         (video,) = only_model.videos.values()
@@ -49,10 +49,10 @@ def write_verdict(
     else:
         claim = judge_failures(models, comparisons, results)
     toys = "toy models, " if all(row.model.is_toy for row in models) else ""
-    return f"{claim} ({toys}{_describe_scope(results)})."
+    return f"{claim} ({toys}{describe_scope(results)})."
 
 
-def _describe_scope(results: Results) -> str:
+def describe_scope(results: Results) -> str:
     """Return what the verdict rests on, such as "13 prompts, 59.8 s"."""
     prompts = describe_prompt_count(results)
     timed = [record for record in results.records if record.status == "ok" and stated_rate(record)]
@@ -161,6 +161,12 @@ def _describe_motion(tied: Sequence[ScorecardRow], results: Results) -> str:
     return f", but {fastest.model.title} moves {factor:.1f} times as much as {second.model.title}"
 
 
+def find_sole_leader(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame) -> TableRow | None:
+    """Return the model that is significantly better than every other ranked model in a column, if there is one."""
+    top = rank_models(rows, column, comparisons).top
+    return next((row for row in rows if top == [row.method] and column.name in row.leads), None)
+
+
 def _judge_metrics(models: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame) -> str:
     """Name the models that are significantly better than all others in a column."""
     contests = [column for column in columns if column.better != "neither" and column.name not in GUARD_METRICS]
@@ -175,12 +181,10 @@ def _judge_metrics(models: Sequence[TableRow], columns: Sequence[MetricInfo], co
     won_columns: dict[str, list[MetricInfo]] = {}
     among = ""
     for column in contests:
-        ranking = rank_models(models, column, comparisons)
-        for row in models:
-            if ranking.top == [row.method] and column.name in row.leads:
-                won_columns.setdefault(row.title, []).append(column)
-                if ranking.left_out:
-                    among = AMONG_RANKED
+        if leader := find_sole_leader(models, column, comparisons):
+            won_columns.setdefault(leader.title, []).append(column)
+            if rank_models(models, column, comparisons).left_out:
+                among = AMONG_RANKED
     if has_too_few_prompts(tests):
         return "Too few prompts to name a winner"
     if not won_columns:

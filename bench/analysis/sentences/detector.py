@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.metric_names import STABILITY_METRICS
+from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.time_to_failure import read_shared_checks
 from bench.analysis.sentences.outcomes import format_length
 from bench.analysis.temporal.onset_breaks import describe_detector_notes
@@ -17,8 +18,7 @@ from metrics.failures.accuracy import find_accuracy, sum_accuracy
 from metrics.failures.rules import FAILURE_KINDS, find_degradation_metric
 from metrics.stability import DEGRADATION, ONSET_METRICS
 from metrics.stability.accuracy import DetectorAccuracy
-from metrics.stability.degradation import Degradation
-from metrics.stability.variants import DINOV2, LABELS, TEXTURE
+from metrics.stability.variants import LABELS, TEXTURE
 
 MAX_NAMED_LENGTHS = 3
 
@@ -48,8 +48,15 @@ def describe_detector(records: Sequence[Record]) -> str:
     return " ".join([f"Degradation is detected with the {variants}.", *_describe_detector_notes(records)])
 
 
-def describe_accuracy_by_length(records: Sequence[Record]) -> list[str]:
-    """Return how often the time to failure erred on test videos as long as these, or that this was not tested."""
+def describe_accuracy_by_length(records: Sequence[Record], rows: Sequence[TableRow] = ()) -> list[str]:
+    """Return how often the time to failure erred on test videos as long as these, or that this was not tested.
+
+    The test videos are real, so their figures say nothing about a table whose `rows` include toy models.
+    """
+    if any(row.is_toy for row in rows):
+        return (
+            ["The accuracy of the checks for failures is untested on toy videos."] if _list_detectors(records) else []
+        )
     has_several_detectors = len(_list_detectors(records)) > 1
     sentences = []
     untested_lengths = []
@@ -77,15 +84,13 @@ def describe_accuracy_by_length(records: Sequence[Record]) -> list[str]:
 
 
 def advise_on_detector(records: Sequence[Record]) -> str:
-    """Say what downloading DINOv2 gains if videos were scored with the fallback. "" if they were not."""
-    fallback = sum_accuracy(TEXTURE, Degradation.info.version)
-    dinov2 = sum_accuracy(DINOV2, Degradation.info.version)
-    if fallback is None or dinov2 is None or not any(map(_uses_fallback, records)):
+    """Advise to download DINOv2 if videos were scored with the fallback. "" if they were not.
+
+    The sentence has no figure of its own, because `describe_accuracy_by_length` gives those for the same videos.
+    """
+    if not any(map(_uses_fallback, records)):
         return ""
-    return (
-        f"DINOv2 finds {1 - dinov2.miss_rate:.0%} of clear failures instead of {1 - fallback.miss_rate:.0%}: "
-        "run `python -m bench fetch degradation` (90 MB), and score into a new folder."
-    )
+    return "DINOv2 is more accurate: run `python -m bench fetch degradation` (90 MB), and score into a new folder."
 
 
 def _uses_fallback(record: Record) -> bool:

@@ -40,7 +40,7 @@ from bench.reporting.figures.style import (
 )
 from bench.reporting.figures.timelines import draw_timelines
 from bench.reporting.folder import ReportFolder
-from bench.reporting.tables.display import has_any_mean, opens_with_table_1
+from bench.reporting.tables.display import has_any_mean
 from bench.reporting.tables.formatting import format_header
 from bench.store.records import Record
 from metrics.aggregation.drift import PREFIX_LENGTHS
@@ -99,7 +99,7 @@ def _select_timelines(report: Report) -> dict[str, ModelCurves]:
 
 
 def _draw_cumulative_curves(report: Report, column: MetricInfo, curves: ModelCurves) -> ModelPlot:
-    if opens_with_table_1(report):
+    if report.has_table_1:
         curves = _start_like_the_paper(curves)
     plot = ModelPlot(report, curves, f"{format_header(column)} on the first n frames", column.unit, "n (frames)")
     opacity = 0.18 if has_small_multiples(report) else 0.08

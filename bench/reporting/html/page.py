@@ -44,7 +44,7 @@ from bench.reporting.html.scorecard import describe_scorecard
 from bench.reporting.tables import formatting, protocol
 from bench.reporting.tables.breaks import describe_evidence
 from bench.reporting.tables.causes import count_first_failures, name_first_failure
-from bench.reporting.tables.display import find_shared_flags, opens_with_table_1, split_columns
+from bench.reporting.tables.display import find_shared_flags, split_columns
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
 from bench.reporting.templates import create_environment
 from metrics.api import MetricInfo
@@ -126,7 +126,7 @@ def render_page(
         "info": report.info,
         "titles": {row.method: formatting.format_model_name(row) for row in report.rows},
         "colors": {row.method: get_method_style(report, row.method)[0] for row in report.rows},
-        "figures": group_figures(figures, with_table_1=opens_with_table_1(report)),
+        "figures": group_figures(figures, with_table_1=report.has_table_1),
         "has_small_multiples": has_small_multiples(report),
         "paper_files": paper_files or {},
         "css": _read_asset("page.css"),
@@ -173,7 +173,7 @@ def _describe_score_tables(report: Report) -> dict[str, object]:
     """Return the variables of `table.html.j2` and `segments.html.j2`."""
     main_columns, other_columns = split_columns(report)
     return {
-        "opens_with_table_1": opens_with_table_1(report),
+        "opens_with_table_1": report.has_table_1,
         "main_columns": main_columns,
         "other_columns": other_columns,
         "shared_flags": find_shared_flags(report.rows),

@@ -1,4 +1,4 @@
-// Make table columns sortable. Rows stay within their block (models, trivial baselines, upper bound).
+// Make table columns sortable. Rows stay within their block (models, trivial baselines, ground truth).
 "use strict";
 document.documentElement.classList.add("js");
 for (const table of document.querySelectorAll("table.sortable")) {

@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from bench.analysis.leaderboard.main_columns import find_table_1_columns, omit_diagnostics
+from bench.analysis.leaderboard.main_columns import omit_diagnostics
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.flags import Flag
@@ -41,19 +41,13 @@ def select_scored_columns(report: Report) -> tuple[MetricInfo, ...]:
     return scored or report.columns
 
 
-def opens_with_table_1(report: Report) -> bool:
-    """Return whether the page and the terminal open with MAWE, SCuts and CLIP."""
-    columns = find_table_1_columns(report.results, report.columns)
-    return any(has_any_mean(report.rows, column) for column in columns)
-
-
 def split_columns(report: Report) -> tuple[Sequence[MetricInfo], Sequence[MetricInfo]]:
     """Return the scored columns of the main table, and the others. Columns that the user chose stay together."""
     scored = select_scored_columns(report)
     main = list(scored)
     if report.has_column_order:
         return main, ()
-    if opens_with_table_1(report):
+    if report.has_table_1:
         main = [column for column in scored if column.name in TABLE_1]
     elif len(scored) > MAX_MAIN_COLUMNS:
         main = omit_diagnostics(scored)

@@ -26,7 +26,13 @@ ARROWS = {"lower": "↓", "higher": "↑", "neither": ""}
 FEWER_VIDEOS = "§"
 """Marks a mean that leaves out some of the model's videos, in a table that has no room for the count."""
 
-BLOCK_TITLES = {"systems": "Models", "floors": "Trivial baselines", "ceiling": "Upper bound"}
+UNRANKED_SIGN = "‡"
+"""Marks a model of Table 1 that is not ranked."""
+
+TABLE_1_FILE = "mawe-scuts-clip.tex"
+"""The file with the three columns of Table 1. `table1.tex` has all metrics."""
+
+BLOCK_TITLES = {"systems": "Models", "floors": "Trivial baselines", "ceiling": "Ground truth"}
 """The heading of each block of rows in the Markdown and LaTeX tables."""
 
 FOUR_DECIMAL_UNITS = frozenset({"cosine", "cosine, fused", "0..1", "1 - difference / 255", "1 if equal", "0 if equal"})
@@ -82,7 +88,7 @@ class FormattedScore:
 
     Attributes:
         number: The mean, or a dash if it is undefined.
-        mark: "best" if the model has or shares a significant lead, otherwise empty.
+        mark: "best" if the model has or shares a significant lead, otherwise empty. Table 1 uses `TableRow.marks`.
         sign: `NOT_COMPARED` or empty.
         interval: The confidence interval as "[low, high]", or empty.
         median: The median if a few outliers dominate the mean, otherwise empty.

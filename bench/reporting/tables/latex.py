@@ -31,6 +31,7 @@ from bench.reporting.tables.display import arrange_for_display, find_shared_flag
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
 from bench.reporting.tables.formatting import (
     BLOCK_TITLES,
+    TABLE_1_FILE,
     FormattedScore,
     format_cost,
     format_cost_label,
@@ -81,7 +82,11 @@ class _ScoreLayout:
 
 def format_results_latex(report: Report) -> str:
     """Return `table1.tex`: the scores with their stored titles and order, and any distances from a reference run."""
-    return render_tex_tables([build_score_table(report, "table1"), *_build_first_seconds_tables(report, "table1")])
+    table = build_score_table(report, "table1")
+    if report.has_table_1:
+        pointer = f"This table has all metrics. For the three columns of the paper's Table 1, use {TABLE_1_FILE}."
+        table = replace(table, notes=[pointer, *table.notes])
+    return render_tex_tables([table, *_build_first_seconds_tables(report, "table1")])
 
 
 def format_scores_latex(report: Report) -> str:
@@ -243,10 +248,12 @@ def _list_small_print(flags: str, cells: Sequence[FormattedScore], show_interval
 
 
 def format_marked_mean(cell: FormattedScore) -> str:
-    """Return a mean with its signs, in bold if the model leads or shares the lead."""
+    """Return a mean with its signs, in bold if its mark is "best", and underlined if it is "second"."""
     text = escape_latex(cell.number)
     if cell.mark == "best":
         text = rf"\textbf{{{text}}}"
+    elif cell.mark == "second":
+        text = rf"\underline{{{text}}}"
     if cell.bound:
         text = rf"{escape_latex(cell.bound)}\,{text}"
     if cell.sign:

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.leaderboard.main_columns import find_table_1_columns
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.table_1 import describe_significance
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import NO_VALUE, ScorecardRow, write_legend
@@ -21,6 +22,8 @@ from bench.reporting.tables.formatting import (
     ARROWS,
     BLOCK_TITLES,
     FEWER_VIDEOS,
+    TABLE_1_FILE,
+    UNRANKED_SIGN,
     FormattedScore,
     format_header,
     format_model_name,
@@ -32,12 +35,12 @@ from bench.reporting.tables.tex_source import TexRow, TexTable, escape_latex, re
 from metrics.api import MetricInfo
 
 PAPER_TABLE_FILE = "paper-table.tex"
-TABLE_1_FILE = "mawe-scuts-clip.tex"
 
 SHORT_UNITS = ("s", "%", "dB")
 """A header names its unit if the unit starts with one of these words."""
 
 UNRANKED = "Not ranked"
+VARIANTS = "Variants"
 
 
 class _Column(NamedTuple):
@@ -54,16 +57,47 @@ def format_paper_table(report: Report) -> str:
     if report.scorecard.shows_motion:
         motion = {row.model.method: escape_latex(row.motion_text) for row in report.scorecard.rows}
     report = arrange_for_display(report)
-    return _format_table(report, _select_columns(report), PAPER_TABLE_FILE, motion)
+    return _format_table(report, _select_columns(report), motion)
 
 
 def format_table_1(report: Report) -> str:
-    """Return `mawe-scuts-clip.tex`: the three columns of StreamingT2V's Table 1, for a report that opens with them."""
+    """Return `mawe-scuts-clip.tex`: the rows and the marks of Table 1, with the paper's three columns."""
     report = replace(arrange_for_display(report), review=None)
-    return _format_table(report, find_table_1_columns(report.results, report.columns), TABLE_1_FILE, motion={})
+    columns = find_table_1_columns(report.results, report.columns)
+    cells = [_format_cell(row, column) for row in report.rows for column in columns]
+    groups: dict[str, list[TexRow]] = {}
+    for row in report.rows:
+        if row.block != "systems":
+            title = BLOCK_TITLES[row.block]
+        else:
+            title = VARIANTS if row.method in report.variants and not report.has_row_order else ""
+        name = format_model_name(row) + (f" {UNRANKED_SIGN}" if row.ok and row.unranked else "")
+        means = [_format_table_1_mean(row, column) for column in columns]
+        groups.setdefault(title, []).append([escape_latex(name), *means])
+
+    sentences = []
+    if any(column.name in row.marks for row in report.rows for column in columns):
+        sentences.append("Bold: best mean; underlined: second best.")
+    sentences.append(describe_significance(report, columns))
+    if any(row.ok and row.unranked for row in report.rows):
+        sentences.append(f"{UNRANKED_SIGN}: not ranked.")
+    table = TexTable(
+        caption=_write_caption(report, columns, cells, " ".join(filter(None, sentences)), has_motion=False),
+        headers=[format_header(column) for column in columns],
+        groups=list(groups.items()),
+        notes=[*list_comments(report, columns, cells), *_list_partial_means(report.rows, columns)],
+        label=TABLE_1_FILE.removesuffix(".tex"),
+        is_plain=True,
+    )
+    return render_tex_tables([table])
 
 
-def _format_table(report: Report, columns: Sequence[MetricInfo], file_name: str, motion: Mapping[str, str]) -> str:
+def _format_table_1_mean(row: TableRow, column: MetricInfo) -> str:
+    """Return a mean as the paper prints it: the best in bold and the second best underlined, significant or not."""
+    return _format_mean(replace(_format_cell(row, column), mark=row.marks.get(column.name, "")))
+
+
+def _format_table(report: Report, columns: Sequence[MetricInfo], motion: Mapping[str, str]) -> str:
     cells = [_format_cell(row, column) for row in report.rows for column in columns]
     printed = _list_printed_columns(report, columns, motion)
     headers = [column.header for column in printed]
@@ -71,13 +105,16 @@ def _format_table(report: Report, columns: Sequence[MetricInfo], file_name: str,
     if {*units} <= {*ARROWS.values()}:  # Arrows alone need no second line.
         headers = [format_header(column) for column in columns]
         units = []
+    has_reviewed_leader = report.review is not None and any(row.leads for row in report.review.rows.values())
+    only_review_has_bold = has_reviewed_leader and not any(cell.mark for cell in cells)
+    marks = "" if only_review_has_bold else explain_bold(report, columns)
     table = TexTable(
-        caption=_write_caption(report, columns, cells, has_motion=bool(motion)),
+        caption=_write_caption(report, columns, cells, marks, has_motion=bool(motion)),
         headers=headers,
         units=units,
         groups=_group_rows(report.rows, printed),
         notes=[*list_comments(report, columns, cells), *_list_partial_means(report.rows, columns)],
-        label=file_name.removesuffix(".tex"),
+        label=PAPER_TABLE_FILE.removesuffix(".tex"),
         is_plain=True,
     )
     return render_tex_tables([table])
@@ -182,23 +219,22 @@ def _list_partial_means(rows: Sequence[TableRow], columns: Sequence[MetricInfo])
 
 
 def _write_caption(
-    report: Report, columns: Sequence[MetricInfo], cells: Sequence[FormattedScore], *, has_motion: bool
+    report: Report, columns: Sequence[MetricInfo], cells: Sequence[FormattedScore], marks: str, *, has_motion: bool
 ) -> str:
-    """Return a caption on the videos, on any toy networks, and on the marks and signs that the table contains."""
+    """Return a caption on the videos, on any toy networks, and on the signs. `marks` explains bold numbers."""
     details = [describe_prompt_count(report.results)]
     detectors = list(find_detector_accuracies(report.results.records))
     if detectors and has_detector_column(columns):
         details.append(f"degradation {pluralize(len(detectors), 'detector')}: {'; '.join(detectors)}")
     reviewed_rows = list(report.review.rows.values()) if report.review else []
     legend = _list_legend(report.rows, cells, reviewed_rows)
-    only_review_has_bold = any(row.leads for row in reviewed_rows) and not any(cell.mark for cell in cells)
     sentences = [
         f"Mean scores over {_count_videos(report.rows)} per model ({'; '.join(details)}).",
         describe_toys(report.rows, columns, report.results.records),
         report.duration_note,
         *report.describe_uncut(columns),
         "Broken videos count as failed." if any(row.broken for row in report.rows) else "",
-        "" if only_review_has_bold else explain_bold(report, columns),
+        marks,
         describe_review(report.review) if report.review and reviewed_rows else "",
         f"{'; '.join(legend)}." if legend else "",
         write_legend(has_bound=False, motion_reference=report.scorecard.motion_reference if has_motion else ""),

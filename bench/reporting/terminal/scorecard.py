@@ -29,7 +29,7 @@ def format_scorecard(scorecard: Scorecard, screen: Screen, *, has_details_option
     table = align_right(tabulate_scorecard(scorecard))
     if any(row.findings for row in scorecard.rows):
         room = screen.count_spare_columns(table)
-        findings = [FINDING_HEADER, *(_fit_findings(row, room) for row in scorecard.rows)]
+        findings = [FINDING_HEADER, *(fit_findings(row, room) for row in scorecard.rows)]
         table = [(*cells, finding) for cells, finding in zip(table, findings, strict=True)]
     review = scorecard.review_sentences
     if screen.details:
@@ -75,7 +75,7 @@ def _point_to_details(num_hidden_notes: int) -> str:
     return f"More scores{notes}: --details"
 
 
-def _fit_findings(row: ScorecardRow, width: int | None) -> str:
+def fit_findings(row: ScorecardRow, width: int | None) -> str:
     """Return the fullest form of the main findings that fits into a column."""
     if width is None or width < MIN_FINDING_WIDTH:
         return row.finding_text

@@ -1,25 +1,28 @@
-"""The text that `run` and `report` print: the scorecard and, in a pipe or with `--details`, the tables before it."""
+"""The text that `run` and `report` print: Table 1 or the scorecard and, in a pipe or with `--details`, more tables."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
 
-from bench._system.console import count_noun, escape_lines
+from bench._system.console import count_noun, escape_lines, join_words
 from bench.analysis.leaderboard.main_columns import omit_diagnostics
 from bench.analysis.leaderboard.report import Report, build_run_report
 from bench.analysis.leaderboard.segments import build_segment_tables
+from bench.analysis.leaderboard.table_1 import build_table_1
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
 from bench.analysis.scorecard.card import ScorecardRow
 from bench.analysis.scorecard.findings import NOT_RANKED
-from bench.analysis.titles import display_title
-from bench.reporting.tables.display import arrange_for_display, split_columns
+from bench.analysis.titles import display_title, with_display_title
+from bench.reporting.tables.display import arrange_for_display, select_scored_columns, split_columns
 from bench.reporting.tables.first_seconds import build_first_seconds_table
 from bench.reporting.tables.formatting import format_header, format_value
 from bench.reporting.tables.protocol import format_protocol_text
 from bench.reporting.tables.scorecard import format_plain_score
 from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import PIPE, Screen
+from bench.reporting.terminal.table_1 import format_table_1, tabulate_means
 from bench.store.store import Store
 from metrics.api import MetricInfo
 
@@ -33,6 +36,17 @@ MAX_TERMINAL_COLUMNS = 8
 def format_run_summary(store: Store, screen: Screen = PIPE, requested: Collection[str] = ()) -> str:
     """Return the summary of everything in a results folder. See `format_summary`."""
     return format_summary(build_run_report(gather([store])), screen, requested)
+
+
+def format_partial_table_1(store: Store, methods: Collection[str], screen: Screen) -> str:
+    """Return Table 1 of some methods of a results folder, or "" if they lack MAWE, SCuts or CLIP."""
+    present = [method for method in store.info().methods if method in methods]
+    if not present:
+        return ""
+    report = build_run_report(gather([store], ",".join(present)))
+    if not report.has_table_1:
+        return ""
+    return escape_lines(format_table_1(build_table_1(report), report.scorecard, screen))
 
 
 class InterimSummary:
@@ -61,44 +75,104 @@ class InterimSummary:
 def format_summary(
     report: Report, screen: Screen = PIPE, requested: Collection[str] = (), *, all_columns: bool = False
 ) -> str:
-    """Return the scorecard, after the tables that the screen asks for. Empty if there is no metric or no video.
+    """Return Table 1 or the scorecard, with the tables that the screen asks for. Empty without scores.
 
     Args:
         report: The content.
         screen: Where the text is printed.
-        requested: The metrics that the user named. If the scorecard lacks one, the table of scores precedes it.
-        all_columns: Whether a report that opens with Table 1 also has its other metrics in the table of scores.
+        requested: The metrics that the user named. They are shown even if Table 1 or the scorecard lacks them.
+        all_columns: Whether the table of scores has all metrics, and not only the main ones.
     """
-    paragraphs = []
-    has_scores = bool(report.columns) and any(row.ok for row in report.rows)
-    if screen.details and (first_seconds := build_first_seconds_table(report)):
-        paragraphs.append(screen.format_table(first_seconds))
-    if has_scores and (screen.details or not report.scorecard.shows_all(requested)):
-        paragraphs.append(_format_scores(report, screen, all_columns=all_columns or not screen.details))
-    if screen.details:
-        paragraphs.append(_format_segments(report, screen))
-    if screen.details and report.protocol is not None:
-        paragraphs.append(format_protocol_text(report.protocol, screen))
-    if has_scores:
-        paragraphs.append(format_scorecard(report.scorecard, screen))
+    if not report.has_table_1:
+        paragraphs = _list_scorecard_paragraphs(report, screen, requested, all_columns=all_columns)
+    elif screen.width is None and not all_columns:
+        paragraphs = _list_piped_table_1_paragraphs(report, requested)
+    else:
+        paragraphs = _list_table_1_paragraphs(report, screen, requested)
     return escape_lines("\n\n".join(paragraph for paragraph in paragraphs if paragraph))
 
 
-def _format_scores(report: Report, screen: Screen, *, all_columns: bool) -> str:
-    """Return a table of each model's scores, numbers of videos and findings, with the notes on its columns."""
+def _list_scorecard_paragraphs(
+    report: Report, screen: Screen, requested: Collection[str], *, all_columns: bool
+) -> Iterator[str]:
+    scorecard = report.scorecard
+    has_scores = bool(report.columns) and any(row.ok for row in report.rows)
+    metrics, num_hidden = _choose_metrics(report, all_columns=all_columns or not screen.details)
+    if screen.details and (first_seconds := build_first_seconds_table(report)):
+        yield screen.format_table(first_seconds)
+    if has_scores and (screen.details or not scorecard.shows_all(requested)):
+        yield _format_scores(report, metrics, num_hidden, screen)
+    if screen.details:
+        yield from _list_further_tables(report, screen)
+    if not has_scores:
+        return
+    is_generated = any(not record.source for record in report.results.records)
+    is_repeated = [metric.name for metric in metrics] == [column.name for column in scorecard.columns]
+    if screen.width is None and is_generated and is_repeated:
+        yield "\n".join([scorecard.verdict, *scorecard.review_sentences, *scorecard.all_notes])
+    else:
+        yield format_scorecard(scorecard, screen)
+
+
+def _list_table_1_paragraphs(report: Report, screen: Screen, requested: Collection[str]) -> Iterator[str]:
+    """Yield Table 1, after the details. Requested metrics join Table 1 if they fit, and otherwise precede it."""
+    table = build_table_1(report)
+    scorecard = report.scorecard
+    extra_columns = _find_extra_columns(report, requested)
+    wider_table = replace(table, columns=(*table.columns, *extra_columns))
+    if screen.fits(tabulate_means(table.rows, wider_table.columns)):
+        table = wider_table
+    elif extra_columns and not screen.details:
+        yield _format_scores(report, extra_columns, 0, screen)
+    if screen.details:
+        metrics, num_hidden = _choose_metrics(report, all_columns=True)
+        if screen.width is None or not scorecard.shows_all([metric.name for metric in metrics]):
+            yield _format_scores(report, metrics, num_hidden, screen)
+        yield from _list_further_tables(report, screen)
+        yield screen.wrap("\n".join([scorecard.verdict, *scorecard.review_sentences, *scorecard.notes_on_checks]))
+    yield format_table_1(table, scorecard, screen)
+
+
+def _list_piped_table_1_paragraphs(report: Report, requested: Collection[str]) -> Iterator[str]:
+    """Yield Table 1 for programs: it starts with its header, its means have no marks, and its title follows it."""
+    table = build_table_1(report)
+    scorecard = report.scorecard
+    metrics = [*table.columns, *_find_extra_columns(report, requested)]
+    yield _format_scores(report, metrics, len(select_scored_columns(report)) - len(metrics), PIPE)
+    yield from _list_further_tables(report, PIPE)
+    notes = [*scorecard.review_sentences, *scorecard.warnings, *scorecard.qualifications]
+    yield "\n".join([f"Table 1 {table.subtitle}", scorecard.verdict, *notes, *scorecard.notes_on_checks])
+
+
+def _find_extra_columns(report: Report, requested: Collection[str]) -> list[MetricInfo]:
+    """Return the requested metrics that have scores, and that Table 1 lacks."""
+    columns = [column for column in select_scored_columns(report) if column.name in requested]
+    return [with_display_title(column) for column in columns if not report.scorecard.shows_all([column.name])]
+
+
+def _list_further_tables(report: Report, screen: Screen) -> Iterator[str]:
+    yield _format_segments(report, screen)
+    if report.protocol is not None:
+        yield format_protocol_text(report.protocol, screen)
+
+
+def _choose_metrics(report: Report, *, all_columns: bool) -> tuple[list[MetricInfo], int]:
+    """Return the columns of the table of scores, and the number of metrics that it leaves out."""
     main_columns, other_columns = split_columns(arrange_for_display(report))
     if all_columns:
         main_columns, other_columns = (*main_columns, *other_columns), ()
     metrics = omit_diagnostics(main_columns)
-    num_hidden = len(metrics[MAX_TERMINAL_COLUMNS:]) + len(other_columns)
-    del metrics[MAX_TERMINAL_COLUMNS:]
+    return metrics[:MAX_TERMINAL_COLUMNS], len(metrics[MAX_TERMINAL_COLUMNS:]) + len(other_columns)
 
+
+def _format_scores(report: Report, metrics: Sequence[MetricInfo], num_hidden: int, screen: Screen) -> str:
+    """Return a table of each model's scores, numbers of videos and findings, with the notes on its columns."""
     rows = report.ordered_rows
     columns = [("model", *(row.title for row in rows))]
     for metric in metrics:
         columns.append((format_header(metric), *(format_plain_score(row, metric) for row in rows)))
     columns += _count_videos(rows)
-    columns.append(("", *("; ".join(_list_remarks(row, metrics)) for row in report.scorecard.rows)))
+    columns.append(("", *("; ".join(_list_remarks(report, row, metrics)) for row in report.scorecard.rows)))
     table = screen.format_table(list(zip(*columns, strict=True)))
     if num_hidden:
         hidden = count_noun(num_hidden, "more metric is", "more metrics are")
@@ -133,9 +207,17 @@ def _count_videos(rows: Sequence[TableRow]) -> list[tuple[str, ...]]:
     return [(title, *map(str, values)) for title, values in counts.items()]
 
 
-def _list_remarks(row: ScorecardRow, columns: Sequence[MetricInfo]) -> Iterator[str]:
-    """Yield a model's findings, and the reason if it is not ranked or not compared."""
+def _list_remarks(report: Report, row: ScorecardRow, columns: Sequence[MetricInfo]) -> Iterator[str]:
+    """Yield a model's marks in Table 1, its findings, and the reason if it is not ranked or not compared."""
     model = row.model
+    if report.has_table_1:
+        for mark, words in (("best", "best"), ("second", "second-best")):
+            if titles := [column.title for column in columns if model.marks.get(column.name) == mark]:
+                yield f"{words} {join_words(titles)}"
+        if model.method in report.variants:
+            yield "variant"
+    if report.scorecard.columns and row.stability is not None and row.stability.onsets:
+        yield f"{row.failed_text} failed"
     if row.holds_up:
         yield "no failure found"
     yield from (finding for finding in row.findings if finding != NOT_RANKED)

@@ -22,7 +22,7 @@ def make_results(stored_info):
 def test_the_row_of_the_rendered_truth_has_its_note_and_keeps_its_failures():
     report = build_short_report(make_results(replace(Truth.info, note="")))
     _, row = report.scorecard.rows
-    assert (row.failed_text, row.findings[:2]) == ("2/2", (Truth.info.note, "upper bound"))
+    assert (row.failed_text, row.findings[:2]) == ("2/2", (Truth.info.note, "ground truth"))
     assert row.brief_finding == "loops by design"
     assert f"degradation in 2 ({Truth.info.note})" in format_paper_table(report)
 
