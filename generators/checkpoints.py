@@ -27,11 +27,9 @@ from torch import Tensor, nn
 from generators.pickled_checkpoints import IgnoredObject as IgnoredObject
 from generators.pickled_checkpoints import load_ignoring_objects
 from generators.weights import MissingWeightsError
+from generators.weights.integrity import PICKLE_EXTENSIONS
 
 Tensors = dict[str, Tensor]
-
-PICKLE_EXTENSIONS = (".ckpt", ".pt", ".pth", ".bin")
-"""File extensions of pickled checkpoints."""
 
 
 class CheckpointError(ValueError):

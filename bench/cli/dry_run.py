@@ -14,6 +14,7 @@ from bench.execution.executors import describe_workers, estimate_worker_bytes, n
 from bench.execution.executors.gpus import ASSUMED_GPU_BYTES
 from bench.execution.executors.scaling import WorkPlan, plan_work
 from bench.planning.devices import SCORE_ON_CPU, describe_unusable_device, list_needed_devices
+from bench.planning.grid import FIRST_CHUNK
 from bench.planning.metric_weights import predict_missing_models
 from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import NO_TORCH, Machine, describe_missing_hardware, describe_missing_paths
@@ -44,8 +45,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     rescored = Counter(task.cell.method for task in pending.tasks if task.kind == "scores")
     num_tasks = new.total() + rescored.total()
     if grid.profile.run.executor != "ray":  # A cluster's files are unknown here.
-        for method in new:
-            yield from describe_missing_paths(method, grid.methods[method], grid.profile.run.weights_dir)
+        yield from _describe_unusable_weights(work, pending)
     plan = plan_work(work, pending.tasks)
     estimate = plan.estimate
     if needs_pretrained_plan(grid, pending):
@@ -98,6 +98,17 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     if missing:
         paths = abbreviate([escape_text(format_path(video.path)) for video in missing], MAX_LISTED_VIDEOS)
         yield f"{len(missing)} videos are missing or cannot be read: {paths}; check the paths"
+
+
+def _describe_unusable_weights(work: PreparedWork, pending: PendingWork) -> Iterator[str]:
+    """Yield the missing paths and damaged files of the models that will generate, now or after a download."""
+    grid = work.part
+    cells = grid.cells if pending.skip_counts else [task.cell for task in pending.tasks if task.kind == "video"]
+    models = {cell.method: grid.methods[cell.method] for cell in cells}
+    if any(cell.start_key and not work.store.has_start(cell.start_key) for cell in cells):
+        models[FIRST_CHUNK] = grid.first_chunk
+    for name, settings in models.items():
+        yield from describe_missing_paths(name, settings, grid.profile.run.weights_dir)
 
 
 def _describe_pretrained_run(work: PreparedWork, pending: PendingWork, estimate: TimeEstimate) -> Iterator[str]:

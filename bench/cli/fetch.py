@@ -37,7 +37,6 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
     """
     from bench.config.pretrained_weights import SEE_MODEL_CARD, fetch_model
     from bench.planning.exact_flow import is_exact_flow_enabled, record_flow_fetch
-    from generators.weights import MissingWeightsError
     from generators.weights.download import fetch_weights
     from metrics.stability.variants import DINOV2
 
@@ -54,14 +53,14 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
     downloads |= {weights.repository: partial(fetch_weights, weights, weights_dir) for weights in listed_weights}
     licenses = {weights.repository: weights.licence for weights in listed_weights}
 
-    errors = {}
+    errors: dict[str, Exception] = {}
     had_exact_flow = is_exact_flow_enabled(weights_dir)
     for repository, download in downloads.items():
         log_message(f"fetching {repository}")
         try:
             path = download()
-        except MissingWeightsError as error:
-            errors[repository] = str(error)
+        except Exception as error:  # noqa: BLE001 - reported at the end, after the other downloads
+            errors[repository] = error
             continue
         record_flow_fetch(names, weights_dir, was_enabled=had_exact_flow)  # A later download may be interrupted.
         print_output(f"{repository}: {path} ({licenses.get(repository, SEE_MODEL_CARD)})")
@@ -71,7 +70,18 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
         _make_default_variant(variant, weights_dir)
     if errors:
         hints = _suggest_other_flow([weights for weights in listed_weights if weights.repository in errors])
-        raise BenchError("\n".join([*errors.values(), *hints]))
+        messages = [_describe_failure(repository, error) for repository, error in errors.items()]
+        is_usage_error = any(isinstance(error, ConfigError) for error in errors.values())
+        error_class = ConfigError if is_usage_error else BenchError
+        raise error_class("\n".join([*messages, *hints]))
+
+
+def _describe_failure(repository: str, error: Exception) -> str:
+    from generators.weights import MissingWeightsError
+
+    if isinstance(error, MissingWeightsError | BenchError):
+        return str(error)
+    return f"could not fetch {repository}: {type(error).__name__}: {error}. Fix this, and run the same command again"
 
 
 def _check_names(names: Sequence[str]) -> None:

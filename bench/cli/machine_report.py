@@ -28,6 +28,7 @@ from bench.planning.variants import select_variant, with_dinov2_metrics
 from bench.reporting.terminal.scores_table import suggest_substitutes
 from bench.reporting.terminal.screen import detect_screen
 from generators.weights import Weights, fetch_command, find_weights, weights_table
+from generators.weights.integrity import find_damaged_files
 from metrics.errors import FULL_INSTALL_HINT
 from metrics.runtime.availability import is_torch_installed
 
@@ -148,7 +149,7 @@ def _describe_weights_table(weights_dir: str) -> Iterator[str]:
             entry.repository,
             f"{entry.size_gb:g}",
             entry.methods[0],
-            "present" if find_weights(entry, weights_dir) else "missing",
+            _describe_state(entry, weights_dir),
         )
         for entry in weights_table()
     ]
@@ -157,7 +158,14 @@ def _describe_weights_table(weights_dir: str) -> Iterator[str]:
     for line, entry in zip(lines, weights_table(), strict=True):
         yield line
         yield detect_screen().fill(_describe_entry(entry), "    ", "    ")
-    yield f"Download missing weights with `{fetch_command(['NAME'], weights_dir)}`.\n"
+    yield f"Download missing or damaged weights with `{fetch_command(['NAME'], weights_dir)}`.\n"
+
+
+def _describe_state(entry: Weights, weights_dir: str) -> str:
+    path = find_weights(entry, weights_dir)
+    if path is None:
+        return "missing"
+    return "damaged" if any(find_damaged_files(path, entry.files)) else "present"
 
 
 def _describe_entry(entry: Weights) -> str:

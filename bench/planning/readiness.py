@@ -16,6 +16,7 @@ from bench.config.environment import OUR_PACKAGES
 from bench.config.pretrained_weights import list_hub_models, list_named_weights, resolve_weights_path
 from bench.config.profile import Settings
 from bench.config.settings import OFFLOAD, list_weight_locations
+from bench.planning.damaged_weights import describe_damaged_weights, list_method_weights
 from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
 from generators.weights import (
     MissingWeightsError,
@@ -85,31 +86,24 @@ def list_obstacles(name: str, grid: Grid, machine: Machine) -> list[str]:
 
 
 def describe_missing_weights(name: str, settings: Settings, weights_dir: str) -> list[str]:
-    """Return a message for each setting whose weights are missing, including settings that are plain paths."""
+    """Return a message for each setting whose weights are missing or damaged, including plain paths."""
     messages = [f"{setting}: {missing}" for setting, missing in missing_weights(name, settings, weights_dir)]
     return [*messages, *describe_missing_paths(name, settings, weights_dir)]
 
 
 def describe_missing_paths(name: str, settings: Settings, weights_dir: str) -> Iterator[str]:
-    """Yield a message for each missing file in `weights`, `parts` and `lora` that `missing_weights` does not cover.
+    """Yield a message for each missing path that `missing_weights` does not cover, and for damaged weights.
 
-    These settings are checked if the class accepts `weights_dir`. A plugin may use their names for something else, so a
-    run never skips a method because of them alone.
+    A plugin may use the names of these settings for something else, so a run never skips a method because of them.
     """
-    if "weights_dir" not in settings:
-        return
-    parts = settings["parts"] if isinstance(settings.get("parts"), dict) else {}
-    loras = settings["lora"] if isinstance(settings.get("lora"), list | tuple) else [settings.get("lora")]
-    paths = [("weights", settings.get("weights"))]
-    paths += [(f"parts.{part}", path) for part, path in parts.items()]
-    paths += [("lora", path) for path in loras]
     covered = list_weight_locations({name: settings}).values()
-    for setting, path in paths:
-        if path and isinstance(path, str) and path not in covered:
+    for setting, path in list_method_weights(name, settings):
+        if path not in covered:
             try:
                 resolve_weights(path, weights_dir)
             except MissingWeightsError as missing:
-                yield f"{name}.{setting}: {missing}"
+                yield f"{setting}: {missing}"
+    yield from describe_damaged_weights(name, settings, weights_dir)
 
 
 def missing_weights(

@@ -7,8 +7,6 @@ loaded as `score` would load them.
 
 from __future__ import annotations
 
-import json
-import zipfile
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from types import MappingProxyType
@@ -31,6 +29,7 @@ from generators.weights import (
     find_weights,
     required_weights,
 )
+from generators.weights.integrity import describe_damage
 from generators.weights.locations import describe_checksum_mismatch
 from metrics.api import MetricInfo
 from metrics.decoding import DEFAULT_FPS
@@ -133,24 +132,6 @@ def _describe_damage(file: Path, sha256: str) -> str:
     try:
         if sha256 and file.stat().st_size <= MAX_HASHED_BYTES:
             return describe_checksum_mismatch(file, sha256)
-        return "is truncated or corrupt" if _is_truncated(file) else ""
+        return describe_damage(file)
     except OSError as error:
         return f"cannot be read ({error.strerror})"
-
-
-def _is_truncated(file: Path) -> bool:
-    """Return whether a safetensors file or a zipped PyTorch checkpoint lacks its end."""
-    size = file.stat().st_size
-    with file.open("rb") as stream:
-        start = stream.read(8)
-        if file.suffix != ".safetensors":
-            return start.startswith(b"PK") and not zipfile.is_zipfile(file)
-        header_size = int.from_bytes(start, "little")
-        if header_size > size:
-            return True
-        try:
-            header = json.loads(stream.read(header_size))
-        except ValueError:
-            return True
-    ends = [tensor["data_offsets"][1] for name, tensor in header.items() if name != "__metadata__"]
-    return bool(size != len(start) + header_size + max(ends, default=0))

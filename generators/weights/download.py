@@ -23,6 +23,8 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
+from generators.weights.integrity import find_damaged_files
+from generators.weights.large_files import count_downloaded_bytes, download_in_ranges
 from generators.weights.locations import (
     MissingWeightsError,
     check_repository_name,
@@ -97,12 +99,13 @@ def _download_folder(entry: Weights, weights_dir: str) -> Path:
 
 def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     """Download the entry's files from the Hub and return the repository's local folder."""
-    from huggingface_hub import HfApi, constants, snapshot_download
+    from huggingface_hub import HfApi, constants
 
     local = find_in_weights_dir(entry, weights_dir) if weights_dir else find_weights(entry)
     if local is not None and not incomplete_marker(local).exists():
-        if constants.HF_HUB_OFFLINE:  # Only the pinned hashes can be checked, and nothing can be repaired.
+        if constants.HF_HUB_OFFLINE:  # Only pinned hashes and headers can be checked, and nothing can be repaired.
             verify_checksums(local, entry)
+            _check_files_complete(local, entry)
             return local
         if _is_fully_verified(local, entry):
             return local
@@ -125,7 +128,8 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
             "was changed. Remove the link to download the original file, or choose another folder with --weights-dir",
             entry,
         )
-    _check_disk_space(sum(sizes[name] or 0 for name in missing()), destination, entry)
+    needed_bytes = sum((sizes[name] or 0) - count_downloaded_bytes(folder / name) for name in missing())
+    _check_disk_space(needed_bytes, destination, entry)
     with _translate_errors(entry, destination, weights_dir), _hub_timeout():
         to_download = missing()
         if to_download:
@@ -134,13 +138,16 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
         for name in to_download:  # the client would keep a truncated file
             (folder / name).resolve().unlink(missing_ok=True)  # files in the Hub cache are symbolic links
             (folder / name).unlink(missing_ok=True)
-        snapshot_download(
-            entry.repository,
-            revision=entry.revision,
-            allow_patterns=list(entry.files),
-            ignore_patterns=[glob.escape(name) for name in user_files],
-            local_dir=folder if weights_dir else None,
-        )
+        large_files = [name for name in selected if (sizes[name] or 0) > constants.MAX_HTTP_DOWNLOAD_SIZE]
+        kept = [*user_files, *(name for name in large_files if name not in to_download)]
+        local_dir = folder if weights_dir else None
+        try:
+            _download_snapshot(entry, local_dir, kept)
+        except ValueError:  # The client raises this for a large file that it cannot get from the Xet storage.
+            downloaded = _download_large_files(entry, info, folder, missing())
+            if not downloaded:
+                raise
+            _download_snapshot(entry, local_dir, [*kept, *downloaded])
         incomplete = missing()
         if incomplete:
             # The client silently returns the local files if it cannot list the repository. List it to raise the cause.
@@ -149,6 +156,40 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     _verify_download(folder, entry, to_download)
     marker.unlink(missing_ok=True)
     return folder
+
+
+def _download_snapshot(entry: Weights, local_dir: Path | None, kept: Collection[str]) -> None:
+    """Download an entry's files, except for those in `kept`, to a folder or else to the Hub cache."""
+    from huggingface_hub import snapshot_download
+
+    snapshot_download(
+        entry.repository,
+        revision=entry.revision,
+        allow_patterns=list(entry.files),
+        ignore_patterns=[glob.escape(name) for name in kept],
+        local_dir=local_dir,
+    )
+
+
+def _download_large_files(entry: Weights, info: ModelInfo, folder: Path, names: Collection[str]) -> list[str]:
+    """Download those of the named files that the Hub's client refuses because of their size, and return their names."""
+    from huggingface_hub import constants, get_hf_file_metadata, hf_hub_url
+
+    hashes = {file.rfilename: file.lfs.sha256 for file in info.siblings or () if file.lfs}
+    downloaded = []
+    for name in names:
+        url = hf_hub_url(entry.repository, name, revision=info.sha)
+        size = get_hf_file_metadata(url).size or 0
+        if size > constants.MAX_HTTP_DOWNLOAD_SIZE:
+            download_in_ranges(url, folder / name, size, hashes.get(name, ""))
+            downloaded.append(name)
+    return downloaded
+
+
+def _check_files_complete(folder: Path, entry: Weights) -> None:
+    """Raise MissingWeightsError if one of an entry's files is empty or truncated."""
+    for file, problem in find_damaged_files(folder, entry.files):
+        raise MissingWeightsError(f"{file} {problem}. Copy it again, or fetch it without HF_HUB_OFFLINE", entry)
 
 
 def _is_fully_verified(folder: Path, entry: Weights) -> bool:
@@ -298,7 +339,7 @@ def _translate_errors(entry: Weights, destination: Path, weights_dir: str = "") 
         yield
     except (json.JSONDecodeError, UnicodeDecodeError) as error:
         raise MissingWeightsError(f"could not fetch {entry.repository}: {UNEXPECTED_RESPONSE}", entry) from error
-    except (HTTPError, HTTPException, OSError, RuntimeError) as error:  # the Hub's Xet client raises RuntimeError
+    except (HTTPError, HTTPException, OSError, ValueError, RuntimeError) as error:  # Xet's client raises RuntimeError
         raise _download_error(error, entry, destination, weights_dir) from error
 
 

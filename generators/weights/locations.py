@@ -7,11 +7,13 @@ import importlib.resources
 import os
 import re
 import shlex
+import subprocess
 import sys
 from collections.abc import Sequence
 from fnmatch import fnmatch
 from pathlib import Path, PurePosixPath
 
+from generators.weights.integrity import WEIGHT_EXTENSIONS
 from generators.weights.table import Weights, weights_table
 
 
@@ -235,13 +237,37 @@ def _resolve_hub(name: str, weights_dir: str, explicit_revision: str) -> Path:
         if not missing:
             return folder / subpath
     problem = f"{repository} without {', '.join(missing)}" if missing else f"no {repository}"
-    dir_option = f" --local-dir {_quote_folder(f'{weights_dir}/{repository}')}" if weights_dir else ""
-    remedy = (
-        download_instructions(entry, weights_dir)
-        if entry
-        else f"run `hf download {repository} --revision {revision}{dir_option}`"
-    )
+    if entry and subpath and not _is_fetched(subpath, entry):
+        entry = None  # `fetch` would download the repository's model instead.
+    if entry:
+        remedy = download_instructions(entry, weights_dir)
+    else:
+        remedy = f"run `{_hf_download_command(repository, subpath, revision, weights_dir)}`"
     raise MissingWeightsError(f"{problem} (revision {revision}) on this machine: {remedy}", entry)
+
+
+def _is_fetched(subpath: str, entry: Weights) -> bool:
+    """Return whether an entry's files include a file, or files in a folder."""
+    folder = subpath.rstrip("/")
+    if PurePosixPath(folder).suffix in WEIGHT_EXTENSIONS:
+        return any(fnmatch(folder, pattern) for pattern in entry.files)
+    return any(pattern.startswith(f"{folder}/") or fnmatch(f"{folder}/config.json", pattern) for pattern in entry.files)
+
+
+def _hf_download_command(repository: str, subpath: str, revision: str, weights_dir: str) -> str:
+    """Return the command of the Hub's client that downloads a repository, or only one of its files or folders."""
+    path = PurePosixPath(subpath)
+    if not subpath:
+        selection = []
+    elif path.suffix not in WEIGHT_EXTENSIONS:
+        selection = ["--include", f"{path}/*"]
+    elif path.name == "adapter_model.safetensors":  # PEFT stores the LoRA's alpha beside it.
+        selection = [subpath, str(path.with_name("adapter_config.json"))]
+    else:
+        selection = [subpath]
+    words = ["hf", "download", repository, *selection, "--revision", revision]
+    command = subprocess.list2cmdline(words) if os.name == "nt" else shlex.join(words)
+    return command + (f" --local-dir {_quote_folder(f'{weights_dir}/{repository}')}" if weights_dir else "")
 
 
 def _existing_folders(repository: str, entry: Weights | None, revision: str, weights_dir: str) -> list[Path]:

@@ -112,6 +112,7 @@ def test_model_with_a_missing_weights_directory_is_not_ready(
         assert listed in row
         assert lines(capsys, "doctor", "mine", "--profile", str(own))[0] == f"mine: {examined}"
         folder.mkdir(exist_ok=True)
+        (folder / "model_index.json").write_text("{}")
 
 
 def test_method_is_ready_once_its_weights_exist(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
@@ -127,6 +128,7 @@ def test_method_is_ready_once_its_weights_exist(capsys: pytest.CaptureFixture[st
         assert rows["mine"][2] == state
         assert rows["svd"][2] == "ready"  # with toy weights
         (tmp_path / "nobody" / "nothing").mkdir(parents=True, exist_ok=True)
+        (tmp_path / "nobody" / "nothing" / "model_index.json").write_text("{}")
 
 
 @pytest.mark.parametrize(

@@ -24,9 +24,11 @@ from msgspec.structs import replace
 from baselines.svd import Svd
 from bench.cli import cli, main
 from bench.config.settings import with_local_weights
+from bench.errors import ConfigError
 from generators.api import InitialChunk, Request
 from generators.weights import MissingWeightsError, Weights, find_weights, required_weights, resolve_weights
 from generators.weights.download import fetch_weights
+from generators.weights.large_files import download_in_ranges
 from generators.weights.locations import hub_snapshot
 from tests.mock_hub.table1 import table1_files
 from tests.support.hub import COMMIT, Hub, use_hub
@@ -284,6 +286,45 @@ def test_xet_storage_error_suggests_disabling_xet(small_entry: Weights, tmp_path
 
 
 @pytest.mark.parametrize("place", ["", "weights"])
+def test_without_xet_a_file_above_the_limit_of_the_client_is_downloaded_in_ranges(
+    small_entry: Weights, place: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(constants, "MAX_HTTP_DOWNLOAD_SIZE", 5)
+    monkeypatch.setattr("generators.weights.large_files.RANGE_BYTES", 3)
+    weights_dir = str(tmp_path / place) if place else ""
+    name = "networks/one.bin"
+    files = {**FILES, name: FILES[name][:4]}
+    with use_hub(Hub({"owner/name": files}, sizes={name: len(FILES[name])}), tmp_path / "home") as hub:
+        with pytest.raises(MissingWeightsError, match=r"sent only 4 of the 8 bytes of one\.bin.*same command"):
+            fetch_weights(small_entry, weights_dir)
+        assert find_weights(small_entry, weights_dir) is None
+
+        files[name] = b"lost" + FILES[name][4:]  # The first bytes must not be requested again.
+        folder = fetch_weights(small_entry, weights_dir)
+        assert (folder / name).read_bytes() == FILES[name]
+        assert find_weights(small_entry, weights_dir) == folder
+
+        hub.sent.clear()
+        assert fetch_weights(small_entry, weights_dir) == folder
+        assert hub.sent == []
+
+
+def test_a_large_file_with_another_hash_is_removed(tmp_path: Path) -> None:
+    file = tmp_path / "weights" / "one.bin"
+    with use_hub(Hub({"owner/name": FILES}), tmp_path) as hub, pytest.raises(OSError, match=r"SHA-256.*was removed"):
+        download_in_ranges(f"{hub.address}/owner/name/resolve/main/networks/one.bin", file, 8, sha256="abc")
+    assert list(file.parent.iterdir()) == []
+
+
+def test_offline_fetch_rejects_a_truncated_copy(small_entry: Weights, tmp_path: Path, monkeypatch) -> None:
+    with use_hub(Hub({"owner/name": FILES}), tmp_path / "home"):
+        (fetch_weights(small_entry, str(tmp_path)) / "networks/one.bin").write_bytes(b"")
+        monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
+        with pytest.raises(MissingWeightsError, match=r"one\.bin is empty"):
+            fetch_weights(small_entry, str(tmp_path))
+
+
+@pytest.mark.parametrize("place", ["", "weights"])
 def test_full_disk_is_reported_before_downloading(small_entry: Weights, place: str, tmp_path: Path) -> None:
     folder = str(tmp_path / place) if place else ""
     with use_hub(Hub({"owner/name": FILES}, sizes={"networks/one.bin": 10**18}), tmp_path / "home") as hub:
@@ -357,12 +398,13 @@ def test_http_error_for_flow_weights_is_not_a_connection_error(tmp_path: Path, m
         fetch_weights(FLOW, str(tmp_path))
 
 
+@pytest.mark.parametrize("error", [MissingWeightsError, ConfigError, PermissionError, KeyError])
 def test_one_failed_repository_does_not_stop_the_others(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    error: type[Exception], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def download(entry: Weights, weights_dir: str) -> Path:
         if entry == CLIP:
-            raise MissingWeightsError("the hub says no")
+            raise error("the hub says no")
         return tmp_path
 
     monkeypatch.setattr("generators.weights.download.fetch_weights", download)
@@ -371,7 +413,7 @@ def test_one_failed_repository_does_not_stop_the_others(
     output = capsys.readouterr()
     assert exit_info.value.code != 0
     assert f"{FLOW.repository}: {tmp_path}" in output.out
-    assert output.err.splitlines()[-1] == "error: the hub says no"
+    assert re.fullmatch("error: .*the hub says no.*", output.err.splitlines()[-1])
 
 
 @pytest.mark.parametrize(("name", "suggests_dis"), [("mawe", True), ("dynamic_degree", False)])

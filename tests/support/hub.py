@@ -189,11 +189,16 @@ class HubRequestHandler(BaseHTTPRequestHandler):
         content = files[name]
         digest = hashlib.sha256(name.encode() + content).hexdigest()
         file_headers = {"ETag": f'"{digest}"', "X-Repo-Commit": self.commit}
+        if name in self.hub.sizes:
+            file_headers["X-Linked-Size"] = str(self.hub.sizes[name])
         if name in self.hub.blocks:
             route = f"{self.hub.address}/api/models/owner/name/xet-read-token/{COMMIT}"
             file_headers |= {"X-Xet-Hash": "a" * 64, "X-Xet-Refresh-Route": route, "X-Linked-Size": str(len(content))}
         if self.command == "GET":
             self.hub.sent.append(name)
+        if requested := re.fullmatch(r"bytes=(\d+)-(\d+)", self.headers.get("Range", "")):
+            self._send(206, content[int(requested[1]) : int(requested[2]) + 1], file_headers)
+            return
         self._send(200, content, file_headers, stalls=name == self.hub.stalls)
 
     def _send(self, status: int, content: bytes, headers: Mapping[str, str], *, stalls: bool = False) -> None:

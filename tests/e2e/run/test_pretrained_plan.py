@@ -4,7 +4,9 @@ import re
 import shlex
 from pathlib import Path
 
+import numpy as np
 import pytest
+from safetensors.numpy import save
 
 from bench.cli import main
 from bench.config.prompt import prompts_fingerprint
@@ -52,12 +54,32 @@ def test_the_plan_follows_the_selection(bench):
     assert "about 1.0 hours" in plan
 
 
-def test_the_plan_remains_after_the_download(bench):
+def write_weights():
+    """Create the files of the first chunk and of SVD, without tensors."""
     for entry in (*required_weights("first_chunk"), *required_weights("svd")):
         for pattern in entry.files:
             file = Path("weights", entry.repository, pattern.replace("*", "x"))
             file.parent.mkdir(parents=True, exist_ok=True)
-            file.write_text("{}")
+            file.write_bytes(save({}) if file.suffix == ".safetensors" else b"{}")
+
+
+@pytest.mark.parametrize(("model", "problem"), [("svd", "is empty"), ("first_chunk", "is truncated")])
+def test_a_damaged_checkpoint_is_not_ready(bench, model, problem):
+    write_weights()
+    repository = required_weights(model)[0].repository
+    file = Path("weights", repository, "unet/diffusion_pytorch_model.fp16.safetensors")
+    file.write_bytes(b"" if problem == "is empty" else save({"weight": np.ones(9)})[:-1])
+    options = "--profile table1 --weights-dir weights --set run.device=cpu"
+    for command in (f"doctor svd {options}", f"run --dry-run --methods svd --metrics scuts {options}"):
+        output = bench(command)
+        assert f"{model}.weights: {file} {problem}" in output
+        assert f"run `python -m bench fetch {model} --weights-dir weights`" in output
+        assert "can run here" not in output
+    assert re.search(f"^{repository} .* damaged ", bench("doctor --all --weights-dir weights"), re.MULTILINE)
+
+
+def test_the_plan_remains_after_the_download(bench):
+    write_weights()
     plan = bench("run --profile table1 --dry-run --methods svd --metrics scuts --weights-dir weights")
     assert "fetch" not in plan
     assert "about 8.3 hours" in plan

@@ -107,7 +107,7 @@ def test_files_with_their_pinned_hashes_need_no_request(tmp_path, monkeypatch, f
         monkeypatch.setattr("generators.weights.download.repository_info", lambda *_: pytest.fail("asked the Hub"))
         assert fetch_weights(entry, weights_dir) == path
         monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
-        assert fetch_weights(replace(entry, sha256={}), weights_dir) == path
+        assert fetch_weights(replace(entry, files=("config.json",), sha256={}), weights_dir) == path
         (path / entry.files[0]).write_bytes(b"[]")
         with pytest.raises(MissingWeightsError, match="corrupt"):
             fetch_weights(entry, weights_dir)

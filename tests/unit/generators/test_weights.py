@@ -138,10 +138,24 @@ def test_missing_weights_error_explains_the_remedy() -> None:
         resolve_weights(f"hub:{SVD}", "/tmp/my weights")
     for part in (SVD, "`python -m bench fetch svd --weights-dir '/tmp/my weights'`", "4.5 GB", "Community"):
         assert part in str(missing.value), part
-    with pytest.raises(MissingWeightsError, match=r"hf download someone/else --revision v2"):
-        resolve_weights("hub:someone/else@v2/unet")
     for part in ("accept its license", "hf auth login", "fetch svd"):
         assert part in download_instructions(replace(required_weights("svd")[0], gated=True)), part
+
+
+@pytest.mark.parametrize(
+    ("location", "arguments"),
+    [
+        ("someone/else@v2", "someone/else --revision v2"),
+        ("someone/else@v2/unet-1.5", "someone/else --include 'unet-1.5/*' --revision v2"),
+        ("someone/else/loras/my style.safetensors", "someone/else 'loras/my style.safetensors' --revision main"),
+        ("a/b/c/adapter_model.safetensors", "a/b c/adapter_model.safetensors c/adapter_config.json --revision main"),
+        (f"{SVD}/lora.safetensors", f"{SVD} lora.safetensors --revision main"),
+    ],
+)
+def test_the_download_command_selects_only_the_named_path(location: str, arguments: str) -> None:
+    with pytest.raises(MissingWeightsError) as missing:
+        resolve_weights(f"hub:{location}")
+    assert f"`hf download {arguments}`" in str(missing.value)
 
 
 def test_missing_patterns_ignores_hub_metadata(tmp_path: Path) -> None:

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 from huggingface_hub import constants
+from safetensors.numpy import save
 
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
@@ -44,7 +45,7 @@ def test_weights_of_a_safety_checker_are_required_too(tmp_path: Path, monkeypatc
             folder = hub_snapshot(entry.repository, "main")
             for name in entry.files:
                 (folder / name.replace("*", "some")).parent.mkdir(parents=True, exist_ok=True)
-                (folder / name.replace("*", "some")).touch()
+                (folder / name.replace("*", "some")).write_bytes(save({}) if name.endswith(".safetensors") else b"{}")
     assert "Guard" not in " ".join(reasons("cosmos2_2b", "modern", LARGE, f"run.weights_dir={tmp_path}"))
 
 

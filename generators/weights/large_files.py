@@ -1,0 +1,64 @@
+"""Download a file that is too large for a single HTTP request, in ranges.
+
+The Hub's client downloads files above 50 GB only from the Hub's Xet storage, which some networks block and some mirrors
+lack. Open-Sora-Plan's text encoder is such a file.
+"""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from pathlib import Path
+
+from generators.weights.locations import describe_checksum_mismatch
+
+RANGE_BYTES = 2**30
+
+
+def download_in_ranges(url: str, file: Path, size: int, sha256: str = "") -> None:
+    """Download `size` bytes to a file, which gets its name only when it is complete. An interrupted download resumes.
+
+    Raises:
+        OSError: The server did not send the requested bytes, or the file does not have the hash `sha256`.
+    """
+    from huggingface_hub import get_session
+    from huggingface_hub.utils import build_hf_headers, hf_raise_for_status, tqdm
+
+    partial = partial_path(file)
+    partial.parent.mkdir(parents=True, exist_ok=True)
+    with (
+        partial.open("ab") as stream,
+        tqdm(desc=file.name, initial=stream.tell(), total=size, unit="B", unit_scale=True) as progress,
+    ):
+        while (start := stream.tell()) < size:
+            last = min(start + RANGE_BYTES, size) - 1
+            headers = build_hf_headers() | {"Range": f"bytes={start}-{last}", "Accept-Encoding": "identity"}
+            with get_session().stream("GET", url, headers=headers, follow_redirects=True) as response:
+                hf_raise_for_status(response)
+                if response.status_code != HTTPStatus.PARTIAL_CONTENT:  # A server may ignore ranges and send it all.
+                    if response.headers.get("Content-Length") != str(size):
+                        raise OSError(f"the server did not send {file.name}, which has {size / 1e9:.1f} GB")
+                    stream.truncate(0)
+                    stream.seek(0)
+                    progress.reset()
+                for block in response.iter_bytes():
+                    progress.update(stream.write(block))
+            if stream.tell() <= last:
+                raise OSError(f"the server sent only {stream.tell()} of the {size} bytes of {file.name}")
+    problem = "is too large" if partial.stat().st_size > size else ""
+    if sha256 and not problem:
+        problem = describe_checksum_mismatch(partial, sha256)
+    if problem:
+        partial.unlink()
+        raise OSError(f"the downloaded {file.name} {problem}, and was removed")
+    partial.replace(file)
+
+
+def partial_path(file: Path) -> Path:
+    """Return the path at which `download_in_ranges` keeps a file's first bytes."""
+    return file.with_name(f".{file.name}.incomplete")
+
+
+def count_downloaded_bytes(file: Path) -> int:
+    """Return how much of a file an interrupted `download_in_ranges` has stored."""
+    partial = partial_path(file)
+    return partial.stat().st_size if partial.is_file() else 0
