@@ -298,8 +298,8 @@ def report(
         title: The heading of the page. Defaults to the name of the results folder.
         highlight: A model to emphasize in the PDF figures.
         filmstrip: The prompt to show in `filmstrip.pdf`: its id, some of its words, or a video's file name.
-        review_prompts: The number of random prompts to preview for the page's blind review. By default, the page
-            offers all prompts if every video has a preview.
+        review_prompts: Write `blind-review.zip` and `blind-comparison.zip`, with the videos of this many random
+            prompts, for other people to judge. Without it, only the report's page offers these studies.
 
     Raises:
         BenchError: A run cannot be read, a model is unknown, or the report cannot be written.

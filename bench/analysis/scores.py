@@ -9,7 +9,7 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import astuple, replace
 from functools import lru_cache
 from itertools import compress
@@ -191,9 +191,11 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
 
 def _summarize_rows(rows: pd.DataFrame, sources: Sources) -> pd.DataFrame:
     """Return the table of `Scores.summarize` for some rows of the tidy table of `sources`."""
-    reviewed_means = _summarize_reviewed_rows(rows[rows["metric"] == REVIEWED_METRIC], sources)
+    videos = build_videos_table(sources)
+    is_reviewed = videos["record"].isin(rows["record"][rows["metric"] == REVIEWED_METRIC])
+    reviewed_means = _summarize_reviewed_videos(set(videos["key"][is_reviewed]), sources)
     sources = with_time_to_failure(sources)
-    is_selected = build_videos_table(sources)["record"].isin(rows["record"])
+    is_selected = videos["record"].isin(rows["record"])
     metric_names = set(rows["metric"])
     metrics = tuple(metric for metric in sources.info.metrics if metric.name in metric_names)
     records = tuple(compress(sources.records, is_selected))
@@ -217,11 +219,10 @@ def _summarize_rows(rows: pd.DataFrame, sources: Sources) -> pd.DataFrame:
     return table.astype(dict.fromkeys(("mean", "median", "std", "low", "high"), "float64"))
 
 
-def _summarize_reviewed_rows(rows: pd.DataFrame, sources: Sources) -> dict[str, tuple[Summary, bool]]:
+def _summarize_reviewed_videos(keys: Collection[str], sources: Sources) -> dict[str, tuple[Summary, bool]]:
     """Return each model's summary of some reviewed times, and whether its mean is a lower bound."""
-    if rows.empty:
+    if not keys:
         return {}
-    keys = {Path(path).stem for path in rows["record"]}
     videos = [video for key, video in _find_reviewed_videos(sources).items() if key in keys]
     reviewed = Results(build_reviewed_sources(sources, videos))
     means = {}

@@ -2,20 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
-from bench._system.console import escape_text, print_output
+from bench._system.console import escape_text, log_message, muted_messages, print_output
 from bench._system.portability import quote_argument
 from bench.cli.help import Command
+from bench.errors import ConfigError
 
 if TYPE_CHECKING:
+    from bench.analysis.leaderboard.report import ReportOptions
     from bench.analysis.records.sources import Sources
     from bench.store.reviews import Review
-    from bench.store.store import Store
 
 
 @click.command(
@@ -23,7 +25,7 @@ if TYPE_CHECKING:
     short_help="Add a blind review or pairwise judgments to the results.",
     examples=[
         "judge review-alice.json review-bob.json --run results/scores",
-        "judge judgments.json --run results/scores",
+        "judge judgments.json --run results/ours --run results/baselines --report comparison",
     ],
 )
 @click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path))
@@ -36,9 +38,16 @@ if TYPE_CHECKING:
     metavar="DIR",
     help="The results folder. Repeat it if the judged report combined several. Default: the latest under results/.",
 )
+@click.option(
+    "--report",
+    "report_folder",
+    type=click.Path(path_type=Path, exists=True, file_okay=False),
+    metavar="DIR",
+    help="The folder of the judged report, if it was written with --out. Default: report/ in a single results folder.",
+)
 @click.option("--remove", is_flag=True, help="Remove the answers in FILES instead of adding them.")
-def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
-    """Add the answers in FILES, which the report's page exports, and write the report again.
+def judge(files: tuple[Path, ...], out: tuple[Path, ...], report_folder: Path | None, remove: bool) -> None:
+    """Add the answers in FILES, which a blind study exports, and write the report again with the options that it had.
 
     For a blind review, prints the scorecard with the reviewed failures beside the automatic ones. For pairwise
     judgments, prints each model's Bradley-Terry strength, and how well each metric agrees with the judges.
@@ -47,72 +56,101 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
     """
     from bench.analysis.human_eval.judgements import read_judgements
     from bench.analysis.human_eval.review_import import check_review
-    from bench.analysis.leaderboard.report import ReportOptions
     from bench.analysis.records.sources import gather
-    from bench.cli.progress import show_spinner
-    from bench.reporting import write_report
-    from bench.reporting.folder import count_review_prompts, shows_all_videos
-    from bench.store.reviews import read_review
+    from bench.reporting.folder import FILE_LIST
+    from bench.store.reviews import read_review, restore_answers
     from bench.store.store import find_latest_run, open_store
 
+    if report_folder is not None and not (report_folder / FILE_LIST).is_file():
+        raise ConfigError(f"--report {report_folder}: has no report. Pass the folder that contains its index.html.")
     stores = [open_store(str(folder)) for folder in out or (find_latest_run(Path("results")),)]
     sources = gather(stores)
     reviews = {}
     pairwise_files = []
     for file in files:  # Validate all files before storing any.
         if review := read_review(file):
-            check_review(file, review, sources)
-            reviews[file] = review
+            reviews[file] = restore_answers(review, sources.records)
+            check_review(file, reviews[file], sources)
         else:
-            read_judgements(file, sources.records)
+            read_judgements(file, sources, stores[0].path)
             pairwise_files.append(file)
-    if pairwise_files:
-        _apply_judgements(pairwise_files, stores, sources, remove=remove)
-    if reviews:
-        _apply_reviews(reviews, sources, remove=remove)
-    if len(stores) > 1:
-        runs = " ".join(quote_argument(str(store)) for store in stores)
-        stored = f"Stored in {stores[0]}. " if pairwise_files else ""
-        print_output(f"{stored}Next: python -m bench report {runs} --out FOLDER")
-    else:
-        folder = stores[0].path / "report"
-        options = ReportOptions(all_videos=shows_all_videos(folder), review_prompts=count_review_prompts(folder))
-        with show_spinner("writing tables, curves and previews"):
-            page = write_report(stores[0], options=options, sources=sources)
-        print_output(f"Open {page}")
+    _apply_judgements(pairwise_files, sources, remove=remove)
+    _apply_reviews(reviews, sources, remove=remove)
+
+    if report_folder is None and len(stores) == 1:
+        report_folder = stores[0].path / "report"
+    print_results = partial(_print_results, has_judgements=bool(pairwise_files), has_reviews=bool(reviews))
+    if report_folder is not None:
+        print_output(f"Open {_update_report(sources, report_folder, print_results)}")
+        return
+    print_results(sources, None)
+    runs = " ".join(quote_argument(str(store)) for store in stores)
+    stored = f"Stored in {stores[0]}. " if pairwise_files else ""
+    print_output(f"{stored}Next: python -m bench report {runs} --out FOLDER")
 
 
-def _apply_judgements(files: Sequence[Path], stores: Sequence[Store], sources: Sources, *, remove: bool) -> None:
-    """Add or remove pairwise judgments, and print the strengths."""
-    from bench.analysis.human_eval.agreement import format_human_evaluation, summarize_judgements
+def _apply_judgements(files: Sequence[Path], sources: Sources, *, remove: bool) -> None:
+    """Add or remove pairwise judgments."""
     from bench.analysis.human_eval.judgements import remove_judgements, save_judgements
-    from bench.analysis.leaderboard.report import build_short_report
-    from bench.analysis.results import Results
-    from bench.analysis.titles import display_title
 
     for file in files:
         if remove:
-            removed = sum(remove_judgements(file, store.path) for store in stores)
+            removed = sum(remove_judgements(file, folder) for folder in sources.folders)
             click.echo(f"{removed} judgments of {escape_text(str(file))} removed")
         else:
-            save_judgements(file, stores[0].path)
-    report = build_short_report(Results(sources))
-    agreement = summarize_judgements(report)
-    if agreement is not None:
-        titles = {row.method: row.title for row in report.rows}
-        titles |= {column.name: display_title(column) for column in report.columns}
-        print_output("\n".join(format_human_evaluation(agreement, titles)))
+            save_judgements(file, sources, sources.stores[0].path)
 
 
 def _apply_reviews(reviews: Mapping[Path, Review], sources: Sources, *, remove: bool) -> None:
-    """Add or remove the answers of blind reviews, and print the scorecard."""
+    """Add or remove the answers of blind reviews."""
     from bench.analysis.human_eval.review_import import import_review, withdraw_review
-    from bench.analysis.leaderboard.report import build_run_report
+    from bench.reporting.terminal.screen import detect_screen
+
+    for file, review in reviews.items():
+        outcome = withdraw_review(review, sources) if remove else import_review(review, sources)
+        print_output(detect_screen(details=False).wrap(f"{escape_text(str(file))}: {outcome}"))
+
+
+def _update_report(sources: Sources, folder: Path, print_results: Callable[[Sources, ReportOptions], None]) -> Path:
+    """Print the results and write the report in `folder` again, both with that report's options. Return its page."""
+    from bench.analysis.leaderboard.report import ReportOptions
+    from bench.analysis.records.sources import gather
+    from bench.cli.progress import show_spinner
+    from bench.reporting import write_report
+    from bench.reporting.saved_options import read_saved_options
+
+    def write(options: ReportOptions) -> Path:
+        shown = gather(sources.stores, options.methods) if options.methods else sources
+        print_results(shown, options)
+        with show_spinner("writing tables, curves and previews"):
+            return write_report(sources.stores[0], folder=folder, options=options, sources=shown)
+
+    saved = read_saved_options(folder)
+    defaults = ReportOptions(all_videos=saved.all_videos, review_prompts=saved.review_prompts)
+    try:
+        return write(saved)
+    except ConfigError as error:  # For example, a selected model has been removed since.
+        if saved == defaults:
+            raise
+        log_message(f"warning: the report's options no longer apply, so it is written without them: {error}")
+    return write(defaults)
+
+
+def _print_results(sources: Sources, options: ReportOptions | None, *, has_judgements: bool, has_reviews: bool) -> None:
+    """Print the strengths and the scorecard of the report with these options, or of all models if they are unknown."""
+    from bench.analysis.human_eval.agreement import format_human_evaluation, summarize_judgements
+    from bench.analysis.leaderboard.report import build_full_report, build_run_report, select_frames
+    from bench.analysis.titles import display_title
     from bench.reporting.terminal.scorecard import format_scorecard
     from bench.reporting.terminal.screen import detect_screen
 
-    screen = detect_screen(details=False)
-    for file, review in reviews.items():
-        outcome = withdraw_review(review, sources) if remove else import_review(review, sources)
-        print_output(screen.wrap(f"{escape_text(str(file))}: {outcome}"))
-    print_output("\n" + format_scorecard(build_run_report(sources).scorecard, screen, has_details_option=False))
+    with muted_messages():  # Writing the report logs the same notes.
+        report = build_full_report(select_frames(sources, options), options) if options else build_run_report(sources)
+    if has_judgements and (evaluation := summarize_judgements(report)):
+        titles = {row.method: row.title for row in report.rows}
+        titles |= {column.name: display_title(column) for column in report.columns}
+        print_output("\n".join(format_human_evaluation(evaluation, titles)))
+    if has_reviews:
+        print_output("\n" + format_scorecard(report.scorecard, detect_screen(details=False), has_details_option=False))
+        if report.review is not None and not report.review.rows:
+            log_message("note: if the reviewed report was written with --out, pass its folder with --report")

@@ -8,7 +8,8 @@ from typing import Any
 
 import click
 
-from bench._system.console import print_output
+from bench._system.console import join_words, log_message, print_output
+from bench._system.portability import quote_argument
 from bench.cli.help import Command
 from bench.cli.options import (
     OUTPUT,
@@ -75,7 +76,8 @@ from bench.cli.options import (
     type=click.IntRange(min=0),
     default=0,
     metavar="N",
-    help="Preview N random prompts for the page's blind review. Default: all prompts, if every video has a preview.",
+    help="Write blind-review.zip and blind-comparison.zip, with the videos of N random prompts, for other people to "
+    "judge. Without it, only the report's page offers these studies.",
 )
 @click.option("--title", default="", help="The heading of the page. Default: the name of the results folder.")
 @click.option("--highlight", default="", metavar="MODEL", help="A model to emphasize in the PDF figures.")
@@ -114,6 +116,7 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, details: bool, *
     """
     from bench.analysis.leaderboard.report import ReportOptions
     from bench.reporting import write_report
+    from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
     from bench.reporting.folder import list_report_files
     from bench.reporting.terminal.paths import format_paths
     from bench.reporting.terminal.progress import TerminalProgress
@@ -127,6 +130,10 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, details: bool, *
         with closing(TerminalProgress(screen, quiet=quiet)) as progress:
             page = write_report(*stores, folder=folder, options=options, progress=progress)
             address = stores[0].upload_report(page)
+        archives = [name for name in (REVIEW_ARCHIVE, COMPARISON_ARCHIVE) if name in list_report_files(page.parent)]
+        if archives:
+            hint = f". Pass --report {quote_argument(str(folder))} when you import their answers" if folder else ""
+            log_message(f"note: send reviewers only {join_words(archives, 'or')} from the report's folder{hint}")
         files = list_report_files(page.parent) if progress.has_summary else []
         print_output(format_paths(str(address), files, options.bundle, screen))
         for store in stores:

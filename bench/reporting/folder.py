@@ -20,7 +20,7 @@ from bench.errors import StoreError
 from bench.store.files import atomic_write, read_json, write_json
 
 FILE_LIST = ".files.json"
-"""Name of the file that lists everything the last report wrote, and which videos it was asked to preview."""
+"""Name of the file that lists everything the last report wrote, and its options."""
 
 SUBFOLDERS = ("vbench", "videos")
 """The subfolders that a report writes to."""
@@ -72,14 +72,13 @@ class ReportFolder:
             self.written.add(name)
         return exists
 
-    def remove_stale_files(self, *, all_videos: bool = False, review_prompts: int = 0) -> None:
+    def remove_stale_files(self, options: Mapping[str, object] | None = None) -> None:
         """Delete the files that the previous report wrote and this one did not, such as those of an omitted model.
 
         Only files named in `FILE_LIST` are deleted, so the user's own files stay. A corrupt list is ignored.
 
         Args:
-            all_videos: Whether this report shows all videos. It is stored for `shows_all_videos`.
-            review_prompts: The value of `--review-prompts`. It is stored for `count_review_prompts`.
+            options: The options of this report, which are stored with the new list. See `saved_options`.
         """
         for name in set(list_report_files(self.path)) - self.written:
             path = self.path / name
@@ -89,30 +88,18 @@ class ReportFolder:
                     retry_while_open(path.unlink)
                 except OSError as cause:
                     raise StoreError(f"{path}: cannot be deleted ({describe_write_error(cause)})") from cause
-        content = {"files": sorted(self.written), "all_videos": all_videos, "review_prompts": review_prompts}
-        write_json(self.path / FILE_LIST, content)
-
-
-def shows_all_videos(path: Path) -> bool:
-    """Return whether the folder `path` holds a report that was written with `--all-videos`."""
-    return _read_file_list(path).get("all_videos") is True
-
-
-def count_review_prompts(path: Path) -> int:
-    """Return the `--review-prompts` of the report in the folder `path`, or 0 if it was written without the option."""
-    count = _read_file_list(path).get("review_prompts")
-    return max(0, count) if isinstance(count, int) else 0
+        write_json(self.path / FILE_LIST, {"files": sorted(self.written), **(options or {})})
 
 
 def list_report_files(path: Path) -> list[str]:
     """Return the names of the files that the last report wrote into the folder `path`."""
-    files = _read_file_list(path).get("files")
+    files = read_file_list(path).get("files")
     if not isinstance(files, list):
         return []
     return [str(name) for name in files]
 
 
-def _read_file_list(path: Path) -> Mapping[str, object]:
+def read_file_list(path: Path) -> Mapping[str, object]:
     """Return the content of a report's `FILE_LIST`, which is empty if the file is missing or corrupt."""
     try:
         return read_json(path / FILE_LIST)

@@ -21,6 +21,7 @@ from bench.analysis.scores import build_tidy_scores
 from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
 from bench.reporting.export import bundle, data_files, parquet, vbench_files, workbook
+from bench.reporting.export.blind_archives import write_blind_archives
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures.contact_sheets import draw_sheets
 from bench.reporting.figures.filmstrip import choose_filmstrip_videos, draw_filmstrip
@@ -36,6 +37,7 @@ from bench.reporting.html.previews import write_previews
 from bench.reporting.html.review import choose_review_sample, list_review_keys
 from bench.reporting.paper_files import list_paper_files
 from bench.reporting.progress import ReportProgress
+from bench.reporting.saved_options import encode_options
 from bench.reporting.tables import latex, protocol
 from bench.reporting.tables.display import arrange_for_display
 from bench.reporting.tables.formatting import TABLE_1_FILE
@@ -89,6 +91,8 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
         review_sample = choose_review_sample(report.results, previewed, previews, options.review_prompts)
         if options.review_prompts and review_sample.obstacle:
             log_message(f"warning: the page offers no blind review. {review_sample.obstacle}")
+        elif options.review_prompts:
+            write_blind_archives(report.results, review_sample, previews, folder, progress)
 
         progress.show_step("filmstrips and the page")
         draw_sheets(for_figures, previews, folder)
@@ -101,7 +105,7 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
         return render_page(for_page, figures, previews, sample, video_links, paper_files, review_sample)
 
     folder.write_text("index.html", render(build_video_links(sources, path)))
-    folder.remove_stale_files(all_videos=options.all_videos, review_prompts=options.review_prompts)
+    folder.remove_stale_files(encode_options(options))
     if options.bundle is not None:
         bundle.write_bundle(sources, folder, render(video_links={}), options.bundle)
     return path / "index.html"
@@ -145,7 +149,7 @@ def build_data_tables(report: Report, sources: Sources) -> dict[str, pd.DataFram
     tables = {
         "table1.csv": data_files.tabulate_results(report),
         "scores.csv": data_files.tabulate_mean_scores(report),
-        "videos.csv": data_files.tabulate_video_scores(build_tidy_scores(sources)),
+        "videos.csv": data_files.tabulate_video_scores(build_tidy_scores(sources), results.videos),
         "comparisons.csv": report.comparisons,
         "drift-tests.csv": data_files.tabulate_drift_tests(report.drift_tests),
         "segments.csv": data_files.tabulate_segments(whole),

@@ -12,6 +12,7 @@ import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 from types import MappingProxyType
 from typing import Annotated
@@ -30,6 +31,9 @@ REVIEW_FORMAT = "longvideo-bench review 1"
 
 _FORMAT_FIELD = re.compile(r'"format"\s*:\s*"longvideo-bench review ')
 """Identifies an export of any version, even one that is cut off."""
+
+_CONVERTED_VIDEO = re.compile(r"(?P<alias>[0-9a-f]{32})@(?P<fps>[0-9]+\.[0-9]{6})")
+"""The result of `name_converted_video`."""
 
 REVIEW_FOLDER = "reviews"
 """The subfolder of a results folder or bundle that has the answers."""
@@ -99,6 +103,43 @@ def identify_video(record: Record) -> str:
     if record.wanted is not None and record.wanted.rate:  # Resampling drops frames, and renumbers the others.
         return f"{content}@{record.wanted.rate:g}"
     return content
+
+
+def make_alias(record: Record) -> str:
+    """Return a video's name in a blind archive. It has the same form for every video, unlike `identify_video`."""
+    return hashlib.sha256(f"alias of {identify_video(record)}".encode()).hexdigest()[:32]
+
+
+def name_converted_video(alias: str, fps: float) -> str:
+    """Return the `video` of an answer from a blind archive, whose frames are counted at the archive's frame rate."""
+    return f"{alias}@{fps:.6f}"
+
+
+def find_source_frame(frame: int, shown_fps: float, fps: float) -> int:
+    """Return the original frame that a blind archive shows as `frame`, after converting `fps` to `shown_fps`.
+
+    Example:
+        >>> [find_source_frame(frame, 48, 24) for frame in range(5)]
+        [0, 0, 1, 1, 2]
+    """
+    return int((frame + 0.5) * fps / shown_fps)
+
+
+def restore_answers(review: Review, records: Iterable[Record]) -> Review:
+    """Convert the answers from a blind archive to the names and frames of the original videos. Keep all others."""
+    by_alias = {make_alias(record): record for record in records if record.fps}
+    answers = []
+    for answer in review.answers:
+        match = _CONVERTED_VIDEO.fullmatch(answer.video)
+        record = by_alias.get(match["alias"]) if match else None
+        if match is None or record is None or float(match["fps"]) < round(record.fps, 6):
+            answers.append(answer)
+            continue
+        to_source = partial(find_source_frame, shown_fps=float(match["fps"]), fps=record.fps)
+        frame = None if answer.frame is None else to_source(answer.frame)
+        frames = to_source(answer.frames - 1) + 1
+        answers.append(replace(answer, video=identify_video(record), frame=frame, frames=frames))
+    return replace(review, answers=tuple(answers))
 
 
 def read_review(path: Path) -> Review | None:

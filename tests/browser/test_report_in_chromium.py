@@ -260,6 +260,7 @@ def test_the_blind_comparison_exports_the_answers(page: Chrome) -> None:
         methods = [answer[side].rpartition("-")[0] for side in "ab"]
         assert len(set(methods)) == 2
         assert "still" not in methods  # Trivial baselines are not judged.
+        assert len(answer["a_video"]) == len(answer["b_video"]) == 64
         assert answer["a"].rpartition("-")[2] == answer["b"].rpartition("-")[2]
 
 

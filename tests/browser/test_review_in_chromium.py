@@ -1,13 +1,18 @@
-"""Test the blind review in a browser, by keyboard."""
+"""Test the blind review and the archives of both blind studies in a browser, by keyboard."""
 
 from __future__ import annotations
 
 import json
+import shutil
 
 import pytest
 
+from bench.analysis.human_eval.judgements import read_judgements
+from bench.analysis.leaderboard.report import ReportOptions
+from bench.analysis.records.sources import gather
 from bench.reporting import write_report
-from bench.store.reviews import read_review
+from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
+from bench.store.reviews import read_review, restore_answers
 from bench.store.store import Store
 from tests.browser.conftest import AXE, open_page, serve, skip_or_fail
 from tests.browser.test_report_in_chromium import read_settled_times, wait_for_script
@@ -22,7 +27,7 @@ EXPORT = """
 let file = null;
 const create = URL.createObjectURL;
 URL.createObjectURL = (blob) => { file = blob; return create(blob); };
-document.getElementById("review-export").click();
+document.querySelector("#review-export, .judging #judge-export").click();
 return file.text();
 """
 
@@ -37,7 +42,7 @@ def index(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("bench.reporting.write.draw_figures", lambda report, folder: {})
         patch.setattr("bench.reporting.write.draw_time_curves", lambda report, table, folder: {})
-        return write_report(store)
+        return write_report(store, options=ReportOptions(review_prompts=2))
 
 
 def press(page, *keys):
@@ -96,3 +101,41 @@ def test_the_review_opens_from_the_report_and_is_accessible_on_a_phone(browser, 
     assert [item["id"] for item in found["violations"] if item["impact"] in ("serious", "critical")] == []
     page.back()
     wait_for_script(page, "return document.body.innerText.includes('Steady') && document.title.includes('synthetic')")
+
+
+def test_the_archive_of_the_review_opens_in_the_study(browser, index, tmp_path):
+    shutil.unpack_archive(index.parent / REVIEW_ARCHIVE, tmp_path)
+    page = open_page(browser, tmp_path / "index.html")
+    page.execute_script("localStorage.clear(); sessionStorage.clear()")
+    page.refresh()
+    assert press(page, "Cy", ENTER) == "Finished prompts: 0 of 2 · video 1 of 2"
+    press(page, HOME, RIGHT, RIGHT, "l")
+    assert read_settled_times(page, "#review video") == [2.5 / FPS]
+    assert press(page, ENTER, *["n", ENTER] * 3) == "Finished prompts: 2 of 2"
+    assert not page.find_elements("css selector", "#review-done a")
+    (tmp_path / "review.json").write_text(page.execute_script(EXPORT))
+    assert not page.get_log("browser")
+
+    records = Store(index.parents[1]).records()
+    answers = restore_answers(read_review(tmp_path / "review.json"), records).answers
+    assert [answer.frame for answer in answers] == [2, None, None, None]
+    assert {answer.video for answer in answers} == {record.video_sha256 for record in records}
+
+
+def test_the_archive_of_the_comparison_takes_answers_only_with_its_videos(browser, index, tmp_path):
+    shutil.unpack_archive(index.parent / COMPARISON_ARCHIVE, tmp_path / "whole")
+    shutil.copy(tmp_path / "whole" / "index.html", tmp_path)
+    page = open_page(browser, tmp_path / "index.html")
+    page.find_element("id", "judge-start").click()
+    wait_for_script(page, "return document.getElementById('judge-warning').textContent.includes('Unpack')")
+    page.switch_to.active_element.send_keys("a")
+    assert page.find_element("id", "judge-count").text == "0 answered"
+
+    page = open_page(browser, tmp_path / "whole" / "index.html")
+    page.find_element("id", "judge-start").click()
+    page.switch_to.active_element.send_keys("b", "t")
+    assert page.find_element("id", "judge-count").text == "2 answered, no pair left"
+    (tmp_path / "judged.json").write_text(page.execute_script(EXPORT))
+    run = index.parents[1]
+    judgements = read_judgements(tmp_path / "judged.json", gather([Store(run)]), run)
+    assert [judgement.answer for judgement in judgements] == ["b", "tie"]

@@ -10,6 +10,7 @@ import pytest
 
 from bench import Monitor, load
 from bench.analysis.human_eval.judgements import load_saved_judgements
+from bench.analysis.records.sources import gather
 from bench.store.reviews import REVIEW_FORMAT
 from tests.support import stores
 from tests.support.fake_gpus import report_gpus
@@ -36,7 +37,7 @@ def test_a_judge_without_answers_does_not_block_the_others(name, content, monkey
     Path(name).write_text(content)
     assert call("judge", "early.csv", name, "--run", "out") == 0
     assert f"warning: {name} has no answers" in capsys.readouterr().err
-    judgements, _ = load_saved_judgements([store.path], list(store.records()))
+    judgements, _ = load_saved_judgements(gather([store]))
     assert [judgement.answer for judgement in judgements] == ["b"]
 
 

@@ -24,6 +24,7 @@ from bench.analysis.human_eval.judgements import (
     save_judgements,
 )
 from bench.analysis.leaderboard.report import ReportOptions
+from bench.analysis.records.sources import gather
 from bench.cli import main
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
@@ -305,7 +306,7 @@ def test_judge_adds_exported_answers_to_the_report(
     assert "2 judgements" in output
     assert "Wobble orders 100 % of the pairs as the judges do" in output
     assert "2 pairwise judgements" in (store.path / "report" / "index.html").read_text()
-    (first, second) = fit_judgements(read_judgements(file, store.records())).items()
+    (first, second) = fit_judgements(read_judgements(file, gather([store]), store.path)).items()
     assert (first[0], second[0]) == ("one", "two")
 
 
@@ -330,7 +331,7 @@ def test_answers_saved_by_a_spreadsheet_count_like_the_export(
     (tmp_path / "j.csv").write_text("\r\n".join(["id;a;b;answer", *rows]), encoding="utf-8-sig")
     main(["judge", str(tmp_path / "j.csv"), "--out", str(store.path)])
     assert capsys.readouterr().err.count("read as separated by semicolons") == 1
-    assert len(load_saved_judgements([store.path], store.records())[0]) == len(PROMPTS)
+    assert len(load_saved_judgements(gather([store]))[0]) == len(PROMPTS)
 
 
 @pytest.mark.usefixtures("without_report")
@@ -341,7 +342,17 @@ def test_an_answer_in_several_exports_of_one_judge_counts_once(store: Store, tmp
     ]
     for name, given in (("early", answers[:1]), ("late", answers)):
         main(["judge", str(write_export(tmp_path / f"{name}.json", *given)), "--out", str(store.path)])
-    assert len(load_saved_judgements([store.path], store.records())[0]) == len(PROMPTS)
+    assert len(load_saved_judgements(gather([store]))[0]) == len(PROMPTS)
+
+
+@pytest.mark.usefixtures("without_report")
+def test_a_different_answer_with_a_stored_id_gets_a_warning(
+    store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    for number, (word, is_conflict) in enumerate((("a", False), ("A", False), ("b", True))):
+        (tmp_path / f"{number}.csv").write_text(f"id,a,b,answer\n1,one-fox,two-fox,{word}\n")
+        main(["judge", str(tmp_path / f"{number}.csv"), "--out", str(store.path)])
+        assert ("1 answer has the `id` of a different stored answer" in capsys.readouterr().err) == is_conflict
 
 
 def test_a_report_of_fewer_models_deletes_the_images_of_the_others(store: Store) -> None:
@@ -408,7 +419,7 @@ def test_an_undone_answer_is_removed_by_the_next_export(
     second.write_text(json.dumps({**json.loads(second.read_text()), **says}))
     for file in (first, second, *([first] if says else [])):
         main(["judge", str(file), "--out", str(store.path)])
-    loaded, _ = load_saved_judgements([store.path], store.records())
+    loaded, _ = load_saved_judgements(gather([store]))
     assert [judgement.answer for judgement in loaded] == ["a"] * (1 + shared)
 
 
@@ -419,11 +430,11 @@ def test_the_answers_of_a_file_can_be_removed(store: Store, tmp_path: Path, caps
     later = write_export(tmp_path / "later.json", {"id": "1", **answers[0]}, {"id": "2", **answers[1]})
     table = write_export(tmp_path / "table.json", answers[1])
     main(["judge", str(named), str(later), str(table), "--out", str(store.path)])
-    assert len(load_saved_judgements([store.path], store.records())[0]) == 3
+    assert len(load_saved_judgements(gather([store]))[0]) == 3
     for file, removed, left in ((named, 1, 2), (table, 1, 1), (table, 0, 1), (later, 1, 0)):
         main(["judge", "--remove", str(file), "--out", str(store.path)])
         assert f"{removed} judgments of {file} removed" in capsys.readouterr().out
-        assert len(load_saved_judgements([store.path], store.records())[0]) == left
+        assert len(load_saved_judgements(gather([store]))[0]) == left
 
 
 @pytest.mark.slow
@@ -431,16 +442,18 @@ def test_judgements_of_hidden_videos_are_excluded_and_reported(
     store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     answers = [{"a": f"one-{p.id}", "b": f"two-{p.id}", "answer": "a"} for p in PROMPTS]
-    kept = save_judgements(write_export(tmp_path / "j.json", *answers), store.path)
-    kept.write_text(kept.read_text().replace(f'"two-{PROMPTS[0].id}"', '"made anew since"'))
-    loaded, others = load_saved_judgements([store.path], store.records())
+    kept = save_judgements(write_export(tmp_path / "j.json", *answers), gather([store]), store.path)
+    export = json.loads(kept.read_text())
+    export["answers"][0]["b_video"] = "regenerated since"
+    kept.write_text(json.dumps(export))
+    loaded, others = load_saved_judgements(gather([store]))
     assert (len(loaded), others) == (len(PROMPTS) - 1, 1)
     page = write_report(store).read_text()
     assert "(1 more are about videos that this table does not show)" in page
     main(["report", "--out", str(store.path), "--methods", "one"])
     page = (store.path / "report" / "index.html").read_text()
     assert f"All {len(PROMPTS)} judgements are about videos that this table does not show." in page
-    assert load_saved_judgements([store.path], [r for r in store.records() if r.method == "one"]) == ([], len(PROMPTS))
+    assert load_saved_judgements(gather([store], "one")) == ([], len(PROMPTS))
 
 
 @pytest.mark.parametrize(
@@ -455,9 +468,9 @@ def test_invalid_judgement_files_are_rejected(
     store: Store, tmp_path: Path, answer: dict[str, object], words: str
 ) -> None:
     with pytest.raises(ConfigError, match=words):
-        read_judgements(write_export(tmp_path / "j.json", answer), store.records())
+        read_judgements(write_export(tmp_path / "j.json", answer), gather([store]), store.path)
     with pytest.raises(ConfigError, match="not judgements of version"):
-        read_judgements(write_export(tmp_path / "k.json", form="other"), store.records())
+        read_judgements(write_export(tmp_path / "k.json", form="other"), gather([store]), store.path)
 
 
 @pytest.mark.usefixtures("without_report")
@@ -478,8 +491,8 @@ def test_a_judgement_in_two_folders_counts_once(store: Store, tmp_path: Path, kn
     file = write_export(tmp_path / "j.json", {**known_by, "a": "one-fox", "b": "two-fox", "answer": "a"})
     folders = [store.path, tmp_path / "copy"]
     for folder in folders:
-        save_judgements(file, folder)
-    loaded, others = load_saved_judgements(folders, store.records())
+        save_judgements(file, gather([store]), folder)
+    loaded, others = load_saved_judgements(gather([Store(folder) for folder in folders]))
     assert (len(loaded), others) == (1, 0)
 
 

@@ -47,7 +47,8 @@ pytestmark = pytest.mark.slow
 def test_a_carriage_return_does_not_split_a_row_of_videos_csv() -> None:
     told = pd.DataFrame({"text": ["one\rtwo"], "value": [1.5], "video": [""], "record": ["a/k1.json"]})
     row = {"text": "one\ntwo", "value": "1.5", "key": "k1"}
-    assert list(csv.DictReader(io.StringIO(format_csv(tabulate_video_scores(told)), newline=""))) == [row]
+    table = tabulate_video_scores(told, told.assign(key="k1"))
+    assert list(csv.DictReader(io.StringIO(format_csv(table), newline=""))) == [row]
 
 
 @pytest.mark.parametrize("as_pandas_2", [False, True])
@@ -61,7 +62,8 @@ def test_a_missing_value_in_an_extra_column_is_not_written_as_nan(tmp_path: Path
         with pd.option_context("future.infer_string", not as_pandas_2):
             table = load(store.path)
             assert table["extra.author"].isna().tolist() == [False, False, True, True]
-            authors = [line.rsplit(",", 1)[1] for line in format_csv(tabulate_video_scores(table)).splitlines()]
+            text = format_csv(tabulate_video_scores(table, table.assign(key="k")))
+            authors = [line.rsplit(",", 1)[1] for line in text.splitlines()]
     assert authors == ["extra.author", "Ada", "Ada", "", ""]
 
 
@@ -210,9 +212,8 @@ def test_headers_are_escaped_in_markdown_and_csv(data: Report) -> None:
     text = format_results_markdown(replace(data, columns=columns))
     assert r"| A \| \[b\](c) ↓ |" in text
     assert format_csv(pd.DataFrame(columns=["=1+1", "a\x1b[31m"])) == "'=1+1,a\n"
-    assert format_csv(
-        tabulate_video_scores(pd.DataFrame({"extra.=1+1": [1], "=2": ["b"], "video": [""], "record": ["k"]}))
-    ) == ("extra.=1+1,'=2,key\n1,b,k\n")
+    scores = pd.DataFrame({"extra.=1+1": [1], "=2": ["b"], "video": [""], "record": ["k"]})
+    assert format_csv(tabulate_video_scores(scores, scores.assign(key="k"))) == "extra.=1+1,'=2,key\n1,b,k\n"
 
 
 def test_latex_escapes() -> None:

@@ -34,9 +34,7 @@ class HumanEvaluation:
 
 def summarize_judgements(report: Report) -> HumanEvaluation | None:
     """Summarize the judgements saved in the results folders, or return None if there are none."""
-    sources = report.results.sources
-    folders = dict.fromkeys(store.path for store, _ in sources.places.values())
-    judgements, others = load_saved_judgements(folders, sources.records)
+    judgements, others = load_saved_judgements(report.results.sources)
     if not judgements and not others:
         return None
     strengths = fit_judgements(judgements)

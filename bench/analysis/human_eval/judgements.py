@@ -1,7 +1,7 @@
 """Read pairwise judgements exported from the report page, save them with a run, and fit strengths to them.
 
 Example:
-    >>> judged = read_judgements(Path("judgements.json"), records)  # doctest: +SKIP
+    >>> judged = read_judgements(Path("judgements.json"), sources, Path("results/run"))  # doctest: +SKIP
     >>> judged[0].answer  # doctest: +SKIP
     'tie'
 """
@@ -11,11 +11,14 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import product
 from pathlib import Path
 from typing import Any
 
-from bench._system.console import log_message
+from bench._system.console import count_noun, escape_text, log_message
 from bench.analysis.human_eval.bradley_terry import Strength, estimate_strengths
+from bench.analysis.human_eval.video_names import CONTENT_FIELDS, VideoNames
+from bench.analysis.records.sources import Sources
 from bench.errors import ConfigError, StoreError
 from bench.inputs.tables.columns import TableSchema
 from bench.inputs.tables.reader import UnknownColumnsError, read_table
@@ -53,21 +56,23 @@ class Judgement:
     answer: str
 
 
-def read_judgements(path: Path, records: Sequence[Record]) -> list[Judgement]:
+def read_judgements(path: Path, sources: Sources, run: Path) -> list[Judgement]:
     """Read the judgements in one export, skipping those of videos that the run no longer has.
 
     Args:
         path: A file exported from the report page, or a table of its answers.
-        records: The records of the judged run.
+        sources: The judged runs.
+        run: The first of their folders.
 
     Raises:
         ConfigError: The file is not an export, or none of its videos belongs to this run.
     """
-    export = _read_export(path)
+    names = VideoNames(sources)
+    export = names.add_content(_read_export(path), run)
     answers = export["answers"]
     if not answers and not export.get(TAKEN_BACK):
         log_message(f"warning: {path} has no answers. Once it has some, run the same command again")
-    judgements, others = _parse_answers([(path, number, answer) for number, answer in enumerate(answers, 1)], records)
+    judgements, others = _parse_answers([(path, number, answer) for number, answer in enumerate(answers, 1)], names)
     if others and not judgements:
         raise ConfigError(
             f"{path}: all {others} answers are about videos that this run does not have. Pass the judged run with "
@@ -89,8 +94,8 @@ def _read_export(path: Path, quiet: bool = False) -> dict[str, Any]:
     return {"format": JUDGEMENT_FORMAT, **table.beside, "answers": answers}
 
 
-def save_judgements(path: Path, run: Path) -> Path:
-    """Copy an export into a results folder, named by its hash, and return the path of the copy.
+def save_judgements(path: Path, sources: Sources, run: Path) -> Path:
+    """Copy an export into the results folder `run`, with the content of its videos, and return the path of the copy.
 
     Every export contains all answers given so far. An export without a list of retractions therefore replaces earlier
     exports of the same page, which are recognized by a shared answer id.
@@ -98,8 +103,14 @@ def save_judgements(path: Path, run: Path) -> Path:
     Raises:
         StoreError: The folder is not writable.
     """
-    content = _read_export(path, quiet=True)
+    content = VideoNames(sources).add_content(_read_export(path, quiet=True), run)
     target = _stored_export_path(path, run)
+    if num_conflicts := _count_conflicts(content, read_saved_exports(sources).values()):
+        log_message(
+            f"warning: {escape_text(str(path))}: {count_noun(num_conflicts, 'answer has', 'answers have')} the `id` of "
+            "a different stored answer, and only one of the two counts. Give each judge's answers their own ids, and "
+            "import both files again"
+        )
     try:
         target.parent.mkdir(exist_ok=True)
     except OSError as cause:
@@ -114,6 +125,22 @@ def save_judgements(path: Path, run: Path) -> Path:
             if saved != target and TAKEN_BACK not in earlier and _answer_ids(content) & _answer_ids(earlier):
                 saved.unlink()
     return target
+
+
+def _count_conflicts(export: Mapping[str, Any], saved_exports: Iterable[Mapping[str, Any]]) -> int:
+    """Return the number of an export's answers whose id also belongs to a saved answer that says something else."""
+
+    def describe(answer: Mapping[str, Any]) -> tuple[str, ...]:
+        return tuple(str(answer.get(name)).lower() for name in ("answer", *CONTENT_FIELDS.values()))
+
+    given = {str(answer["id"]): describe(answer) for answer in export["answers"] if answer.get("id")}
+    conflicts = set()
+    for saved in saved_exports:
+        for answer in saved["answers"]:
+            answer_id = str(answer.get("id"))
+            if answer_id in given and given[answer_id] != describe(answer):
+                conflicts.add(answer_id)
+    return len(conflicts)
 
 
 def remove_judgements(path: Path, run: Path) -> int:
@@ -136,7 +163,7 @@ def remove_judgements(path: Path, run: Path) -> int:
 
 
 def _stored_export_path(path: Path, run: Path) -> Path:
-    """Return the path at which a run saves an export."""
+    """Return the path at which a run saves an export. Its name is the hash of the exported file."""
     return run / FOLDER / f"{hashlib.sha256(path.read_bytes()).hexdigest()[:16]}.json"
 
 
@@ -145,23 +172,33 @@ def _answer_ids(export: Mapping[str, Any]) -> set[str]:
     return {str(answer["id"]) for answer in export["answers"] if answer.get("id")}
 
 
-def load_saved_judgements(runs: Iterable[Path], records: Sequence[Record]) -> tuple[list[Judgement], int]:
-    """Return the saved judgements of these videos, and the number of judgements of other videos.
+def read_saved_exports(sources: Sources) -> dict[Path, dict[str, Any]]:
+    """Return the exports that the results folders store, with the content of their videos.
+
+    An export that several folders store has the same file name in each, and is returned once.
+    """
+    paths = {path.name: path for folder in sources.folders for path in list_visible(folder / FOLDER, "*.json")}
+    if not paths:
+        return {}
+    names = VideoNames(sources)
+    return {path: names.add_content(_read_export(path), path.parents[1]) for _, path in sorted(paths.items())}
+
+
+def load_saved_judgements(sources: Sources) -> tuple[list[Judgement], int]:
+    """Return the saved judgements of the shown videos, and the number of judgements of other videos.
 
     Other videos belong to models that the table omits, or have been regenerated since. An answer that appears in
-    several exports (same `id`) counts once. So does an export saved in several runs (same file name).
+    several exports (same `id`) counts once.
     """
-    exports = {path.name: path for run in runs for path in list_visible(run / FOLDER, "*.json")}
     answers: dict[str, tuple[Path, int, Any]] = {}
     taken_back: set[str] = set()
-    for path in exports.values():
-        export = _read_export(path)
+    for path, export in read_saved_exports(sources).items():
         taken_back.update(str(export.get(TAKEN_BACK, "")).split())
         for number, answer in enumerate(export["answers"], start=1):
             answer_id = str(answer.get("id") or f"{path.name} {number}")
             answers.setdefault(answer_id, (path, number, answer))
     valid = [answer for answer_id, answer in answers.items() if answer_id not in taken_back]
-    return _parse_answers(valid, records)
+    return _parse_answers(valid, VideoNames(sources)) if valid else ([], 0)
 
 
 def fit_judgements(judgements: Sequence[Judgement]) -> dict[str, Strength]:
@@ -177,22 +214,21 @@ def fit_judgements(judgements: Sequence[Judgement]) -> dict[str, Strength]:
     return estimate_strengths(by_prompt) if by_prompt else {}
 
 
-def _parse_answers(answers: Iterable[tuple[Path, int, Any]], records: Sequence[Record]) -> tuple[list[Judgement], int]:
-    """Return the judgements of these videos, and the number of answers about other videos."""
-    known = {record.key: record for record in records if record.status == "ok"}
-    parsed = [_parse_answer(path, number, answer, known) for path, number, answer in answers]
-    return [judgement for judgement in parsed if judgement is not None], parsed.count(None)
+def _parse_answers(answers: Iterable[tuple[Path, int, Any]], names: VideoNames) -> tuple[list[Judgement], int]:
+    """Return the judgements of the shown videos, and the number of answers about other videos."""
+    parsed = [_parse_answer(path, number, answer, names) for path, number, answer in answers]
+    return [judgement for judgements in parsed for judgement in judgements], parsed.count([])
 
 
-def _parse_answer(path: Path, number: int, answer: Mapping[str, Any], known: Mapping[str, Record]) -> Judgement | None:
-    """Convert an answer to a judgement, or return None if one of its videos is not in `known`."""
+def _parse_answer(path: Path, number: int, answer: Mapping[str, Any], names: VideoNames) -> list[Judgement]:
+    """Convert an answer to one judgement for each pair of models that has its two videos."""
     preference = str(answer.get("answer")).lower()
     if preference not in _WINS:
         raise ConfigError(f"{path}: answer {number} is invalid: the field 'answer' must be a, b or tie")
-    first = known.get(str(answer.get("a")))
-    second = known.get(str(answer.get("b")))
-    if first is None or second is None:
-        return None
-    if first.prompt_key != second.prompt_key or first.method == second.method:
-        raise ConfigError(f"{path}: answer {number} does not compare two different models on the same prompt")
-    return Judgement(first, second, preference)
+    judgements = {}
+    for first, second in product(names.find_videos(answer, "a"), names.find_videos(answer, "b")):
+        if first.prompt_key == second.prompt_key and first.method != second.method:
+            judgements[first.prompt_key, first.method, second.method] = Judgement(first, second, preference)
+        elif (first.key, second.key) == (answer.get("a"), answer.get("b")):
+            raise ConfigError(f"{path}: answer {number} does not compare two different models on the same prompt")
+    return list(judgements.values())

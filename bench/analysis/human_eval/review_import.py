@@ -7,7 +7,7 @@ from pathlib import Path
 from bench._system.console import count_noun, escape_text, log_message
 from bench.analysis.records.sources import Sources
 from bench.errors import ConfigError
-from bench.store.reviews import WITHDRAWN, Review, identify_video, remove_review, save_review
+from bench.store.reviews import WITHDRAWN, Review, identify_video, load_reviews, remove_review, save_review
 
 ALL_RUNS_HINT = "Pass the reviewed run with --run, and all of the runs if the page combined several."
 
@@ -24,6 +24,12 @@ def check_review(file: Path, review: Review, sources: Sources) -> None:
 
 def import_review(review: Review, sources: Sources) -> str:
     """Store each answer in the folder of its video, and return a sentence on what was stored."""
+    if num_conflicts := _count_conflicts(review, sources):
+        log_message(
+            f"warning: {review.reviewer} already has a different answer on {count_noun(num_conflicts, 'video')}, and "
+            "only the later answer counts. If two people used this name, remove both files with `judge --remove`, "
+            "change `reviewer` in one of them, and import them again."
+        )
     known = set()
     for folder, videos in _list_videos_by_folder(sources).items():
         save_review(review.select(videos), folder)
@@ -35,10 +41,24 @@ def import_review(review: Review, sources: Sources) -> str:
     return outcome
 
 
+def _count_conflicts(review: Review, sources: Sources) -> int:
+    """Return the number of videos on which an answer of this reviewer stops counting, or would not count."""
+    stored = {}
+    for earlier in load_reviews(sources.folders):
+        if earlier.file_name == review.file_name:
+            stored = {answer.video: answer for answer in earlier.answers}
+    num_conflicts = 0
+    for answer in review.answers:
+        replaced, kept = sorted([stored.get(answer.video, answer), answer], key=lambda answer: answer.time)
+        if replaced.kind != WITHDRAWN and (replaced.kind, replaced.frame) != (kept.kind, kept.frame):
+            num_conflicts += 1
+    return num_conflicts
+
+
 def withdraw_review(review: Review, sources: Sources) -> str:
     """Remove a review's answers from every folder, and return a sentence on what was removed."""
     removed = set()
-    for folder in _list_videos_by_folder(sources):
+    for folder in sources.folders:
         removed |= remove_review(review, folder)
     return f"removed {count_noun(len(removed), 'answer')} of {review.reviewer}."
 

@@ -4,26 +4,62 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import reduce
 from typing import Any
 
 from bench._system.console import abbreviate, escape_text
 from bench.analysis.inline_code import without_backticks
+from bench.analysis.records.merged_keys import match_version_keys
 from bench.analysis.records.model_versions import is_other_part, list_different_files, select_videos, separate_versions
 from bench.analysis.records.results_folder import RunRecords
 from bench.config.prompt import Prompt
+from bench.store.records import Record
 from bench.store.run_info import RunInfo, column_order
 
 
 def merge_runs(runs: Sequence[RunRecords]) -> RunRecords:
-    """Merge one or more runs, so that each adds the videos and scores that the earlier ones lack."""
-    merged = reduce(_merge_two_runs, runs)
+    """Merge one or more runs, so that each adds the videos and scores that the earlier ones lack.
+
+    The versions of a model get numbered keys, which `merged_keys.choose_final_keys` replaces.
+    """
+    if len(runs) == 1:
+        return runs[0]
+    merged, *others = match_version_keys(runs)
+    labels = _label_runs(runs)
+    for count, other in enumerate(others, start=1):
+        merged = _merge_two_runs(merged, other, " + ".join(labels[:count]), labels[count])
     profiles = dict.fromkeys(run.info.profile for run in runs)
     prompt_sets = dict.fromkeys(run.info.prompt_set for run in runs)
-    return replace(merged, info=replace(merged.info, profile=" + ".join(profiles), prompt_set=" + ".join(prompt_sets)))
+    info = replace(merged.info, profile=" + ".join(profiles), prompt_set=" + ".join(prompt_sets))
+    return replace(merged, info=info, records=_sort_records(merged, runs))
 
 
-def _merge_two_runs(first: RunRecords, other: RunRecords) -> RunRecords:
+def _label_runs(runs: Sequence[RunRecords]) -> list[str]:
+    """Return the name of each run for notes. Equal names get the folder's position, since a note contains no path."""
+    names = [without_backticks(run.info.name) for run in runs]
+    return [name if names.count(name) == 1 else f"{name} (folder {number})" for number, name in enumerate(names, 1)]
+
+
+def _sort_records(merged: RunRecords, runs: Sequence[RunRecords]) -> tuple[Record, ...]:
+    """Group the records by model, and sort each model's records in the same way for any order of the runs.
+
+    The bootstrap draws prompts by their position, so their order affects the confidence intervals.
+    """
+    positions: dict[tuple[str, str], list[tuple[str, int]]] = {}
+    for run in runs:
+        grid = f"{run.info.prompts[:1]} {run.info.seeds}"  # Equal for the shards of a run.
+        indices = {key: index for index, (_, key) in enumerate(_planned_videos(run.info))}
+        for record in run.records:
+            positions.setdefault((record.key, record.video_sha256), []).append((grid, indices.get(record.key, 0)))
+    models = list(dict.fromkeys(record.method for record in merged.records))
+
+    def sort_key(record: Record) -> tuple[int, tuple[str, int], str]:
+        _, stored = merged.places[record.key]
+        return models.index(record.method), min(positions[stored.key, stored.video_sha256]), stored.key
+
+    return tuple(sorted(merged.records, key=sort_key))
+
+
+def _merge_two_runs(first: RunRecords, other: RunRecords, first_label: str, other_label: str) -> RunRecords:
     """Merge two runs. If two different models have the same name, the second one gets its run's name as a suffix."""
     other = separate_versions(first, other)
     matches = _match_models(first, other)
@@ -47,48 +83,52 @@ def _merge_two_runs(first: RunRecords, other: RunRecords) -> RunRecords:
             title = first_titles.get(name, title)
         elif name != record.method:
             title += f" ({other.info.name})"
+            if title in first_titles.values():
+                title = f"{record.title} of {other_label}"
         records[record.key] = replace(record, method=name, title=title)
         places[record.key] = other.places[record.key]
 
     info = _merge_run_info(first.info, other.info, names)
-    warnings = tuple(_describe_other_versions(first, other, matches))
-    notes = (*first.notes, *other.notes, *warnings, *_describe_merge(first, other, names))
+    warnings = tuple(_describe_other_versions(first, other, matches, first_label, other_label))
+    notes = (*first.notes, *other.notes, *warnings, *_describe_merge(first, other, names, first_label, other_label))
     return RunRecords(info, tuple(records.values()), places, notes, merge_warnings=(*first.merge_warnings, *warnings))
 
 
-def _describe_other_versions(first: RunRecords, other: RunRecords, matches: Collection[str]) -> Iterator[str]:
+def _describe_other_versions(
+    first: RunRecords, other: RunRecords, matches: Collection[str], first_label: str, other_label: str
+) -> Iterator[str]:
     """Yield a warning for each model of the second run whose files or videos differ from those in the first run."""
     first_hashes = {record.key: record.video_sha256 for record in first.records if record.fingerprints}
     for method in other.info.methods:
         videos = select_videos(other, method)
         if method not in matches and (names := list_different_files(select_videos(first, method), videos)):
             warning = (
-                f"{videos[0].title} comes from different versions of {abbreviate(names)} in {first.info.name} and "
-                f"{other.info.name}, so each version has its own row."
+                f"{videos[0].title} comes from different versions of {abbreviate(names)} in {first_label} and "
+                f"{other_label}, so each version has its own row."
             )
         elif any(first_hashes.get(video.key, video.video_sha256) != video.video_sha256 for video in videos):
             warning = (
-                f"{videos[0].title} has different videos in {first.info.name} and {other.info.name}, although its "
-                f"known files are the same. Only those of {first.info.name} are shown."
+                f"{videos[0].title} has different videos in {first_label} and {other_label}, although its "
+                f"known files are the same. Only those of {first_label} are shown."
             )
         else:
             continue
         yield without_backticks(escape_text(warning))
 
 
-def _describe_merge(first: RunRecords, other: RunRecords, names: Mapping[str, str]) -> Iterator[str]:
+def _describe_merge(
+    first: RunRecords, other: RunRecords, names: Mapping[str, str], first_label: str, other_label: str
+) -> Iterator[str]:
     """Yield notes on the models that both runs have, and on different prompts. `names` renames the second run's."""
-    first_name = without_backticks(first.info.name)
-    other_name = without_backticks(other.info.name)
     first_keys = {record.key for record in first.records}
     repeated_methods = dict.fromkeys(record.method for record in other.records if record.key in first_keys)
     for method in repeated_methods:
-        yield f"{other_name}: the model {method} is the same as in {first_name} and is listed once."
+        yield f"{other_label}: the model {method} is the same as in {first_label} and is listed once."
     has_same_prompts = _hash_prompts(first.info.prompts) == _hash_prompts(other.info.prompts)
     has_same_models = set(first.info.methods) == set(names.values())
     if not has_same_prompts and not has_same_models:
         yield (
-            f"{first_name} and {other_name} do not have the same prompts: means cover each model's own prompts, "
+            f"{first_label} and {other_label} do not have the same prompts: means cover each model's own prompts, "
             "and tests use the prompts that two models share."
         )
 

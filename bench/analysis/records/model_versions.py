@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import count
 
+from bench.analysis.records.merged_keys import rename_keys
 from bench.analysis.records.results_folder import RunRecords
 from bench.identity.comparison import list_differences, list_mixed_files, shorten_outside_path
 from bench.store.records import Record
@@ -18,18 +19,7 @@ def separate_versions(first: RunRecords, other: RunRecords) -> RunRecords:
     new_keys: dict[str, str] = {}
     for method in other.info.methods:
         new_keys |= _align_copies(first, other, method) or _choose_keys(first, other, method, owners)
-    if all(key == new_key for key, new_key in new_keys.items()):
-        return other
-    cells = []
-    for cell in other.info.cells:
-        method, _, key = cell.partition("/")
-        cells.append(f"{method}/{new_keys.get(key, key)}")
-    return replace(
-        other,
-        info=replace(other.info, cells=tuple(cells)),
-        records=tuple(replace(record, key=new_keys.get(record.key, record.key)) for record in other.records),
-        places={new_keys.get(key, key): place for key, place in other.places.items()},
-    )
+    return rename_keys(other, new_keys)
 
 
 def _choose_keys(first: RunRecords, other: RunRecords, method: str, owners: Mapping[str, str]) -> dict[str, str]:

@@ -114,8 +114,7 @@ def _draw_position(name: str) -> bytes:
 
 def read_stored_reviews(sources: Sources) -> list[Review]:
     """Return every reviewer's answers on the videos of some sources."""
-    folders = dict.fromkeys(store.path for store in dict.fromkeys(store for store, _ in sources.places.values()))
-    reviews = load_reviews(folders)
+    reviews = load_reviews(sources.folders)
     if not reviews:
         return []
     videos = {identify_video(record) for record in sources.records}

@@ -11,9 +11,9 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterable, Iterator, Sequence
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from bench._system.console import abbreviate, count_noun, escape_text, log_message
@@ -21,6 +21,7 @@ from bench._system.portability import parse_stored_path
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.protocols.imports import ImportedResults
 from bench.analysis.records.imported_scores import merge_imports
+from bench.analysis.records.merged_keys import choose_final_keys, rename_keys
 from bench.analysis.records.merging import merge_runs
 from bench.analysis.records.preview_files import preview_file
 from bench.analysis.records.results_folder import RunRecords, read_results_folder
@@ -45,10 +46,19 @@ class Sources(RunRecords):
     Attributes:
         imported: Results imported from other benchmarks, or None. Their scores are also in `info` and `records`.
         import_warnings: The notes on imported numbers that are not shown as their file states them.
+        former_keys: The key of each video of merged folders, by the key that reports up to 0.9.0 gave it.
+        stores: The results folders, including those whose videos are all in an earlier one.
     """
 
     imported: ImportedResults | None = None
     import_warnings: tuple[str, ...] = ()
+    former_keys: Mapping[str, str] = field(default_factory=dict)
+    stores: tuple[Store, ...] = ()
+
+    @property
+    def folders(self) -> dict[Path, Store]:
+        """Every results folder by its path, in the order in which they were given."""
+        return {store.path: store for store in (*self.stores, *(store for store, _ in self.places.values()))}
 
     @property
     def videos(self) -> dict[str, Path]:
@@ -148,11 +158,14 @@ def gather(
         StoreError: A run.json cannot be read.
     """
     run = merge_runs([read_results_folder(store) for store in stores])
+    final_keys = choose_final_keys(run) if len(stores) > 1 else {}
+    run = rename_keys(run, final_keys)
     imported, import_warnings = merge_imports(run, stores, imports)
     if imported is not None:
         run = replace(run, info=imported.info, records=imported.records)
     sources = Sources(run.info, run.records, run.places, (*run.notes, *import_warnings), imported, import_warnings)
-    sources = replace(sources, merge_warnings=run.merge_warnings).with_derived_scores()
+    sources = replace(sources, merge_warnings=run.merge_warnings, former_keys=final_keys, stores=tuple(stores))
+    sources = sources.with_derived_scores()
     sources = replace(sources, notes=(*sources.notes, *describe_excused_metrics(sources.info.metrics, sources.records)))
     if methods:
         info, records = select_models(sources.info, sources.records, methods)

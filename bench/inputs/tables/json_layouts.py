@@ -81,6 +81,7 @@ def _read_keyed_layout(document: Entry, schema: TableSchema, is_json_lines: bool
     values = list(document.values())
     pairs = [(key, item) for key, value in document.items() for item in (value if _is_entry_list(value) else [value])]
     items = [item for _, item in pairs]
+    value_types = set(map(type, values))
     has_several_lists = len(document) > 1 and not is_json_lines and all(map(_is_entry_list, values))
 
     if not lists_videos and all(parse_seconds(str(key)) is not None for key in document):
@@ -101,7 +102,7 @@ def _read_keyed_layout(document: Entry, schema: TableSchema, is_json_lines: bool
         longest_inner_key = max(len(key) for value in values for key in value)
         key_column = "prompt" if max(map(len, document)) > longest_inner_key else "method"
         value_column = ""
-    elif set(map(type, values)) in ({str}, {dict}):
+    elif value_types == {dict} or (value_types == {str} and (lists_videos or "prompt" in schema.columns)):
         # {"a.mp4": "a cat"}, or {"a.mp4": {"prompt": "a cat"}}
         key_column = id_column
         value_column = "prompt"

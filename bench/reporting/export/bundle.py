@@ -16,12 +16,14 @@ import zipfile
 from collections.abc import Mapping
 from pathlib import Path
 
+from bench.analysis.human_eval.judgements import read_saved_exports
 from bench.analysis.records.reviews import read_stored_reviews
 from bench.analysis.records.sources import Sources
+from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
 from bench.reporting.export.redact_paths import create_redactor
 from bench.reporting.folder import ReportFolder
 from bench.store.bundles import BUNDLE_FORMAT
-from bench.store.files import atomic_write, list_visible, nan_to_none
+from bench.store.files import atomic_write, nan_to_none
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 
@@ -41,7 +43,7 @@ def write_bundle(sources: Sources, report: ReportFolder, page: str, target: Path
 
     Args:
         sources: The runs in the report. Several results folders are merged into one.
-        report: The report's folder. Only the files that this report wrote are included.
+        report: The report's folder. Only the files that this report wrote are included, except the blind archives.
         page: The HTML page, rendered without links to the full-size videos.
         target: The ZIP file to write.
 
@@ -50,16 +52,14 @@ def write_bundle(sources: Sources, report: ReportFolder, page: str, target: Path
     """
     redactor = create_redactor(sources)
     files = {"report/index.html": redactor.redact_text(page).encode()}
-    for name in sorted(report.written - {"index.html"}):
+    for name in sorted(report.written - {"index.html", REVIEW_ARCHIVE, COMPARISON_ARCHIVE}):
         files[f"report/{name}"] = redactor.redact_file(name, (report.path / name).read_bytes())
     files["index.html"] = REDIRECT_PAGE.encode()
     files["run.json"] = encode_json(redactor.redact_run_info(sources.info))
     for record in sources.records:
         files[f"cells/{record.method}/{record.key}.json"] = encode_json(redactor.redact_record(record))
-    distinct_stores = {id(store): store for store, _ in sources.places.values()}
-    for store in distinct_stores.values():
-        for path in list_visible(store.path / "judgements", "*.json"):
-            files[f"judgements/{path.name}"] = path.read_bytes()
+    for path, export in read_saved_exports(sources).items():
+        files[f"judgements/{path.name}"] = json.dumps(export, indent=1).encode()
     for review in read_stored_reviews(sources):
         files[review.file_name] = review.to_json().encode()
     write_zip(files, sources.info.name, target)

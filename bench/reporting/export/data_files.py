@@ -1,13 +1,13 @@
 """Build the report's CSV tables.
 
-The `key` column identifies a video's record (`cells/METHOD/KEY.json`), regardless of its prompt id and seed.
+The `key` column identifies a video's record (`cells/METHOD/KEY.json`), regardless of its prompt id and seed. Two
+versions of a model have the same stored keys, so each of their keys gets a suffix from the video's content.
 """
 
 from __future__ import annotations
 
 import dataclasses
 from collections.abc import Collection, Sequence
-from pathlib import Path
 
 import numpy as np
 import pandas as pd
@@ -271,8 +271,8 @@ def get_segment_prompt(prompt: Prompt, number: int) -> str:
     return prompt.texts[min(number, len(prompt.changes))]
 
 
-def tabulate_video_scores(scores: pd.DataFrame) -> pd.DataFrame:
-    """Return `videos.csv`: the DataFrame of `load`, with each video's key instead of its file paths."""
-    keys = [Path(path).stem for path in scores["record"]]
+def tabulate_video_scores(scores: pd.DataFrame, videos: pd.DataFrame) -> pd.DataFrame:
+    """Return `videos.csv`: the DataFrame of `load`, with each video's key from `videos` instead of its file paths."""
+    keys = scores["record"].map(dict(zip(videos["record"], videos["key"], strict=True)))
     table = scores.assign(record=keys).rename(columns={"record": "key"})  # Renaming keeps the column's position.
     return pd.DataFrame(table.drop(columns="video"))

@@ -12,6 +12,7 @@ from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime
 from functools import partial
 from importlib import resources
+from typing import Literal
 
 import pandas as pd
 from markupsafe import Markup, escape
@@ -38,7 +39,7 @@ from bench.reporting.html.failures import list_failure_entries, read_public_url
 from bench.reporting.html.filmstrips import build_filmstrips
 from bench.reporting.html.page_data import build_viewer_data, describe_broken, to_script_json
 from bench.reporting.html.previews import STRIP_FRAMES, Previews
-from bench.reporting.html.review import ReviewSample, describe_review_form
+from bench.reporting.html.review import ReviewSample, describe_comparison_form, describe_review_form
 from bench.reporting.html.review_results import describe_review_results
 from bench.reporting.html.scorecard import describe_scorecard
 from bench.reporting.tables import formatting, protocol
@@ -147,9 +148,17 @@ def render_page(
         **_describe_score_tables(report),
         **_describe_details(report),
         **describe_review_form(report.results, review_sample, previews),
+        **describe_comparison_form(report, previews),
         **describe_review_results(report, previews, links),
     }
     return templates.get_template("index.html.j2").render(TEMPLATE_HELPERS | variables)
+
+
+def render_study_page(study: Literal["review", "judge"], form: Mapping[str, object]) -> str:
+    """Return the HTML of a page that has only the blind review or the blind comparison, given its form's variables."""
+    template = create_environment(autoescape=True).get_template("study.html.j2")
+    scripts = [_read_asset("players.js"), _read_asset(f"{study}.js")]
+    return template.render(study=study, css=_read_asset("page.css"), scripts=scripts, review_sample=None, **form)
 
 
 def _describe_header(report: Report) -> dict[str, object]:

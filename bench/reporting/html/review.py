@@ -1,15 +1,15 @@
-"""Choose the videos that the page offers for a blind review, and describe them without their models and scores."""
+"""Choose the videos that the page offers for the blind studies, and describe them without their models and scores."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from bench._system.console import count_noun
+from bench.analysis.leaderboard.report import Report
 from bench.analysis.records.reviews import MIN_WATCHED_FRACTION, list_review_prompts
 from bench.analysis.results import Results
-from bench.config.prompt import Prompt
 from bench.reporting.html.page_data import to_script_json
 from bench.reporting.html.previews import Previews, choose_strip_frames
 from bench.store.records import Record
@@ -99,22 +99,41 @@ def choose_review_sample(
 
 
 def describe_review_form(results: Results, sample: ReviewSample | None, previews: Previews) -> dict[str, object]:
-    """Return the variables of `review.html.j2`."""
+    """Return the variables of `review.html.j2` for the report's page."""
     if sample is None:
         return {"review_sample": None}
-    # `results.records` may have a file name in place of an unknown prompt, and the name may reveal the model.
-    with_own_prompt = {record.key: record for record in results.sources.records}
     prompts = []
     for records in sample.prompts:
-        distinct = {identify_video(record): with_own_prompt[record.key] for record in records}
-        prompts.append([_describe_video(record, previews) for record in distinct.values()])
+        texts = list_shared_texts(results, records[0])
+        distinct = {identify_video(record): record for record in records}
+        prompts.append([_describe_video(record, texts, previews) for record in distinct.values()])
+    return {"review_sample": sample, **build_review_form(prompts)}
+
+
+def build_review_form(prompts: Sequence[Sequence[Mapping[str, Any]]]) -> dict[str, object]:
+    """Return the buttons of `review.html.j2`, and the data of its script, given the videos of each prompt."""
     choices = [Choice(NO_FAILURE, "no failure", "n", "")]
     choices += [Choice(kind, label, *SHORTCUTS_AND_HINTS[kind]) for kind, label in REVIEW_KINDS.items()]
     content = {"format": REVIEW_FORMAT, "minWatchedFraction": MIN_WATCHED_FRACTION, "prompts": prompts}
-    return {"review_sample": sample, "review_choices": choices, "review_data": to_script_json(content)}
+    return {"review_choices": choices, "review_data": to_script_json(content)}
 
 
-def _describe_video(record: Record, previews: Previews) -> dict[str, Any]:
+def describe_comparison_form(report: Report, previews: Previews) -> dict[str, object]:
+    """Return the variables of `judge_form.html.j2` for the report's page, which offers every video with a preview."""
+    models = {row.method for row in report.rows if row.block == "systems"}
+    groups: dict[tuple[str, int], list[Record]] = {}
+    for record in report.results.records:
+        if record.method in models and record.key in previews.by_key:
+            groups.setdefault((record.prompt_key, record.seed), []).append(record)
+    entries = []
+    for records in groups.values():
+        texts = list_shared_texts(report.results, records[0])
+        entries.append([{**_describe_video(record, texts, previews), "key": record.key} for record in records])
+    content = {"study": f"{report.info.name}, {report.info.created}", "run": report.info.name, "groups": entries}
+    return {"judge_data": to_script_json(content)}
+
+
+def _describe_video(record: Record, texts: Sequence[str], previews: Previews) -> dict[str, Any]:
     preview = previews.by_key[record.key]
     starts = (0, *Switches.of(record).frames)
     return {
@@ -126,12 +145,14 @@ def _describe_video(record: Record, previews: Previews) -> dict[str, Any]:
         "height": preview.height,
         "frames": record.num_frames,
         "fps": record.fps,
-        "texts": list(zip(starts, _list_texts(record.prompt), strict=False)),  # A video may end before its last prompt.
+        "texts": list(zip(starts, texts, strict=False)),  # A video may end before its last prompt.
     }
 
 
-def _list_texts(prompt: Prompt) -> tuple[str, ...]:
-    """Return the texts that all models share. A model's own extension of the prompt would reveal it."""
-    if prompt.score_prompt:
-        return (prompt.score_prompt,)
-    return prompt.texts if prompt.text else ("The prompt is unknown.",)
+def list_shared_texts(results: Results, record: Record) -> tuple[str, ...]:
+    """Return the texts of a video's prompt that all models share. A model's own extension would reveal it."""
+    # `record` may have a file name in place of an unknown prompt, and the name may reveal the model.
+    _, stored = results.sources.places[record.key]
+    if stored.prompt.score_prompt:
+        return (stored.prompt.score_prompt,)
+    return stored.prompt.texts if stored.prompt.text else ("The prompt is unknown.",)

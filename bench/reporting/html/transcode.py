@@ -26,10 +26,12 @@ MIN_FRAME_RATE = Fraction(1, 1001)
 KEYFRAME_INTERVAL = 24
 """Frames between keyframes. A seek decodes at most this many frames."""
 
+PREVIEW_QUALITY = 30
+"""At this constant rate factor, compression artifacts stay weaker than the models' own artifacts."""
+
 X264_OPTIONS = {
     "preset": "superfast",  # Less than half the size of "ultrafast". Decoding the source takes longer than either.
     "sc_threshold": "0",  # Otherwise, a flickering video would consist of keyframes.
-    "crf": "30",  # Compression artifacts stay weaker than the models' own artifacts.
     "bf": "0",  # Without B-frames, stepping one frame forward decodes one frame.
     "flags": "bitexact",
 }
@@ -68,7 +70,9 @@ def wrap_rgb_frames(chunks: Iterable[Frames]) -> Iterator[VideoFrame]:
             yield VideoFrame.from_ndarray(pixels, format="rgb24")
 
 
-def encode_preview(frames: Iterable[VideoFrame], path: Path, size: tuple[int, int], fps: float) -> None:
+def encode_preview(
+    frames: Iterable[VideoFrame], path: Path, size: tuple[int, int], fps: float, quality: int = PREVIEW_QUALITY
+) -> None:
     """Encode frames as H.264 in an MP4 file, with frequent keyframes for fast seeking.
 
     Args:
@@ -76,6 +80,7 @@ def encode_preview(frames: Iterable[VideoFrame], path: Path, size: tuple[int, in
         path: The file to write.
         size: The (height, width) of the preview.
         fps: The frame rate.
+        quality: The constant rate factor of x264. A lower one gives fewer artifacts and a larger file.
     """
     converter = VideoReformatter()  # Reused, because its setup takes longer than encoding a small frame.
     rate = max(Fraction(fps), MIN_FRAME_RATE).limit_denominator(1001)
@@ -88,7 +93,7 @@ def encode_preview(frames: Iterable[VideoFrame], path: Path, size: tuple[int, in
         stream.pix_fmt = "yuv420p"
         stream.codec_context.thread_count = 1  # The output must not depend on the number of CPU cores.
         stream.codec_context.gop_size = KEYFRAME_INTERVAL
-        stream.codec_context.options = dict(X264_OPTIONS)
+        stream.codec_context.options = {**X264_OPTIONS, "crf": str(quality)}
         for index, frame in enumerate(frames):
             scaled = converter.reformat(
                 frame,

@@ -1,8 +1,11 @@
 // Blind comparison: shows unlabeled pairs of videos in random order, stores the answers and exports them as JSON.
 "use strict";
-if (pageData) {
+if (document.getElementById("judge-data")) {
   const $ = (id) => document.getElementById(id);
-  const storageKey = `longvideo-bench judgements of ${pageData.run}, ${pageData.created}`;
+  // Each group has the videos of one prompt and seed. In a blind archive, they have no key, and the run has no name.
+  const { study, run, groups } = JSON.parse($("judge-data").textContent);
+  const getName = (video) => video.key ?? video.id;
+  const storageKey = `longvideo-bench judgements of ${study}`;
   const undoneKey = `${storageKey}, taken back`;
   const idsFromThisTab = new Set();
   let storageWorks = true;
@@ -63,12 +66,12 @@ if (pageData) {
   const getPairId = (a, b) => [a, b].sort().join(" ");
   function listUnjudgedPairs() {
     const judged = new Set(loadAnswers().map((answer) => getPairId(answer.a, answer.b)));
-    const videos = pageData.videos.filter((video) => pageData.methods[video.method].block === "systems");
     const unjudged = [];
-    for (const [index, a] of videos.entries()) {
-      for (const b of videos.slice(index + 1)) {
-        const isComparable = a.prompt === b.prompt && a.seed === b.seed;
-        if (isComparable && !judged.has(getPairId(a.key, b.key))) unjudged.push(shuffle([a, b]));
+    for (const videos of groups) {
+      for (const [index, a] of videos.entries()) {
+        for (const b of videos.slice(index + 1)) {
+          if (!judged.has(getPairId(getName(a), getName(b)))) unjudged.push(shuffle([a, b]));
+        }
       }
     }
     return shuffle(unjudged);
@@ -84,19 +87,27 @@ if (pageData) {
     const items = pair.map((video, side) => ({ video, element: createVideoElement(video, side ? "Video B" : "Video A") }));
     $("judge-a").replaceChildren(createElement("h3", {}, "A"), items[0].element);
     $("judge-b").replaceChildren(createElement("h3", {}, "B"), items[1].element);
-    $("judge-prompt").textContent = pageData.prompts[pair[0].prompt].text;
+    $("judge-prompt").textContent = pair[0].texts.map(([, text]) => text).join(" → ");
+    $("judge-warning").textContent = "";
+    for (const { element } of items) {
+      element.addEventListener("error", () => {
+        if (element.isConnected) $("judge-warning").textContent = UNPLAYABLE_MESSAGE;
+      });
+    }
     clock.show(items);
     clock.seek(0);
     clock.play();
     pairShownAt = performance.now();
   }
   function submitAnswer(choice) {
-    if (!pair) return;
+    if (!pair || clock.items.some(({ element }) => element.error)) return;
     const randomBytes = [...crypto.getRandomValues(new Uint8Array(8))];
     const id = randomBytes.map((byte) => byte.toString(16).padStart(2, "0")).join("");
     const seconds = Math.round((performance.now() - pairShownAt) / 100) / 10;
     idsFromThisTab.add(id);
-    saveAnswers([...loadAnswers(), { id, a: pair[0].key, b: pair[1].key, answer: choice, seconds }]);
+    const [a, b] = pair;
+    const content = a.key ? { a_video: a.id, b_video: b.id } : {}; // A key may later belong to another video.
+    saveAnswers([...loadAnswers(), { id, a: getName(a), b: getName(b), answer: choice, seconds, ...content }]);
     showNextPair();
   }
   // Undo this tab's last answer, or the last stored answer if this tab has none, and show its pair again.
@@ -106,17 +117,17 @@ if (pageData) {
     saveAnswers(stored.filter((answer) => answer !== last));
     if (!last) return;
     saveUndoneId(last.id);
-    const undone = [last.a, last.b].map((key) => pageData.videos.find((video) => video.key === key));
+    const undone = [last.a, last.b].map((name) => groups.flat().find((video) => getName(video) === name));
     if (!started || !undone[0] || !undone[1]) return;
     if (pair) pairs.push(pair);
-    pairs = pairs.filter(([a, b]) => getPairId(a.key, b.key) !== getPairId(last.a, last.b));
+    pairs = pairs.filter(([a, b]) => getPairId(getName(a), getName(b)) !== getPairId(last.a, last.b));
     pairs.push(undone);
     showNextPair();
   }
   function exportAnswers() {
     downloadJson("judgements.json", {
       format: "longvideo-bench judgements 1",
-      run: pageData.run,
+      run,
       judge: $("judge-name").value.trim(),
       answers: loadAnswers(),
       taken_back: loadUndoneIds().join(" "),

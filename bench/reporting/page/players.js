@@ -42,6 +42,8 @@ async function loadVideo(element, address) {
   }
 }
 
+const UNPLAYABLE_MESSAGE = "A video cannot be played. Unpack or copy the whole folder, including “videos”, and open the page there.";
+
 function createVideoElement(video, label) {
   const element = createElement("video", {
     width: video.width,

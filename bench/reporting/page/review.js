@@ -12,6 +12,7 @@ if (document.getElementById("review-data")) {
   let reviewer = "";
   let position = 0;
   let mark = null;
+  const isOpen = () => document.documentElement.classList.contains("reviewing");
 
   // Answers are stored by reviewer and video content, so they also survive a new report on the same videos.
   const getStorageKey = () => `longvideo-bench review by ${reviewer.toLowerCase()}`;
@@ -120,7 +121,7 @@ if (document.getElementById("review-data")) {
     if (!video) return;
     const element = createVideoElement(video, "The video to review");
     element.addEventListener("error", () => {
-      if (element.isConnected) $("warning").textContent = "This video cannot be played. Copy the report with its folder “videos”.";
+      if (element.isConnected) $("warning").textContent = UNPLAYABLE_MESSAGE;
     });
     $("screen").replaceChildren(element);
     $("frames").replaceChildren(...video.stripFrames.map((frame, number) => createThumbnail(video, frame, number)));
@@ -236,7 +237,7 @@ if (document.getElementById("review-data")) {
     return shortcuts[key];
   }
   addEventListener("keydown", (event) => {
-    if (location.hash !== "#review" || !reviewer || event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
+    if (!isOpen() || !reviewer || event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
     if (event.target === $("comment")) {
       if (event.key === "Enter" || event.key === "Escape") $("stage").focus({ preventScroll: true });
       if (event.key !== "Enter") return;
@@ -249,7 +250,7 @@ if (document.getElementById("review-data")) {
   });
 
   function openOrClose() {
-    if (location.hash === "#review") setReviewer(readStorage("sessionStorage", REVIEWER_KEY) || "");
+    if (isOpen()) setReviewer(readStorage("sessionStorage", REVIEWER_KEY) || "");
     else clock.pause();
   }
   addEventListener("hashchange", openOrClose);

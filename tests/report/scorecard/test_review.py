@@ -165,6 +165,16 @@ def test_the_latest_answer_counts_once_in_any_order_of_imports(study):
     assert study.report().review is None
 
 
+@pytest.mark.parametrize("minute", [1, 9])
+def test_different_answers_under_one_name_get_a_warning(study, capsys, minute):
+    for _ in range(2):
+        study.add({"alpha-p0": 2.0, "beta-p0": None}, minute=5)
+    study.add({"alpha-p0": 6.0}, "bob")
+    assert "warning" not in capsys.readouterr().err
+    study.add({"alpha-p0": 6.0, "beta-p0": None, "alpha-p1": None}, "Ann", minute=minute)
+    assert "warning: Ann already has a different answer on 1 video" in capsys.readouterr().err
+
+
 def test_answers_follow_the_content_of_a_video(study):
     study.add({"alpha-p0": 2.0, "beta-p0": None, "alpha-p1": None, "beta-p1": None})
     study.info = replace(study.info, methods=("ours", "beta"), cells=())
@@ -238,6 +248,7 @@ EXPORT = {"format": REVIEW_FORMAT, "reviewer": "ann", "answers": [ANSWER]}
     ("content", "message"),
     [
         (json.dumps(EXPORT)[:-9], "Export the review from the page again"),
+        ({"name": "a package", "version": "1"}, "found 'name', 'version'"),
         ({"name": "a package"}, "pass a file that the page"),
         ({**EXPORT, "reviewer": " "}, "does not name its reviewer"),
         ({**EXPORT, "format": "longvideo-bench review 2"}, "Update longvideo-bench"),

@@ -110,7 +110,7 @@ def test_operating_system_metadata_files_are_ignored(tmp_path: Path, name: str) 
     (tmp_path / "judgements").mkdir()
     (tmp_path / "judgements" / name.format("0123456789abcdef.json")).write_bytes(b"\0\5\x16\7")
     assert verify(store).sentence() == before
-    assert load_saved_judgements([tmp_path], store.records()) == ([], 0)
+    assert load_saved_judgements(gather([store])) == ([], 0)
     assert store.unlisted_records() == []
 
 
@@ -141,7 +141,7 @@ def test_unwritable_run_gives_a_clear_error_when_saving_judgements(tmp_path: Pat
     (tmp_path / "judge.json").write_text('{"format": "longvideo-bench judgements 1", "answers": []}')
     (tmp_path / "judgements").touch()
     with pytest.raises(StoreError, match=r"judgements cannot be saved there \(.*\)\. Copy the run"):
-        save_judgements(tmp_path / "judge.json", tmp_path)
+        save_judgements(tmp_path / "judge.json", gather([run(tmp_path, info("a", ["svd"]), {"svd": 4.0})]), tmp_path)
 
 
 def test_gif_without_delays_has_an_unknown_frame_rate(tmp_path: Path) -> None:

@@ -1,0 +1,93 @@
+"""Find the videos that a pairwise judgement names, and tie the judgement to their content.
+
+An answer names each video by its key in the judged report, or by its alias in a blind archive. A key can later belong
+to other content, so `judge` adds the content of both videos to an answer before it stores it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from bench.analysis.records.merged_keys import make_version_key, split_numbered_key
+from bench.analysis.records.sources import Sources
+from bench.store.records import Record
+from bench.store.reviews import identify_video, make_alias
+
+CONTENT_FIELDS = {"a": "a_video", "b": "b_video"}
+"""For each side of a pair, the field of an answer that has `identify_video` of its video."""
+
+
+class VideoNames:
+    """The names of all videos in some results folders, including those of the models that `--methods` hides."""
+
+    def __init__(self, sources: Sources) -> None:
+        self._sources = sources
+        self._by_stored_key: dict[str, list[str]] = {}
+        self._by_version_key: dict[str, str] = {}
+        self._content_by_alias: dict[str, str] = {}
+        for key, (_, stored) in sources.places.items():
+            self._by_stored_key.setdefault(stored.key, []).append(key)
+            self._by_version_key[make_version_key(stored)] = key
+            self._content_by_alias[make_alias(stored)] = identify_video(stored)
+        self._shown_by_content: dict[str, list[Record]] = {}
+        for record in sources.records:
+            if record.status == "ok":
+                self._shown_by_content.setdefault(identify_video(record), []).append(record)
+
+    def add_content(self, export: Mapping[str, Any], folder: Path) -> dict[str, Any]:
+        """Return an export whose answers have the content of every video that can be found.
+
+        Args:
+            export: The content of an exported or stored file.
+            folder: The results folder that stores it.
+        """
+        folders = self._order_folders(export, folder)
+        answers = []
+        for answer in export["answers"]:
+            fields = dict(answer)
+            for side, content_field in CONTENT_FIELDS.items():
+                if answer.get(content_field):
+                    continue
+                name = str(answer.get(side))
+                if name in self._content_by_alias:
+                    fields[content_field] = self._content_by_alias[name]
+                elif key := self._find_key(name, folders):
+                    _, stored = self._sources.places[key]
+                    if stored.status == "ok":
+                        fields |= {side: key, content_field: identify_video(stored)}
+            answers.append(fields)
+        return {**export, "answers": answers}
+
+    def find_videos(self, answer: Mapping[str, Any], side: str) -> list[Record]:
+        """Return the shown videos with the content of one side of an answer. Among identical ones, the key decides."""
+        videos = self._shown_by_content.get(str(answer.get(CONTENT_FIELDS[side])), [])
+        return [video for video in videos if video.key == answer.get(side)] or videos
+
+    def _order_folders(self, export: Mapping[str, Any], folder: Path) -> list[Path]:
+        """Return the folders in the order of the judged report.
+
+        The page's export lists the names of its runs. Without that list, or with equal names, the folder that stores
+        the export was the first one.
+        """
+        stores = self._sources.folders
+        folders = sorted(stores, key=lambda path: path != folder)
+        if len(folders) < 2:
+            return folders
+        judged_runs = str(export.get("run")).split(" + ")
+        positions = {name: position for position, name in enumerate(judged_runs)}
+        return sorted(folders, key=lambda path: positions.get(stores[path].info().name, len(judged_runs)))
+
+    def _find_key(self, name: str, folders: Sequence[Path]) -> str | None:
+        """Return the current key of a video. Pages up to 0.9.0 numbered the versions in the order of `folders`."""
+        if name in self._by_version_key:
+            return self._by_version_key[name]
+        stored_key, number = (name, 1) if name in self._by_stored_key else split_numbered_key(name)
+        places = self._sources.places
+        versions = sorted(self._by_stored_key.get(stored_key, []), key=lambda key: folders.index(places[key][0].path))
+        if len(versions) >= number:
+            return versions[number - 1]
+        if len(versions) == 1 and places[versions[0]][0].path != folders[0]:
+            return versions[0]  # The first version has no video of this prompt.
+        return None if versions else self._sources.former_keys.get(name)

@@ -1,0 +1,39 @@
+"""Save the options of a report in its folder, so that `judge` can write the same report again.
+
+Options that name files are not repeated, because a folder may come from someone else. A report loads the plugins that
+this user has passed before in any case.
+"""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+from pathlib import Path
+
+import msgspec
+
+from bench._system.console import log_message
+from bench.analysis.leaderboard.report import ReportOptions
+from bench.reporting.folder import FILE_LIST, read_file_list
+
+FILE_OPTIONS = ("bundle", "imports", "plugins")
+
+
+def encode_options(options: ReportOptions) -> dict[str, object]:
+    """Return the fields that `read_saved_options` reads from a report's `FILE_LIST`."""
+    fields = {name: value for name, value in asdict(options).items() if name not in FILE_OPTIONS}
+    return {**fields, "has_imports": bool(options.imports)}
+
+
+def read_saved_options(folder: Path) -> ReportOptions:
+    """Return the options of the report in a folder, or the defaults if it has none.
+
+    Releases up to 0.9.0 saved only `all_videos` and `review_prompts`.
+    """
+    fields = read_file_list(folder)
+    if fields.get("has_imports"):
+        log_message("warning: the report is written without its imported scores. Repeat `report --import` to add them.")
+    try:
+        return msgspec.convert({name: fields[name] for name in fields if name not in FILE_OPTIONS}, ReportOptions)
+    except msgspec.ValidationError as cause:
+        log_message(f"warning: {folder / FILE_LIST} is corrupt ({cause}), so the report gets the default options.")
+        return ReportOptions()
