@@ -1,7 +1,8 @@
 """Conversion of arrays, tensors and images to uint8 RGB frames, for NumPy files, videos in memory and methods.
 
 Floats run from 0 to 1 or from -1 to 1. Unclamped decoders overshoot their range, so the range is detected from the
-fraction of negative values, not from the smallest one. Values that fit neither range clearly raise an error.
+fraction of negative values, not from the smallest one. Frames with a few clearly negative values count
+as -1 to 1, with a warning. Values that fit neither range raise an error.
 
 This module imports none of the benchmark's packages. `bench.Monitor` loads it by path, because a training repository
 may have its own `metrics` package. It does not import torch either.
@@ -16,7 +17,8 @@ from __future__ import annotations
 
 import math
 import os
-from collections.abc import Iterable, Iterator, Sequence
+import warnings
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain
 from numbers import Real
 from typing import Any, NamedTuple
@@ -62,6 +64,10 @@ class FramesError(ValueError):
     def __init__(self, reason: str, message: str) -> None:
         super().__init__(message)
         self.reason = reason
+
+
+def _warn(message: str) -> None:
+    warnings.warn(message, stacklevel=3)
 
 
 def convert_video(video: Any, pixels: PixelConverter, layout: str = "") -> Iterator[NDArray[np.uint8]]:
@@ -133,7 +139,7 @@ def split_batch(videos: Any) -> list[Any]:
     return [videos]
 
 
-def detect_batch_range(batch: Any) -> ValueRange | None:
+def detect_batch_range(batch: Any, warn: Callable[[str], None] = _warn) -> ValueRange | None:
     """Return the range of a float array with several videos, or None if each video's range is detected on its own.
 
     One bright video from -1 to 1 may have no negative value, but the other videos of its batch do. Videos with NaN or
@@ -145,10 +151,15 @@ def detect_batch_range(batch: Any) -> ValueRange | None:
     videos = [_list_arrays(video) for video in split_batch(batch)]
     finite_videos = [arrays for arrays in videos if all(map(_is_finite, arrays))]
     if _is_array(_unwrap_output(batch)):
-        return PixelConverter().detect_range(chain.from_iterable(finite_videos))
-    if {PixelConverter().detect_range(arrays) for arrays in finite_videos} >= {UNIT_RANGE, SIGNED_RANGE}:
+        return PixelConverter(warn=warn).detect_range(chain.from_iterable(finite_videos))
+    converters = [PixelConverter(warn=lambda _: None) for _ in finite_videos]  # Each video warns when it is converted.
+    ranges = {pixels.detect_range(arrays) for pixels, arrays in zip(converters, finite_videos, strict=True)}
+    if not ranges >= {UNIT_RANGE, SIGNED_RANGE}:
+        return None
+    if not all(pixels.may_be_signed for pixels in converters if pixels.value_range == UNIT_RANGE):
         raise FramesError("depth", f"some videos seem to range from 0 to 1, and others from -1 to 1. {_RANGE_ADVICE}")
-    return None
+    warn(f"some videos have few negative values, but all are read as -1 to 1. {_RANGE_ADVICE}")
+    return SIGNED_RANGE
 
 
 def find_layouts(shape: Sequence[int]) -> list[str]:
@@ -170,19 +181,28 @@ class PixelConverter:
         value_range: The range of the values. None detects the range of floats from the first values that are seen.
         advice: What the user can do if the range cannot be detected.
         allow_nonfinite: Whether to turn NaN into black and clip infinity, instead of raising an error.
+        warn: Receives a message if the range is a guess.
 
     Attributes:
+        may_be_signed: Whether the detected range is 0 to 1, although a few values are clearly negative.
         has_nonfinite: Whether a NaN or infinite value was seen. From then on, no value is too far out of range.
     """
 
     def __init__(
-        self, value_range: ValueRange | None = None, advice: str = _RANGE_ADVICE, *, allow_nonfinite: bool = False
+        self,
+        value_range: ValueRange | None = None,
+        advice: str = _RANGE_ADVICE,
+        *,
+        allow_nonfinite: bool = False,
+        warn: Callable[[str], None] = _warn,
     ) -> None:
         if value_range is not None and not _is_range(value_range):
             message = f"value_range must be two increasing numbers, such as (-1, 1), not {value_range!r}"
             raise FramesError("depth", message)
         self.value_range = value_range
         self.has_nonfinite = False
+        self.may_be_signed = False
+        self._warn = warn
         self._allow_nonfinite = allow_nonfinite
         self._is_detected = value_range is None
         self._is_settled = False
@@ -190,15 +210,20 @@ class PixelConverter:
 
     def detect_range(self, arrays: Iterable[Any], *, is_whole_video: bool = False) -> ValueRange | None:
         """Set `value_range` from the values of the float arrays, if there are any, and return it."""
-        floats = [array for array in arrays if _is_float(array) and math.prod(array.shape)]
-        if not floats:
+        floats = (array for array in arrays if _is_float(array) and math.prod(array.shape))
+        first = next(floats, None)
+        if first is None:
             return self.value_range
         self._is_settled = is_whole_video
-        values = self._measure(floats)
+        values = self._measure(chain([first], floats))
         if values.suggests(SIGNED_RANGE):
             self.value_range = SIGNED_RANGE
         elif values.suggests(UNIT_RANGE):
             self.value_range = UNIT_RANGE
+            self.may_be_signed = values.low < CLEARLY_NEGATIVE
+        elif values.allows_signed_range():
+            self.value_range = SIGNED_RANGE
+            self._warn(f"{values.describe()}, so they are read as -1 to 1. {self._advice}")
         elif self.has_nonfinite:
             self.value_range = SIGNED_RANGE if values.negative >= MIN_NEGATIVE_FRACTION else UNIT_RANGE
         else:
@@ -243,16 +268,18 @@ class PixelConverter:
         # Later frames from -1 to 1 may be bright, but a guess of 0 to 1 is refuted by many negative values.
         is_guess = self.value_range == UNIT_RANGE and not self._is_settled
         agrees = values.suggests(self.value_range) if is_guess else values.fits(self.value_range)
-        if self._is_detected and not self.has_nonfinite and not agrees:
-            black, white = self.value_range
-            raise FramesError(
-                "depth",
-                f"the frames seemed to range from {black:g} to {white:g}, but in some of them {values.describe()}. "
-                f"{self._advice}",
-            )
+        if agrees or self.has_nonfinite or not self._is_detected:
+            return self.value_range
+        black, white = self.value_range
+        problem = f"the frames seemed to range from {black:g} to {white:g}, but in some of them {values.describe()}"
+        if not (is_guess and self.may_be_signed and values.fits(SIGNED_RANGE)):
+            raise FramesError("depth", f"{problem}. {self._advice}")
+        if values.suggests(SIGNED_RANGE) or not values.fits(UNIT_RANGE):
+            self.value_range = SIGNED_RANGE
+            self._warn(f"{problem}. From there on, they are read as -1 to 1, so the brightness jumps. {self._advice}")
         return self.value_range
 
-    def _measure(self, arrays: Sequence[Any]) -> _ValueStatistics:
+    def _measure(self, arrays: Iterable[Any]) -> _ValueStatistics:
         """Return the statistics of some arrays, and record or reject values that are not finite."""
         values = _measure_values(arrays)
         if not (math.isfinite(values.low) and math.isfinite(values.high)):
@@ -282,25 +309,30 @@ class _ValueStatistics(NamedTuple):
             return self.fits(value_range) and self.negative >= MIN_NEGATIVE_FRACTION
         return self.fits(value_range) and self.outliers <= MAX_OUTLIER_FRACTION
 
+    def allows_signed_range(self) -> bool:
+        """Return whether the values could be bright frames from -1 to 1, such as a small dark object in the sky."""
+        return self.low < CLEARLY_NEGATIVE and self.fits(SIGNED_RANGE)
+
     def describe(self) -> str:
         """Return a clause for an error message."""
         extremes = f"the values run from {self.low:.3g} to {self.high:.3g}"
         return f"{extremes}, with {100 * self.outliers:.2g}% well outside 0 to 1" if self.low < 0 else extremes
 
 
-def _measure_values(arrays: Sequence[Any]) -> _ValueStatistics:
+def _measure_values(arrays: Iterable[Any]) -> _ValueStatistics:
     """Return the statistics of arrays or tensors. The extreme values are NaN if any value is."""
     extremes = []
     num_negative = 0
     num_outliers = 0
+    total = 0
     lowest, highest = UNIT_TOLERANCE
     for block in chain.from_iterable(map(_split_blocks, arrays)):
         low, high = _find_extremes(block)
         extremes += [low, high]
+        total += math.prod(block.shape)
         if not (lowest <= low and high <= highest):
             num_negative += _count_true(block < CLEARLY_NEGATIVE)
             num_outliers += _count_true(block < lowest) + _count_true(block > highest)
-    total = sum(math.prod(array.shape) for array in arrays)
     return _ValueStatistics(
         float(np.min(extremes)), float(np.max(extremes)), num_negative / total, num_outliers / total
     )

@@ -110,12 +110,15 @@ def convert_videos(frames: object, layout: str, value_range: tuple[float, float]
         with _raising_video_errors():
             yield from conversion.convert_video(video, pixels, layout)
 
+    def warn(message: str) -> None:
+        log_message(f"warning: {message}")
+
     with _raising_video_errors():
         videos = conversion.split_batch(frames)
-        shared_range = conversion.detect_batch_range(frames) if value_range is None else value_range
+        shared_range = conversion.detect_batch_range(frames, warn) if value_range is None else value_range
         converted = []
         for video in videos:
-            pixels = conversion.PixelConverter(shared_range, allow_nonfinite=True)
+            pixels = conversion.PixelConverter(shared_range, allow_nonfinite=True, warn=warn)
             converted.append(ConvertedVideo(convert(video, pixels), pixels))
     return converted
 

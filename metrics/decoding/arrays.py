@@ -82,10 +82,16 @@ def read_array_frames(path: Path, condition: Condition) -> Iterator[RgbFrame]:
     check_frame_size(path, *reversed(frame_size))
     condition.lossy = False
     blocks = _read_blocks(path, video, whole=video.channel_axis == 0)
-    pixels = PixelConverter(advice="Save the frames as uint8.")
+
+    def note_guess(message: str) -> None:
+        condition.range_guessed = True
+
+    pixels = PixelConverter(advice="Save the frames as uint8.", warn=note_guess)
     try:
         opening = list(islice(blocks, FRAMES_PER_CHUNK if video.dtype.kind == "f" else 0))
         pixels.detect_range(opening)
+        if pixels.may_be_signed:
+            pixels.detect_range(_read_blocks(path, video, whole=False), is_whole_video=True)
         for block in chain(opening, blocks):
             yield from map(pixels.convert, np.moveaxis(block, video.channel_axis, -1))
     except FramesError as error:

@@ -35,6 +35,9 @@ _DEVICE_FOLDERS = (Path("/dev"), Path("/dev/fd"), Path("/proc/self/fd"))
 UNEVEN_FPS_PREFIX = "states"
 """The first word of the flag for a video whose timestamps do not match its nominal frame rate."""
 
+RANGE_GUESSED = "floats read as -1 to 1"
+"""The flag of a NumPy file whose range is a guess."""
+
 IRREGULAR_STEPS = "irregular steps"
 """Start of the flag of a video that was resampled to a frame rate that does not divide its own."""
 
@@ -62,6 +65,7 @@ class Condition:
         repeated: Number of frames added by repeating the held frames of an animated image.
         pause: Seconds for which a variable-rate video holds one frame, if that is unusually long; otherwise 0.
         irregular: The video's frame rate and the rate it is resampled to, if the first is not a multiple of the second.
+        range_guessed: Whether the floats of a NumPy file are read as -1 to 1, although few of them are negative.
     """
 
     damaged: int = 0
@@ -73,6 +77,7 @@ class Condition:
     repeated: int = 0
     irregular: tuple[float, float] | None = None
     pause: float = 0.0
+    range_guessed: bool = False
 
     def flags(self) -> tuple[str, ...]:
         """Return short warnings to show next to the video's scores. Records store them, so keep their wording.
@@ -95,6 +100,8 @@ class Condition:
             flags.append(f"{UNEVEN_FPS_PREFIX} {self.rate:.4g} fps, holds a frame for {self.pause:.1f} s")
         if self.irregular:
             flags.append(f"{IRREGULAR_STEPS} from {self.irregular[0]:.4g} to {self.irregular[1]:.4g} fps")
+        if self.range_guessed:
+            flags.append(RANGE_GUESSED)
         return tuple(flags)
 
 

@@ -8,10 +8,13 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bench import Monitor, load
+from bench import Monitor, load, score_frames
 from bench.analysis.human_eval.judgements import load_saved_judgements
 from bench.analysis.records.sources import gather
 from bench.store.reviews import REVIEW_FORMAT
+from metrics import read_frames
+from metrics.arrays import frame_chunks
+from metrics.conversion import detect_batch_range
 from tests.support import stores
 from tests.support.fake_gpus import report_gpus
 from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, call, write_inputs
@@ -76,3 +79,42 @@ def test_monitor_needs_no_gpu_for_pixel_metrics(monkeypatch):
     monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "")
     monitor = Monitor("out", metrics="exposure", fps=8, device="cuda")
     assert monitor.log(1, [np.full((8, 16, 16, 3), 100, np.uint8)], ["a gray wall"])
+
+
+def make_bright_video(dark_pixels: int, darkest: float = -0.8) -> np.ndarray:
+    """Return 20 frames from -1 to 1 of a bright wall, along which a few dark pixels move."""
+    video = np.full((20, 40, 40, 3), 0.6, np.float32)
+    for index, frame in enumerate(video):
+        frame[index, :dark_pixels] = darkest
+    return video
+
+
+def test_bright_floats_are_read_from_minus_one_with_a_warning(capsys):
+    video = make_bright_video(dark_pixels=10)
+    expected = score_frames(video, 8, metrics="exposure", value_range=(-1, 1))["exposure"]
+    with pytest.warns(UserWarning, match="read as -1 to 1.*value_range"):
+        assert score_frames(video, 8, metrics="exposure")["exposure"] == expected
+
+    np.save("wall.npy", video)
+    assert call("score", "wall.npy", "--fps", "8", "--metrics", "exposure", "--out", "out") == 0
+    assert "wall.npy: few values are negative" in capsys.readouterr().err
+    assert stores.Store("out").records()[0].scores["exposure"].series == expected.series
+
+
+def test_later_frames_decide_the_range_if_the_first_ones_allow_both():
+    opening = make_bright_video(dark_pixels=1, darkest=-0.4)
+    dusk = np.full_like(opening, -0.6)
+    np.save("dusk.npy", np.concatenate([opening, dusk]))
+    frames = np.concatenate(list(read_frames("dusk.npy")))
+    assert frames[[0, -1], -1, -1, 0].tolist() == [204, 51]
+
+    with pytest.warns(UserWarning, match="the brightness jumps"):
+        assert list(frame_chunks(iter([opening, dusk])))[-1].max() == 51
+    with pytest.warns(UserWarning, match="all are read as -1 to 1"):
+        assert detect_batch_range([opening, dusk]) == (-1, 1)
+
+
+@pytest.mark.slow
+def test_monitor_accepts_bright_floats(capsys):
+    assert Monitor("out", metrics="exposure", fps=8).log(1, [make_bright_video(dark_pixels=10)], ["a wall"])
+    assert capsys.readouterr().err.count("read as -1 to 1") == 1

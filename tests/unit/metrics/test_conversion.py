@@ -69,7 +69,7 @@ def test_a_few_outliers_are_clipped_and_do_not_change_the_range(wrap, outlier, c
     np.testing.assert_array_equal(convert(wrap(frames)), expected)
 
 
-@pytest.mark.parametrize(("outlier", "count"), [(-0.9, 1), (-0.3, 48), (40.0, 1)])
+@pytest.mark.parametrize(("outlier", "count"), [(-1.9, 1), (-0.1, 48), (40.0, 1)])
 def test_outliers_that_are_too_large_or_too_many_are_an_error(outlier, count):
     frames = VIDEO / 255
     frames.flat[:count] = outlier
