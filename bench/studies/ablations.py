@@ -29,10 +29,11 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import ConfigError
 from bench.inputs.prompt_lists import load_prompts
+from bench.store.bundles import open_records
 from bench.studies.ablation_tables import PLACE, differences, means
 from bench.studies.anchor import FIRST_CHUNK_FRAMES, count_successes
 from bench.studies.attribute_accuracy import check_attributes
-from bench.studies.mini_figures import draw_contact_sheet, draw_frames_and_slices
+from bench.studies.mini_figures import ABLATION_FIGURE_DIR, copy_figures, draw_contact_sheet, draw_frames_and_slices
 from bench.validation.markdown import markdown_table
 from generators.api import Frames
 from generators.mini.grammar import caption, parse
@@ -61,6 +62,18 @@ STUDIES: Mapping[str, Sequence[str]] = {
 }
 """Arguments that follow `bench run --methods` for each study. The first model is the reference."""
 
+LONG_FORGETTING = "long forgetting"
+LONG_FORGETTING_ARGUMENTS = (
+    "streaming_t2v,streaming_t2v_no_apm",
+    "--prompts",
+    "8",
+    "--frames",
+    "1200",
+    "--metrics",
+    "clip",
+)
+"""The design of `forgetting` up to release 0.8.0: long videos with complete prompts. Its folders keep that design."""
+
 FRAMES_PER_SECOND = 10
 """Frame rate of the toy videos."""
 
@@ -71,6 +84,14 @@ def run_and_load(arguments: Sequence[str], run: Path) -> Scores:
     subprocess.run([sys.executable, *command], check=True)  # noqa: S603 - runs this package
     scores = load(run)
     return Scores(scores[scores.frames.notna()])
+
+
+def choose_design(study: str, run: Path) -> str:
+    """Return the study's name, or `LONG_FORGETTING` if the folder holds the earlier design of `forgetting`."""
+    info = open_records(str(run)).info_or_none() if study == "forgetting" else None
+    if info is None or any(prompt.changes for prompt in info.prompts):
+        return study
+    return LONG_FORGETTING if "color_drift" not in {metric.name for metric in info.metrics} else study
 
 
 def write_colorless_prompts(path: Path, count: int) -> Path:
@@ -89,7 +110,7 @@ def compute_columns(scores: Scores, study: str) -> pd.DataFrame:
     """Return one row per video with its scores, and the study's additional columns.
 
     For `forgetting`, that is the color accuracy. For the others, it is the CLIP drift (last five seconds minus first
-    five) and the optical flow score.
+    five), and either the optical flow score or, for long videos, the scores of the last ten seconds.
     """
     table = scores.pivot_table("value", PLACE, "metric", sort=False)
     if study == "forgetting":
@@ -100,6 +121,10 @@ def compute_columns(scores: Scores, study: str) -> pd.DataFrame:
     table["CLIP drift"] = 100 * cosines.agg(
         lambda series: series.tail(5 * FRAMES_PER_SECOND).mean() - series.head(5 * FRAMES_PER_SECOND).mean()
     )
+    if study == LONG_FORGETTING:
+        table["CLIP of the last 10 s"] = 100 * cosines.agg(lambda series: series.tail(10 * FRAMES_PER_SECOND).mean())
+        accuracy = scores.drop_duplicates(PLACE).set_index(PLACE).apply(_measure_final_accuracy, axis=1)
+        return table.join(accuracy.rename(columns={"colour": "color"}).add_suffix(" accuracy, %"))
     table["optical flow score"] = scores.series("mawe").query("series == 'motion'").groupby(PLACE).value.mean()
     return table
 
@@ -110,6 +135,13 @@ def _measure_color_accuracy(video: pd.Series) -> float:
     seconds = np.array_split(frames, max(1, len(frames) // FRAMES_PER_SECOND))
     scene = parse(video.prompt)
     return 100 * float(np.mean([check_attributes(second, scene, ["colour"])["colour"] for second in seconds]))
+
+
+def _measure_final_accuracy(video: pd.Series) -> pd.Series[float]:
+    """Return the percentage of the last ten seconds in which the first object has the right color, and shape."""
+    seconds = np.array_split(_read_video(video.video)[-10 * FRAMES_PER_SECOND :], 10)
+    scene = parse(video.prompt)
+    return 100 * pd.DataFrame(check_attributes(second, scene, ["colour", "shape"]) for second in seconds).mean()
 
 
 def _read_video(video: str) -> Frames:
@@ -134,17 +166,24 @@ def print_anchor_trials(variants: Mapping[str, str], count: int) -> None:
     print(f"\n{markdown_table(count_successes(models, count).rename('`{}`'.format))}")
 
 
-def draw_figures(scores: Scores, study: str, folder: Path) -> None:
-    """Save a contact sheet of the first eight prompts for each model. For `forgetting`, also compare the memories."""
+def draw_figures(scores: Scores, study: str, folder: Path) -> list[Path]:
+    """Save each model's contact sheet of the first eight prompts, and return the paths.
+
+    For `forgetting`, one more figure compares the memories.
+    """
+    paths = []
     videos = scores.drop_duplicates(["method", "prompt_id"])
     for method, model_videos in videos.groupby("method"):
         frames = [_read_video(video) for video in model_videos.video.head(8)]
-        draw_contact_sheet(frames, folder / f"{study}-{method}.png", columns=9, scale=1)
+        paths.append(folder / f"{study}-{method}.png")
+        draw_contact_sheet(frames, paths[-1], columns=9, scale=1)
     if study == "forgetting":
         files = videos[videos.prompt_id == SHOWCASE_PROMPT].set_index("method").video
         rows = {title: _read_video(files[method]) for method, title in MEMORY_TITLES.items() if method in files}
         if rows:
-            draw_frames_and_slices(rows, folder / "memories.png")
+            paths.append(folder / "memories.png")
+            draw_frames_and_slices(rows, paths[-1])
+    return paths
 
 
 def parse_variants(variants: Sequence[str]) -> dict[str, str]:
@@ -165,19 +204,20 @@ def main(arguments: Sequence[str] | None = None) -> None:
     parser.add_argument("run", type=Path, help="results folder")
     variant_help = "also evaluate the study's first model with these weights, under this name"
     parser.add_argument("--variant", action="append", default=[], metavar="NAME=WEIGHTS", help=variant_help)
-    parser.add_argument("--figures", type=Path, help="output folder for the figures (default: RUN/figures)")
+    parser.add_argument("--figures", type=Path, help="folder for the figures (default: RUN/figures, and the manual)")
     parser.add_argument("--scenes", type=int, default=48, help="for `forgetting`: scenes in the trials of the anchor")
     stored_help = "only print the tables, for all prompts stored in RUN, which may be a bundle"
     parser.add_argument("--stored", action="store_true", help=stored_help)
     options, extra_arguments = parser.parse_known_args(arguments)
     variants = parse_variants(options.variant)
-    methods, *run_arguments = STUDIES[options.study]
+    design = choose_design(options.study, options.run)
+    methods, *run_arguments = LONG_FORGETTING_ARGUMENTS if design == LONG_FORGETTING else STUDIES[design]
     if options.stored:
         catalog = find_plugins()
         names = [name for entry in methods.split(",") for name in catalog.choose_methods(entry)]  # `load` has no groups
-        print_tables(load(options.run, methods=",".join(names)), options.study)
+        print_tables(load(options.run, methods=",".join(names)), design)
         return
-    if options.study == "forgetting":
+    if design == "forgetting":
         prompts = write_colorless_prompts(options.run.with_name(f"{options.run.name}.jsonl"), NUM_COLORLESS_PROMPTS)
         run_arguments += ["--prompts", str(prompts)]
     run_arguments += extra_arguments
@@ -189,10 +229,12 @@ def main(arguments: Sequence[str] | None = None) -> None:
         variant_arguments = [reference, *run_arguments, "--set", f"methods.{reference}.weights={weights}"]
         runs.append(run_and_load(variant_arguments, variant_dir).assign(method=name))
     scores = pd.concat(runs)
-    print_tables(scores, options.study)
-    if options.study == "forgetting":
+    print_tables(scores, design)
+    if design == "forgetting":
         print_anchor_trials(variants, options.scenes)
-    draw_figures(scores, options.study, options.figures or options.run / "figures")
+    figures = draw_figures(scores, options.study, options.figures or options.run / "figures")
+    if not options.figures:
+        copy_figures(figures, ABLATION_FIGURE_DIR)
 
 
 if __name__ == "__main__":

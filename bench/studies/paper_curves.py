@@ -16,7 +16,7 @@ import pandas as pd
 from matplotlib.figure import Figure
 
 from bench.reporting.figures.style import report_style
-from bench.studies.mini_figures import save_figure
+from bench.studies.mini_figures import TOY_FIGURE_DIR, save_figure
 
 FRAMES = (120, 140, 160, 180, 200, 220)
 
@@ -64,12 +64,14 @@ def main() -> None:
     """Save the figure for the report given on the command line."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.paper_curves", description=__doc__)
     parser.add_argument("report", type=Path, help="report folder")
-    parser.add_argument("--out", type=Path, help="output image (default: REPORT/paper-curves.png)")
+    parser.add_argument("--out", type=Path, help="output image (default: REPORT/paper-curves.png, and the manual's)")
     options = parser.parse_args()
     table = pd.read_csv(options.report / "table1.csv")
     with report_style():
         figure = draw_curves(pd.read_csv(options.report / "curves.csv"), [*table.method[table.ranked]])
-        save_figure(figure, options.out or options.report / "paper-curves.png", dpi=130)
+        default_paths = [options.report / "paper-curves.png", TOY_FIGURE_DIR / "curves.png"]
+        for path in [options.out] if options.out else default_paths:
+            save_figure(figure, path, dpi=130)
 
 
 if __name__ == "__main__":

@@ -111,14 +111,14 @@ def test_study_resumes_and_lists_a_variant_as_a_separate_model(
 
 
 @pytest.mark.usefixtures("in_this_process")
-def test_forgetting_study_stops_naming_the_color_and_writes_only_beside_its_run(
+def test_forgetting_study_stops_naming_the_color_and_writes_only_into_the_given_folders(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(ablations, "NUM_COLORLESS_PROMPTS", 1)
     monkeypatch.setattr(ablations, "SHOWCASE_PROMPT", "mini-01")
     quick = ["--methods", "streaming_t2v", "--frames", "24", "--executor", "serial", "--scenes", "0"]
-    main(["forgetting", "run", *quick])
+    main(["forgetting", "run", "--figures", "run/figures", *quick])
     printed = capsys.readouterr().out
     (prompt,) = load_prompts("run.jsonl").prompts
     assert list(prompt.texts) == [RED, "a circle bouncing up and down on grass"]
