@@ -82,6 +82,10 @@ class ChunkModel(ABC):
     def begin(self, prompt: str) -> ChunkExtender:
         """Encode the prompt once and return the function that generates its chunks."""
 
+    def check_resolution(self, height: int, width: int) -> None:
+        """Raise ValueError if the model cannot generate a video of this resolution. Planning calls this."""
+        check_sides((self.height or height, self.width or width), self.size_multiple)
+
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         """Yield the new frames, `num_frames` - `conditioning_frames` per model call."""
         num_conditioning = self.conditioning_frames

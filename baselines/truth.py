@@ -39,13 +39,17 @@ class Truth:
 
     chunk: int = 8
 
-    def generate(self, request: Request, start: InitialChunk | None) -> Iterator[Frames]:
-        """Yield the whole video. The shared first chunk is ignored."""
-        if request.height != request.width:
+    def check_resolution(self, height: int, width: int) -> None:
+        """Raise UnsupportedRequestError unless the frames are square. Planning calls this."""
+        if height != width:
             raise UnsupportedRequestError(
-                f"truth renders square frames only, got {request.width} × {request.height} pixels: "
+                f"truth renders square frames only, got {width} × {height} pixels: "
                 "remove it from the methods, or use a square resolution"
             )
+
+    def generate(self, request: Request, start: InitialChunk | None) -> Iterator[Frames]:
+        """Yield the whole video. The shared first chunk is ignored."""
+        self.check_resolution(request.height, request.width)
         clips = [(segment, Clip(_parse_scene(segment.text), request.seed)) for segment in request.prompt_segments(0)]
         for segment, clip in clips:
             for first in range(segment.first, segment.stop, self.chunk):

@@ -110,12 +110,16 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
                 'set shared_start = "none"'
             )
 
+    def check_resolution(self, height: int, width: int) -> None:
+        """Raise ValueError if the model cannot generate a video of this resolution. Planning calls this."""
+        check_sides((self.height or height, self.width or width), self.size_multiple)
+
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         with timed_imports():
             from baselines.freenoise.windows import extend_noise
 
         height, width = self.height or request.height, self.width or request.width
-        check_sides((height, width), self.size_multiple)
+        self.check_resolution(height, width)
         generator = cpu_generator(chunk_seed(request.seed, request.prompt, 1))
         padded_length = round_up_to_windows(request.num_frames, self.context_length, self.context_stride)
         text = self.encode_prompt(request.prompt)

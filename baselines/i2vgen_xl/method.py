@@ -64,6 +64,7 @@ class I2vgenXl(ChunkModel, ImageVaeSettings):
         double_image_latents: Double the encoded image latents, as the pretrained weights expect.
     """
 
+    size_multiple = 8
     conditioning_frames = 1  # Not a setting: the model is conditioned on a single image.
 
     weights: str = "hub:ali-vilab/i2vgen-xl"

@@ -44,6 +44,8 @@ class SparseCtrl(ChunkModel, AnimateDiffSettings):
         controlnet_conditioning_scale: Weight of the sparse encoder's outputs.
     """
 
+    size_multiple = 8
+
     controlnet: str = "hub:guoyww/animatediff-sparsectrl-rgb"
     adapter_lora: str = "hub:guoyww/animatediff/v3_sd15_adapter.ckpt"
     adapter_lora_scale: float = 1.0

@@ -1,8 +1,8 @@
 """Find the videos that an earlier release generated for the same command, so that they are not generated again.
 
 The settings of release 0.1.0 (d6e5b39) differ in their names and in some defaults. These differences determine the key
-that it gave to a video. The toy models have been retrained since then, so their videos are generated again. Later
-releases use the current keys, except for the methods in `corrected_settings`.
+that it gave to a video. Later releases use the current keys, except for the methods in `corrected_settings` and the
+toy models in `retrained_weights`.
 
 Example:
     >>> first_release_settings("i2vgen_xl", {"text_fill": "zero", "weights": "hub:ali-vilab/i2vgen-xl"})
@@ -23,11 +23,22 @@ from bench._compat.corrected_settings import (
     explain_regenerated_videos,
     revert_corrections,
 )
+from bench._compat.retrained_weights import before_retraining
+from bench._system.console import count_noun, escape_text, join_words
+from bench._system.portability import join_arguments
 from bench.config.catalog import CLASS_KEY, Catalog
 from bench.config.profile import Settings
 from bench.config.settings import cache_key_settings, drop_added_defaults
 from bench.errors import CorruptFileError
-from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class, run_name, video_keys
+from bench.planning.grid import (
+    FIRST_CHUNK,
+    Grid,
+    first_chunk_class,
+    identify_generator,
+    resolve_start_settings,
+    run_name,
+    video_keys,
+)
 from bench.store.cell import Cell
 from bench.store.records import UNNAMED_RELEASES
 from bench.store.store import Store
@@ -113,6 +124,8 @@ def default_folder(grid: Grid, catalog: Catalog) -> str:
     }
     start = drop_added_defaults(first_chunk_class(catalog, grid.profile), grid.first_chunk)
     names = [run_name(grid, methods, start)]
+    methods, start = before_retraining(methods), before_retraining(start)
+    names.append(run_name(grid, methods, start))
     for corrections in ALL_CORRECTIONS:
         methods = {name: revert_corrections(name, settings, [corrections]) for name, settings in methods.items()}
         names.append(run_name(grid, methods, start))
@@ -129,9 +142,9 @@ def with_earlier_videos(grid: Grid, catalog: Catalog, store: Store) -> tuple[Gri
     """Return a grid that reuses the videos of earlier releases, and notes on which videos are kept or replaced."""
     if grid.redo == "all" or not store.exists():
         return grid, ()
+    grid, notes = _keep_videos_of_earlier_weights(grid, catalog, store)
     cells: list[Cell] = []
     first_release_titles: list[str] = []
-    notes: list[str] = []
     kept_statuses = ("ok",) if grid.redo == "failed" else ("ok", "failed")
     for cell in grid.cells:
         earlier = earlier_cell(grid, catalog, cell) if not store.has_record(cell) else None
@@ -157,6 +170,36 @@ def with_earlier_videos(grid: Grid, catalog: Catalog, store: Store) -> tuple[Gri
         )
     grid = replace(grid, cells=tuple(cells))
     return grid, (*notes, *explain_regenerated_videos(grid, catalog, store))
+
+
+def _keep_videos_of_earlier_weights(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid, list[str]]:
+    """Return a grid that reuses the videos of toy models that have since been retrained, and a note on them."""
+    missing = [cell for cell in grid.cells if not store.has_record(cell)]
+    if not missing:
+        return grid, []
+    _, start = resolve_start_settings(catalog, grid.profile)
+    earlier_start = before_retraining(start)
+    generators = {
+        name: before_retraining(identify_generator(catalog.methods[name], grid.methods[name]))
+        for name in {cell.method for cell in missing}
+    }
+    kept = {}
+    for cell in missing:
+        key, _ = video_keys(grid.profile, earlier_start, cell.method, generators[cell.method], cell.prompt, cell.seed)
+        earlier = replace(cell, key=key)
+        record = store.find_valid(earlier) if key != cell.key else None
+        if record is not None and record.status == "ok":
+            kept[cell.key] = earlier
+    if not kept:
+        return grid, []
+    methods = list(dict.fromkeys(cell.method for cell in kept.values()))
+    selection = ",".join(dict.fromkeys(filter(None, (*methods, grid.reference))))
+    options = join_arguments(["--methods", selection, "--out", str(store), "--redo", "all"])
+    note = (
+        f"keeping {count_noun(len(kept), 'video')} of {join_words([grid.titles[name] for name in methods])} from an "
+        f"earlier release, whose toy weights differ. To use the current weights, repeat this command with {options}"
+    )
+    return replace(grid, cells=tuple(kept.get(cell.key, cell) for cell in grid.cells)), [escape_text(note)]
 
 
 def earlier_cell(grid: Grid, catalog: Catalog, cell: Cell) -> Cell | None:

@@ -25,7 +25,7 @@ from typing import Any
 import msgspec
 
 from bench._system.console import escape_text, log_message
-from bench.config.catalog import CLASS_KEY, Catalog, find_section, strip_description
+from bench.config.catalog import CLASS_KEY, Catalog, Plugin, find_section, strip_description
 from bench.config.profile import Profile, RunSettings, Settings
 from bench.config.prompt import Prompt, PromptSet
 from bench.config.protocol import get_requirements
@@ -37,6 +37,7 @@ from bench.store.cell import Cell, ExternalVideo
 from bench.store.records import Record, Status
 from bench.store.renaming import Rename
 from bench.store.run_info import SCHEMA, RunInfo, column_order, external_method_info
+from generators.api import MethodInfo
 from generators.first_chunk import FirstChunk
 from generators.seeds import LARGEST_SEED
 
@@ -67,6 +68,7 @@ class Grid:
         profile_named: Whether a `score` command names its profile.
         folders: The folder of each model that is named after it.
         renames: The stored models that get another name before the command starts.
+        unsupported_sizes: Why a method cannot generate the requested resolution, by method name.
     """
 
     profile: Profile
@@ -88,6 +90,7 @@ class Grid:
     profile_named: bool = False
     folders: Mapping[str, str] = field(default_factory=dict)
     renames: tuple[Rename, ...] = ()
+    unsupported_sizes: Mapping[str, str] = field(default_factory=dict)
 
 
 def content_key(parts: Settings) -> str:
@@ -132,6 +135,11 @@ def video_keys(
     shared = {"schema": SCHEMA, "threads": profile.run.threads, "seed": seed, "start": start}
     video_parts = {"prompt": prompt.identity, "method": method, "made_by": made_by, "video": video}
     return content_key(shared | video_parts), content_key(shared | {"prompt": prompt.text, "video": shape})
+
+
+def identify_generator(method: Plugin[MethodInfo], settings: Settings) -> Settings:
+    """Return the settings and the hash of the code with which a method enters the keys of its videos."""
+    return {"settings": cache_key_settings(drop_added_defaults(method.cls, settings)), "digest": method.digest}
 
 
 def empty_record(grid: Grid, cell: Cell, status: Status, reason: str) -> Record:
@@ -211,7 +219,7 @@ def plan(
     names = catalog.choose_methods(methods, profile.run.also)
     prompt_set = choose_prompts(prompts, profile, switch_every, score_prompt)
     _warn_about_late_switches(prompt_set, profile.video.num_frames)
-    start, start_identity = _start_settings(catalog, profile)
+    start, start_identity = resolve_start_settings(catalog, profile)
     method_settings = {
         name: _resolve_and_validate(
             catalog.methods[name].cls, find_section(catalog.methods[name], profile), profile.run, f"methods.{name}"
@@ -228,10 +236,7 @@ def plan(
         reads_start = plugin.info.reads_start and getattr(
             construct(plugin.cls, method_settings[name], name), "needs_start", True
         )
-        generator_settings = {
-            "settings": cache_key_settings(drop_added_defaults(plugin.cls, method_settings[name])),
-            "digest": plugin.digest,
-        }
+        generator_settings = identify_generator(plugin, method_settings[name])
         for number, (prompt, seed) in enumerate(product(prompt_set.prompts, seeds)):
             key, start_key = video_keys(profile, start_identity, name, generator_settings, prompt, seed)
             start_key = start_key if reads_start else ""
@@ -353,7 +358,7 @@ def _resolve_and_validate(cls: type[Any], section: Settings, run: RunSettings, w
     return settings
 
 
-def _start_settings(catalog: Catalog, profile: Profile) -> tuple[Settings, Settings]:
+def resolve_start_settings(catalog: Catalog, profile: Profile) -> tuple[Settings, Settings]:
     """Return the settings of the first-chunk model, and the part of them that enters cache keys."""
     cls = first_chunk_class(catalog, profile)
     settings = _resolve_and_validate(cls, profile.first_chunk, profile.run, "first_chunk")

@@ -206,10 +206,13 @@ class DiffusersVideo(ImageVaeSettings):
         keep = self.facts.context_frames if len(initial_frames) else 0
         return continue_video(generate_chunk, request, initial_frames, size, keep=keep, pad=self.pad, unpad=self.unpad)
 
+    def check_resolution(self, height: int, width: int) -> None:
+        """Raise ValueError if the pipeline cannot generate a video of this resolution. Planning calls this."""
+        check_size(self.pipeline, self.height or height, self.width or width, self.facts)
+
     def _native_size(self, request: Request) -> tuple[int, int]:
-        size = self.height or request.height, self.width or request.width
-        check_size(self.pipeline, *size, self.facts)
-        return size
+        self.check_resolution(request.height, request.width)
+        return self.height or request.height, self.width or request.width
 
     def _generate_chunk(self, request: Request, prompt: str, history: Frames, seed: int, num_missing: int) -> Frames:
         """Call the pipeline once and return its new frames [n, h, w, 3], with n >= 1."""

@@ -16,6 +16,7 @@ from contextlib import closing
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from bench._compat.retrained_weights import describe_mixed_weights
 from bench._system.console import abbreviate, count_noun, escape_text, log_message
 from bench._system.portability import parse_stored_path
 from bench.analysis.inline_code import without_backticks
@@ -94,7 +95,8 @@ class Sources(RunRecords):
 
     def describe_versions(self) -> list[str]:
         """Return a warning for each model and metric that occurs with different versions of its code or weights."""
-        return [*self.merge_warnings, *describe_mixed_videos(self.records), *describe_mixed_scores(self.records)]
+        mixed_models = [*describe_mixed_videos(self.records), *describe_mixed_weights(self.info, self.records)]
+        return [*self.merge_warnings, *mixed_models, *describe_mixed_scores(self.records)]
 
     def log_warnings(self) -> None:
         """Warn about imported results, mixed versions, interim saves, and videos overwritten after scoring."""

@@ -1,0 +1,86 @@
+"""Toy videos and studies that release 0.8.0 stored stay in use, although the toy weights have been retrained."""
+
+from __future__ import annotations
+
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from bench._compat.retrained_weights import describe_mixed_weights
+from bench.planning.options import RunOptions
+from bench.planning.prepare import prepare_run
+from bench.store.store import Store
+from bench.studies import ablations, paper_curves
+from tests.releases.test_corrected_settings import write_run
+from tests.support.tiny_grid import call
+
+# The default folders and the keys that release 0.8.0 planned for the first prompt.
+PLANS = {
+    ("mini", "streaming_t2v,ablations,streaming_t2v_refined", "results/mini-4c739a63"): {
+        "streaming_t2v": "37a4d0271244b416",
+        "streaming_t2v_concat": "a6051fa2cfba95da",
+        "streaming_t2v_no_apm": "8f6b83c18bdbe2ec",
+        "streaming_t2v_no_cam": "214a37e2d9b2932e",
+        "streaming_t2v_sparse": "a847c903b3b3972f",
+        "streaming_t2v_refined": "9ab035ff242066ea",
+    },
+    ("mini-refined", "still,naive,streaming_t2v_refined", "results/mini-refined-6419e99d"): {
+        "still": "7140a95e8f90560d",
+        "naive": "ccdbbb152aeaf26c",
+        "streaming_t2v_refined": "2f038b47460a714b",
+    },
+}
+
+
+@pytest.fixture(autouse=True)
+def _work_in_a_temporary_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.mark.parametrize(("profile", "methods", "folder"), PLANS)
+def test_a_repeated_run_keeps_the_videos_of_the_earlier_weights(profile, methods, folder, capsys):
+    keys = PLANS[profile, methods, folder]
+    options = RunOptions(profile=profile, methods=methods, prompts="1")
+    fresh = prepare_run(options)
+    cells = tuple(replace(cell, key=keys[cell.method]) for cell in fresh.grid.cells)
+    write_run(Path(folder), replace(fresh.grid, cells=cells), fresh.catalog, "0.8.0")
+
+    repeated = prepare_run(options)
+    assert (repeated.store.path, repeated.grid.cells) == (Path(folder), cells)
+    assert f"--methods {','.join(keys)} --out {folder} --redo all" in capsys.readouterr().err
+    assert prepare_run(replace(options, redo="all")).grid.cells == fresh.grid.cells
+
+
+@pytest.mark.parametrize(("method", "num_warnings"), [("streaming_t2v", 1), ("svd", 0)])
+def test_a_row_that_mixes_both_weights_is_reported(method, num_warnings):
+    work = prepare_run(RunOptions(methods=method, prompts="1"))
+    write_run(Path("out"), work.grid, work.catalog, "0.9.0")
+    info, (record,) = Store("out").info(), Store("out").records()
+    earlier, current, later = (replace(record, release=release) for release in ("0.8.0 (1a2b)", "0.9.0", "0.10.0"))
+    assert len(list(describe_mixed_weights(info, [earlier, current]))) == num_warnings
+    assert not list(describe_mixed_weights(info, [current, later]))
+
+
+@pytest.mark.slow
+def test_the_earlier_design_of_the_forgetting_study_prints_its_columns(capsys):
+    quick = ["--prompts", "1", "--frames", "20", "--executor", "serial", "--set", "first_chunk.num_inference_steps=1"]
+    methods = ["streaming_t2v", "streaming_t2v_no_apm"]
+    quick += [f"--set=methods.{method}.num_inference_steps=1" for method in methods]
+    assert call("run", "--methods", ",".join(methods), "--metrics", "clip", "--out", "run", "--quiet", *quick) == 0
+    ablations.main(["forgetting", "run", "--stored"])
+    assert "| CLIP drift | CLIP of the last 10 s | color accuracy, % | shape accuracy, % |" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("options", "written"),
+    [([], {"docs/studies/toy-benchmark/curves.png", "paper-curves.png"}), (["--out", "mine.png"], {"mine.png"})],
+)
+def test_the_curves_study_updates_the_manual_unless_it_gets_a_path(options, written, monkeypatch):
+    Path("table1.csv").write_text("method,ranked\nstreaming_t2v,True\n")
+    rows = [f"{metric},streaming_t2v,{frames},2\n" for metric in ("mawe", "clip") for frames in paper_curves.FRAMES]
+    Path("curves.csv").write_text("metric,method,frames,mean\n" + "".join(rows))
+    monkeypatch.setattr(sys, "argv", ["paper_curves", ".", *options])
+    paper_curves.main()
+    assert {path.as_posix() for path in Path().rglob("*.png")} == written
