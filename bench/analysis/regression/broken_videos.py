@@ -1,4 +1,4 @@
-"""Fail the gate on videos that are broken only in the new version. One is enough; no significance is needed."""
+"""Fail the gate on pairs in which only the new video is broken. One is enough; no significance is needed."""
 
 from __future__ import annotations
 
@@ -21,20 +21,19 @@ UNCHECKED_BASELINE = (
 
 
 def compare_broken_videos(results: Results) -> MetricComparison | None:
-    """Return the numbers of broken videos as a comparison, or None if neither version has any."""
-    old, new = (runs.version_videos(results, side) for side in runs.SIDES)
-    old_broken = {key for key, video in old.items() if video.broken or _is_same_broken_file(video, new.get(key))}
-    new_broken = {key: video for key, video in new.items() if video.broken}
+    """Return the numbers of broken videos among the pairs as a comparison, or None if there are none."""
+    pairs = runs.pair_finished_videos(results)
+    old_broken = [old for old, new in pairs if old.broken or _is_same_broken_file(old, new)]
+    new_broken = [new for _, new in pairs if new.broken]
     if not old_broken and not new_broken:
         return None
-    added = {key: video for key, video in new_broken.items() if key not in old_broken}
+    added = [(old, new) for old, new in pairs if new.broken and not old.broken and not _is_same_broken_file(old, new)]
     failures = []
     if added:
-        failure = f"broken only in the new version: {list_broken_videos([*added.values()])}"
-        if any(old[key].status == "ok" and old[key].broken is None for key in added if key in old):
+        failure = f"broken only in the new version: {list_broken_videos([new for _, new in added])}"
+        if any(old.broken is None for old, _ in added):
             failure += f". {UNCHECKED_BASELINE}"
         failures.append(failure)
-    pairs = runs.pair_videos(results)
     has_repairs = any(old_video.broken and new_video.broken == "" for old_video, new_video in pairs)
     verdict: Verdict
     if added:
@@ -48,6 +47,18 @@ def compare_broken_videos(results: Results) -> MetricComparison | None:
     return replace(row, failures=tuple(failures), verdict=verdict)
 
 
-def _is_same_broken_file(old: Record, new: Record | None) -> bool:
+def describe_unpaired_broken_videos(results: Results) -> list[str]:
+    """Return a note for each version that has broken videos without a finished partner."""
+    paired = {video.key for pair in runs.pair_finished_videos(results) for video in pair}
+    notes = []
+    for side in runs.SIDES:
+        broken = [video for video in results.finished(side) if video.broken and video.key not in paired]
+        if broken:
+            version = runs.version_title(results, side)
+            notes.append(f"{version}: broken, but not judged for lack of a partner: {list_broken_videos(broken)}.")
+    return notes
+
+
+def _is_same_broken_file(old: Record, new: Record) -> bool:
     """Return whether a new broken video has the same content as an old one, which may never have been checked."""
-    return new is not None and bool(new.broken and new.video_sha256) and new.video_sha256 == old.video_sha256
+    return bool(new.broken and new.video_sha256) and new.video_sha256 == old.video_sha256

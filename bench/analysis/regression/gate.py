@@ -27,7 +27,7 @@ from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.regression import runs
 from bench.analysis.regression.added_metrics import drop_unusable
-from bench.analysis.regression.broken_videos import compare_broken_videos
+from bench.analysis.regression.broken_videos import compare_broken_videos, describe_unpaired_broken_videos
 from bench.analysis.regression.metric_comparison import Change, Margin, MarginTest, MetricComparison, Verdict
 from bench.analysis.regression.new_events import compare_model_events
 from bench.analysis.regression.new_failures import compare_failure_counts, describe_causes, describe_omitted_checks
@@ -106,7 +106,7 @@ class VersionComparison:
     Attributes:
         old: The name of the old version.
         new: The name of the new version.
-        table: One `Change` per metric. If any video is broken, the first row is `broken_videos`. A failure that
+        table: One `Change` per metric. If a paired video is broken, the first row is `broken_videos`. A failure that
             most videos newly show also gets a row, such as `freeze_videos`. So does a new fault that lines up across
             prompts, such as `pause_at_joins`.
         pairs: Number of videos that both versions have.
@@ -120,6 +120,7 @@ class VersionComparison:
         overview: The failed videos and the motion of both versions.
         length_note: The note on videos that shortened their pairs, or "".
         rules_notes: The notes on scores of one version that change the checks of the other.
+        scope_notes: The notes on broken or stored videos that the comparison does not cover.
     """
 
     old: str
@@ -135,6 +136,7 @@ class VersionComparison:
     overview: Overview = field(default_factory=Overview, repr=False)
     length_note: str = field(default="", repr=False)
     rules_notes: tuple[str, ...] = field(default=(), repr=False)
+    scope_notes: tuple[str, ...] = field(default=(), repr=False)
 
     @property
     def rows(self) -> list[Any]:
@@ -176,7 +178,8 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     if not options.metrics or TIME_TO_FAILURE.name in options.named:
         comparisons = [*_compare_failure_kinds(results, options), *comparisons]
         notes += describe_omitted_checks(results)
-    notes += describe_broken_videos(results.records)
+    paired_videos = [video for pair in runs.pair_finished_videos(results) for video in pair]
+    notes += describe_broken_videos(paired_videos)
     notes += describe_suspect_videos(results.records)
     if no_gain_note:
         notes.append(no_gain_note)
@@ -285,6 +288,7 @@ def assemble_comparison(
         comparisons = [broken, *comparisons]
     table = pd.DataFrame([comparison.to_row() for comparison in comparisons]).astype({"prompts_needed": "Int64"})
     table["failures"] = [list(comparison.failures) for comparison in comparisons]
+    scope_notes = tuple(describe_unpaired_broken_videos(results))
     return VersionComparison(
         runs.version_title(results, OLD),
         runs.version_title(results, NEW),
@@ -293,7 +297,8 @@ def assemble_comparison(
         prompts=len({old.prompt_key for old, _ in pairs}),
         only_old=len(runs.version_videos(results, OLD)) - len(pairs),
         only_new=len(runs.version_videos(results, NEW)) - len(pairs),
-        notes=tuple(dict.fromkeys((*results.sources.notes, *results.notes, *notes))),
+        notes=tuple(dict.fromkeys((*results.sources.notes, *results.notes, *notes, *scope_notes))),
+        scope_notes=scope_notes,
         metrics=tuple(comparisons),
     )
 
@@ -334,8 +339,8 @@ def _to_named_tuples(table: pd.DataFrame) -> list[Any]:
 
 
 def _explain_no_gain(results: Results) -> str:
-    """Return a note if so many new videos are broken or static that no improvement counts. Empty otherwise."""
-    videos = results.finished(NEW)
+    """Return a note if so many paired new videos are broken or static that no improvement counts, or else ""."""
+    videos = [new for _, new in runs.pair_finished_videos(results)]
     new = runs.version_title(results, NEW)
     if videos and 2 * sum(bool(video.broken) for video in videos) >= len(videos):
         return f"No improvement counts, because at least half of the videos of {new} are broken."

@@ -11,6 +11,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from bench._compat.retrained_weights import describe_mixed_weights
 from bench._system.console import count_noun, join_words
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.ranking import mismatches
@@ -138,7 +139,10 @@ def combine_versions(*versions: tuple[Sources, str, str], named: Collection[str]
         cells=tuple(cells),
         method_infos={side: external_method_info(side, title) for side, title in titles.items()},
     )
-    notes = (*map(without_backticks, describe_mixed_videos(records)), *(note for run in runs for note in run.notes))
+    mixtures = describe_mixed_videos(records)
+    for run, selected, _ in versions:
+        mixtures += describe_mixed_weights(run.info, (record for record in run.records if record.method == selected))
+    notes = (*map(without_backticks, mixtures), *(note for run in runs for note in run.notes))
     return Sources(info, flag_outdated(records), places, notes).with_common_variant()
 
 
@@ -182,6 +186,11 @@ def pair_videos(results: Results) -> list[tuple[Record, Record]]:
         f"the two versions share no prompt and seed: {'; '.join(contents)}. Generate or score both with the same "
         "prompts and seeds"
     )
+
+
+def pair_finished_videos(results: Results) -> list[tuple[Record, Record]]:
+    """Return the pairs of `pair_videos` in which both videos were generated or read."""
+    return [(old, new) for old, new in pair_videos(results) if old.status == new.status == "ok"]
 
 
 def _list_other_names(run: Sources) -> dict[str, str]:

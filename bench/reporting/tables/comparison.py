@@ -40,7 +40,7 @@ COLUMN_HEADERS = (
 )
 """The table's headers. The minimum detectable difference is given at 80% power."""
 
-UNSTORED_FIELDS = ("table", "metrics", "overview", "length_note", "rules_notes")
+UNSTORED_FIELDS = ("table", "metrics", "overview", "length_note", "rules_notes", "scope_notes")
 """The fields of a comparison that its JSON leaves out."""
 
 MAX_LISTED_FAILURES = 50

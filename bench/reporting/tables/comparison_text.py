@@ -128,6 +128,7 @@ def list_comparison_notes(
         comparison.length_note,
         *comparison.rules_notes,
         *_describe_problems(others, gate, brief=brief),
+        *comparison.scope_notes,
         _describe_unpaired(comparison),
         prompts_needed if comparison.inconclusive else "",
         *_describe_blind_spots(comparison, gate),

@@ -65,6 +65,19 @@ def test_only_videos_that_were_intact_before_fail_the_gate(tmp_path, old, new, v
     assert (comparison.rows[0].verdict, comparison.passed) == (verdict, verdict != "worse")
 
 
+@pytest.mark.parametrize("partner", ["absent", "failed"])
+def test_a_broken_video_without_a_partner_is_named_but_is_no_regression(tmp_path, partner):
+    old = Store(tmp_path / "old")
+    old.open(info("old", ("ours",), prompts=PROMPTS[:11] if partner == "absent" else PROMPTS))
+    for number, prompt in enumerate(PROMPTS[:11]):
+        old.save(record("ours", prompt, 10.0 + number, broken=""))
+    old.save(record("ours", PROMPTS[11], 0.0, status="failed", scores={}))
+    comparison = compare(old.path, write_run(tmp_path / "new", broken=[11]), allow_missing=True)
+    assert comparison.passed
+    assert [(row.metric, row.verdict) for row in comparison.rows] == [("wobble", "equal")]
+    assert "not judged for lack of a partner: p11 (blank)" in repr(comparison)
+
+
 @pytest.mark.parametrize(("files", "passes"), [("old", True), ("new", False)])
 def test_an_unchecked_baseline_excuses_only_identical_files(tmp_path, files, passes):
     old = write_run(tmp_path / "old", broken=[3], unchecked=True)
