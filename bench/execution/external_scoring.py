@@ -8,7 +8,7 @@ from pathlib import Path
 
 from bench._system.console import escape_text
 from bench.config.profile import Settings
-from bench.errors import MethodFailure, TransientStorageError, raise_if_transient, wrap_errors
+from bench.errors import MethodFailure, TransientStorageError, format_traceback, raise_if_transient, wrap_errors
 from bench.execution.scorer import Scorer
 from bench.inputs.timing import Timing
 from bench.store.cell import Cell, ExternalVideo
@@ -52,7 +52,8 @@ def score_external(
         if earlier_record.status == "ok":  # A network drive that is briefly offline must not erase scores.
             failed = StoredScore(None, reason=str(error), status="failed")
             return replace(earlier_record, scores={**earlier_record.scores, **dict.fromkeys(metrics, failed)})
-        return replace(record, status="failed", reason=str(error), num_frames=0, seams=(), scores={})
+        trace = "" if isinstance(error, VideoError) else format_traceback(error)
+        return replace(record, status="failed", reason=str(error), traceback=trace, num_frames=0, seams=(), scores={})
 
 
 def save_chunk_times(timing: Mapping[str, Timing], cells: Iterable[Cell], store: Store) -> list[str]:

@@ -7,10 +7,11 @@ Example:
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
+from typing import NamedTuple
 
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, pluralize
 from bench._system.garbage_collection import gc_disabled
@@ -18,7 +19,8 @@ from bench.planning.grid import FIRST_CHUNK, Grid
 from bench.planning.metric_weights import explain_missing_models
 from bench.planning.readiness import NO_TORCH
 from bench.planning.task import Outcome
-from bench.store.records import Record
+from bench.store.records import Record, StoredScore
+from metrics.decoding.sources import RANGE_GUESSED
 from metrics.runtime.availability import OMITTED
 
 
@@ -44,6 +46,8 @@ class RunSummary:
         reused: The number of finished videos that the command did not generate again. None for external videos.
         changed_files: A warning for each method whose local files have changed since it generated its videos.
         mixed_files: A warning for each other model or metric of the results folder that mixes versions of a file.
+        unsupported: The number of videos in `skipped` whose method does not support the request. No download helps.
+        invalid_input: The number of videos in `failed` whose file or resolution is invalid. No retry helps.
     """
 
     planned: int
@@ -64,6 +68,8 @@ class RunSummary:
     changed_files: Mapping[str, str] = field(default_factory=dict)
     incomplete: int = 0
     mixed_files: tuple[str, ...] = ()
+    unsupported: int = 0
+    invalid_input: int = 0
 
     @property
     def exit_code(self) -> int:
@@ -115,9 +121,11 @@ class RunSummary:
         if self.asked_for:
             lines.append(f"error: requested metrics were not computed: {', '.join(self.asked_for)}")
         all_explained = self.explained and self.explained == self.not_computed
-        if self.skipped > self.without_torch or (self.skipped_scores and not all_explained):
+        if self.skipped > self.without_torch + self.unsupported or (self.skipped_scores and not all_explained):
             lines.append("Once the missing weights or packages are installed, run the same command again.")
-        if self.failed or self.failed_scores:
+        if self.invalid_input:
+            lines.append("Once the files or settings are corrected, run the command again.")
+        if self.failed > self.invalid_input or self.failed_scores:
             lines.append("To retry the failures, pass --redo failed.")
         if self.reused is not None:
             lines.append(f"Reused {self.reused} of {count_noun(self.planned, 'video')}.")
@@ -128,14 +136,12 @@ class RunSummary:
         return lines
 
 
-def _truncation_warning(metric: str, records: Sequence[Record]) -> str:
-    """Return a warning that names the prompts of these videos, which are too long for a metric's text encoder."""
-    prompts = list({record.prompt.scored_text: record.prompt for record in records}.values())
-    examples = abbreviate([f"{escape_text(prompt.id)} ({prompt.scored_text[:40]!r}...)" for prompt in prompts])
-    limit = records[-1].scores[metric].parts.get("max_tokens")
-    length = f"{limit} tokens" if limit else "the model's token limit"
-    count = "1 prompt was" if len(prompts) == 1 else f"{len(prompts)} prompts were"
-    return f"{metric}: {count} truncated to {length}, and the rest does not affect the score: {examples}"
+class _VideoScore(NamedTuple):
+    """A finished video's score on one of the command's metrics."""
+
+    video: Record
+    metric: str
+    score: StoredScore
 
 
 @gc_disabled()
@@ -143,64 +149,94 @@ def summarize_run(
     grid: Grid, records: Iterable[Record], outcomes: Collection[Outcome], damage: Iterable[str], warnings: Iterable[str]
 ) -> RunSummary:
     """Summarize a grid from its records, this command's outcomes, and the messages from planning."""
-    new_failures = {outcome.task.cell.key: outcome.unscored for outcome in outcomes if outcome.unscored}
-    video_counts = Counter[str]()
-    score_counts = Counter[str]()
-    reasons = Counter[str]()
-    skipped: dict[str, None] = {}  # Dictionaries serve as ordered sets of metric names.
-    incomparable: dict[str, None] = {}
-    defined: set[str] = set()
-    score_reasons = Counter[tuple[str, str]]()
-    omitted: dict[str, str] = {}
-    truncated: dict[str, list[Record]] = {}
-    incomplete = 0
-    for record in records:
-        video_counts[record.status] += 1
-        if record.status != "ok":
-            reasons[record.reason] += 1
-            continue
-        scores = {**record.scores, **new_failures.get(record.key, {})}
-        incomplete += any(score.status == "failed" for name, score in scores.items() if name in grid.metrics)
-        for name, score in scores.items():
-            if name in grid.metrics:
-                score_counts[score.status] += 1
-                if score.parts.get("prompt_truncated"):
-                    truncated.setdefault(name, []).append(record)
-                if score.status == "skipped":
-                    score_reasons[name, score.reason] += 1
-                elif score.status != "ok":
-                    reasons[score.reason] += 1
-                elif OMITTED in score.parts:
-                    omitted[name] = str(score.parts[OMITTED])
-                if score.status == "skipped":
-                    skipped[name] = None
-                elif score.value is not None:
-                    defined.add(name)
-                elif score.reference and score.status == "ok":
-                    incomparable[name] = None
+    videos = list(records)
+    video_counts = Counter(video.status for video in videos)
+    scores = _list_scores(grid, videos, outcomes)
+    failed_scores = [entry for entry in scores if entry.score.status == "failed"]
+    skipped_scores = [entry for entry in scores if entry.score.status == "skipped"]
+    skipped_metrics = tuple(dict.fromkeys(entry.metric for entry in skipped_scores))
+    without_value = dict.fromkeys((*skipped_metrics, *_list_incomparable_metrics(scores)))
+
+    reasons = Counter(video.reason for video in videos if video.status != "ok")
+    reasons.update(entry.score.reason for entry in failed_scores)
     without_torch = reasons.pop(NO_TORCH, 0)
     models_note, explained = explain_missing_models(
-        grid.metrics, grid.profile.run.weights_dir, skipped, omitted, without_torch
+        grid.metrics, grid.profile.run.weights_dir, skipped_metrics, _find_omitted_parts(scores), without_torch
     )
-    for (name, reason), count in score_reasons.items():
-        if name not in explained:
-            reasons[reason] += count
-    warnings = [*warnings, *(_truncation_warning(name, videos) for name, videos in truncated.items())]
-    without_value = skipped | {name: None for name in incomparable if name not in defined}
+    reasons.update(entry.score.reason for entry in skipped_scores if entry.metric not in explained)
+
+    warnings = [*warnings, *_describe_truncated_prompts(scores), *_describe_guessed_ranges(videos)]
+    failed_videos = [video for video in videos if video.status == "failed"]
     return RunSummary(
-        len(grid.cells),
-        video_counts["ok"],
-        video_counts["failed"],
-        video_counts["skipped"],
-        score_counts["failed"],
-        score_counts["skipped"],
-        tuple(reasons.most_common()),
+        planned=len(grid.cells),
+        ok=video_counts["ok"],
+        failed=video_counts["failed"],
+        skipped=video_counts["skipped"],
+        failed_scores=len(failed_scores),
+        skipped_scores=len(skipped_scores),
+        reasons=tuple(reasons.most_common()),
         damage=tuple(dict.fromkeys(chain(damage, *(outcome.damage for outcome in outcomes)))),
         warnings=tuple(dict.fromkeys(chain(warnings, *(outcome.warnings for outcome in outcomes)))),
-        not_computed=tuple(skipped),
+        not_computed=skipped_metrics,
         asked_for=tuple(name for name in without_value if name in grid.named_metrics),
         models_note=models_note,
-        explained=tuple(name for name in skipped if name in explained),
+        explained=tuple(name for name in skipped_metrics if name in explained),
         without_torch=without_torch,
-        incomplete=incomplete,
+        incomplete=len({entry.video.key for entry in failed_scores}),
+        unsupported=sum(video.refused for video in videos),
+        invalid_input=sum(_has_invalid_input(video, grid) for video in failed_videos),
     )
+
+
+def _list_scores(grid: Grid, videos: Sequence[Record], outcomes: Collection[Outcome]) -> list[_VideoScore]:
+    """Return the scores of the finished videos. A failure of this command counts even if an earlier score was kept."""
+    new_failures = {outcome.task.cell.key: outcome.unscored for outcome in outcomes if outcome.unscored}
+    entries = []
+    for video in videos:
+        if video.status == "ok":
+            scores = {**video.scores, **new_failures.get(video.key, {})}
+            entries += [_VideoScore(video, name, score) for name, score in scores.items() if name in grid.metrics]
+    return entries
+
+
+def _list_incomparable_metrics(scores: Sequence[_VideoScore]) -> list[str]:
+    """Return the metrics that were compared with a reference, but have no value for any video."""
+    defined = {metric for _, metric, score in scores if score.status != "skipped" and score.value is not None}
+    compared = [metric for _, metric, score in scores if score.status == "ok" and score.reference]
+    return [metric for metric in dict.fromkeys(compared) if metric not in defined]
+
+
+def _find_omitted_parts(scores: Sequence[_VideoScore]) -> dict[str, str]:
+    """Return the optional part that was not computed, by metric."""
+    finished = [entry for entry in scores if entry.score.status == "ok"]
+    return {metric: str(score.parts[OMITTED]) for _, metric, score in finished if OMITTED in score.parts}
+
+
+def _has_invalid_input(video: Record, grid: Grid) -> bool:
+    """Return whether a video failed because the decoder rejected its file, or its model its resolution."""
+    is_rejected_file = bool(video.source) and not video.traceback
+    return is_rejected_file or video.method in grid.unsupported_sizes
+
+
+def _describe_truncated_prompts(scores: Sequence[_VideoScore]) -> Iterator[str]:
+    """Yield a warning for each metric whose text encoder reads only the beginning of some prompts."""
+    truncated: dict[str, list[_VideoScore]] = defaultdict(list)
+    for entry in scores:
+        if entry.score.parts.get("prompt_truncated"):
+            truncated[entry.metric].append(entry)
+    for metric, entries in truncated.items():
+        prompts = {entry.video.prompt.scored_text: entry.video.prompt for entry in entries}.values()
+        examples = abbreviate([f"{escape_text(prompt.id)} ({prompt.scored_text[:40]!r}...)" for prompt in prompts])
+        limit = entries[-1].score.parts.get("max_tokens")
+        length = f"{limit} tokens" if limit else "the model's token limit"
+        count = count_noun(len(prompts), "prompt was", "prompts were")
+        yield f"{metric}: {count} truncated to {length}, and the rest does not affect the score: {examples}"
+
+
+def _describe_guessed_ranges(videos: Sequence[Record]) -> Iterator[str]:
+    """Yield a warning that names the NumPy files whose range of values is a guess."""
+    if paths := [escape_text(video.source) for video in videos if RANGE_GUESSED in video.flags]:
+        yield (
+            f"{abbreviate(paths, 3)}: few values are negative, but the floats are read as -1 to 1. If they run from 0 "
+            "to 1, save the frames as uint8"
+        )
