@@ -274,6 +274,7 @@ def report(
     highlight: str = "",
     filmstrip: str = "",
     review_prompts: int = 0,
+    all_runs: bool = False,
 ) -> Path | str:
     """Write an HTML report with tables and curves, and return its path or its address in object storage.
 
@@ -300,6 +301,7 @@ def report(
         filmstrip: The prompt to show in `filmstrip.pdf`: its id, some of its words, or a video's file name.
         review_prompts: Write `blind-review.zip` and `blind-comparison.zip`, with the videos of this many random
             prompts, for other people to judge. Without it, only the report's page offers these studies.
+        all_runs: Whether to include the videos of earlier commands, which have other prompts, seeds or settings.
 
     Raises:
         BenchError: A run cannot be read, a model is unknown, or the report cannot be written.
@@ -325,6 +327,7 @@ def report(
         highlight=highlight,
         filmstrip=filmstrip,
         review_prompts=review_prompts,
+        all_runs=all_runs,
         plugins=_to_strings(plugins),
     )
     with open_runs(_to_strings(runs), None if out is None else str(out)) as stores:
@@ -343,6 +346,7 @@ def compare(
     fail_if_worse: bool | None = None,
     allow_missing: bool = False,
     reference: bool = False,
+    all_runs: bool = False,
 ) -> VersionComparison:
     """Test whether a new version of a model is worse than the old one, on videos with the same prompts and seeds.
 
@@ -356,6 +360,7 @@ def compare(
         allow_missing: Whether the gate passes despite missing or failed scores.
         reference: Compare the videos frame by frame instead of their scores. `margin` then sets the required values,
             such as {"psnr": 30}.
+        all_runs: Whether to include the videos that earlier commands generated for other prompts or seeds.
 
     Returns:
         A comparison with the gate's verdict in `passed`, the reasons in `failures`, and the numbers in `table`.
@@ -374,21 +379,25 @@ def compare(
         margins=parse_margins(margin_text, "margin"),
         fail_if_worse=fail_if_worse,
         allow_missing=allow_missing,
+        all_runs=all_runs,
     )
     if reference:
         comparison = compare_videos(str(old), str(new), options)
     else:
-        comparison = compare_versions(open_versions(str(old), str(new), named=options.named), options)
+        comparison = compare_versions(
+            open_versions(str(old), str(new), named=options.named, all_runs=all_runs), options
+        )
     return PrintableComparison(**vars(comparison))
 
 
 @_api_call(reads_only=True)
-def load(*folders: str | Path, methods: Names = "") -> Scores:
+def load(*folders: str | Path, methods: Names = "", all_runs: bool = False) -> Scores:
     """Load scores as a DataFrame with one row per video and metric. See `bench.analysis.scores.Scores`.
 
     Args:
         folders: Results folders, addresses such as s3://bucket/run, or bundles. Several are combined in one table.
         methods: The models to load. Defaults to all.
+        all_runs: Whether to include the videos of earlier commands, which have other prompts, seeds or settings.
 
     Raises:
         ConfigError: No folder was passed, or a model is in none of the folders.
@@ -399,7 +408,7 @@ def load(*folders: str | Path, methods: Names = "") -> Scores:
 
     if not folders:
         raise ConfigError('pass at least one results folder, such as load("results/table1")')
-    return load_scores(folders, ",".join(_split_names(methods)), warns=True)
+    return load_scores(folders, ",".join(_split_names(methods)), warns=True, all_runs=all_runs)
 
 
 def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[PreparedWork, RunSummary | None]:

@@ -202,6 +202,28 @@ def _keep_videos_of_earlier_weights(grid: Grid, catalog: Catalog, store: Store) 
     return replace(grid, cells=tuple(kept.get(cell.key, cell) for cell in grid.cells)), [escape_text(note)]
 
 
+def find_related_keys(grid: Grid, catalog: Catalog, store: Store) -> dict[str, list[str]]:
+    """Return the keys of the stored videos that differ from a method's planned ones only in their prompt or seed.
+
+    Releases up to 0.9.0 kept no `RunInfo.history`, so the keys of their videos are computed again to find out.
+    """
+    info = store.info_or_none()
+    if info is None:
+        return {}
+    known = {key for video_set in info.history if video_set.version for key in video_set.keys}
+    known |= {cell.key for cell in grid.cells}
+    records = [*store.records_without_series(), *store.list_earlier_records(info)]
+    unknown = [record for record in records if record.method in grid.methods and record.key not in known]
+    related: dict[str, list[str]] = {record.method: [] for record in unknown}
+    for method, keys in related.items():
+        _, start = resolve_start_settings(catalog, grid.profile)
+        generator = identify_generator(catalog.methods[method], grid.methods[method])
+        for record in (record for record in unknown if record.method == method):
+            if record.key == video_keys(grid.profile, start, method, generator, record.prompt, record.seed)[0]:
+                keys.append(record.key)
+    return related
+
+
 def earlier_cell(grid: Grid, catalog: Catalog, cell: Cell) -> Cell | None:
     """Return a cell with the key that an earlier release gave it, or None if no release generated the same video."""
     plugin = catalog.methods[cell.method]

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, ClassVar
 import msgspec
 import pandas as pd
 
-from bench._system.console import log_message
+from bench._system.console import count_noun, log_message
 from bench._system.garbage_collection import gc_disabled
 from bench.analysis.broken import fail_if_broken
 from bench.analysis.dataframes.costs import COSTS
@@ -97,7 +97,7 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
             a finished prompt has such a row, with its `cause`. Without one, this column is absent.
     """
 
-    _metadata: ClassVar[list[str]] = ["_stores", "_methods"]
+    _metadata: ClassVar[list[str]] = ["_stores", "_methods", "_all_runs"]
     """The arguments of `gather`, which pandas copies to slices. The stores keep their local copies alive."""
 
     @property
@@ -162,7 +162,8 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         stores = getattr(self, "_stores", ())
         if not stores:
             raise ConfigError("this table does not know its results folders. Pass all folders to one call of `load`")
-        return _summarize_rows(self, gather(stores, getattr(self, "_methods", "")))
+        sources = gather(stores, getattr(self, "_methods", ""), all_runs=getattr(self, "_all_runs", False))
+        return _summarize_rows(self, sources)
 
     def select_models(self, *names: str) -> Scores:
         """Return the rows of some models, each given as you named it ("Self-Forcing"), by title or by `method`.
@@ -242,20 +243,26 @@ def _find_reviewed_videos(sources: Sources) -> dict[str, ReviewedVideo]:
     return {video.record.key: video for video in reviews.videos}
 
 
-def load_scores(folders: Sequence[str | Path], methods: str = "", *, warns: bool = False) -> Scores:
+def load_scores(
+    folders: Sequence[str | Path], methods: str = "", *, warns: bool = False, all_runs: bool = False
+) -> Scores:
     """Load the scores of one or more runs, for the same videos that their report shows.
 
     Args:
         folders: Results folders, object storage URLs or bundles.
         methods: Comma-separated names of the models to load. Empty for all.
-        warns: Whether to log a warning if a model or metric occurs with different versions of its files.
+        warns: Whether to report hidden videos, and models or metrics that occur with different versions of their files.
+        all_runs: Whether to include the hidden videos of earlier commands.
 
     Raises:
         ConfigError: A model is not in any of the runs.
         StoreError: A folder contains no run, or a bundle is corrupt.
     """
     stores = tuple(open_records(str(folder)) for folder in folders)
-    sources = with_time_to_failure(gather(stores, methods))
+    sources = with_time_to_failure(gather(stores, methods, all_runs=all_runs))
+    if warns and sources.hidden:
+        videos = count_noun(len(sources.hidden), "stored video")
+        log_message(f"note: the table leaves out {videos} of earlier commands. To include them, pass all_runs=True")
     for warning in sources.describe_versions() if warns else ():
         log_message(f"warning: {warning}")
     for note in list_limiting_scores(sources):
@@ -263,6 +270,7 @@ def load_scores(folders: Sequence[str | Path], methods: str = "", *, warns: bool
     table = build_tidy_scores(sources)
     table._stores = stores
     table._methods = methods
+    table._all_runs = all_runs
     return table
 
 

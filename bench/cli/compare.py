@@ -54,6 +54,7 @@ STANDARD_OUTPUT = "-"
     "--margin then sets the required value, such as psnr=30.",
 )
 @click.option("--allow-missing", is_flag=True, help="Do not fail because of missing or failed scores.")
+@click.option("--all-runs", is_flag=True, help="Include the videos of earlier commands with other prompts or seeds.")
 @click.option(
     "--json",
     "json_path",
@@ -73,6 +74,7 @@ def compare(
     margin: str,
     reference: bool,
     allow_missing: bool,
+    all_runs: bool,
     json_path: str | None,
     junit: str | None,
     markdown: str | None,
@@ -98,12 +100,19 @@ def compare(
     screen = detect_screen(details=details)
     margins = parse_margins(margin)
     options = CompareOptions(
-        metrics=split_commas(metrics), margins=margins, fail_if_worse=fail_if_worse or None, allow_missing=allow_missing
+        metrics=split_commas(metrics),
+        margins=margins,
+        fail_if_worse=fail_if_worse or None,
+        allow_missing=allow_missing,
+        all_runs=all_runs,
     )
     if new is None:
         if reference:
             raise ConfigError(f"--reference compares the videos of two versions. Pass the new version after {old}.")
-        print_output(comparison_tables.format_power_table(old, analyze_power(open_versions(old), options), screen))
+        version = open_versions(old, all_runs=all_runs)
+        for note in version.hidden_notes:
+            log_message(f"note: {note}")
+        print_output(comparison_tables.format_power_table(old, analyze_power(version, options), screen))
         return
     is_gate = fail_if_worse or reference or bool(margins)
     files = (
@@ -117,7 +126,7 @@ def compare(
     if reference:
         result = compare_videos(old, new, options)
     else:
-        result = compare_versions(open_versions(old, new, named=options.named), options)
+        result = compare_versions(open_versions(old, new, named=options.named, all_runs=all_runs), options)
     used_stdout = False
     for _, name, _, formatter in files:
         if name == STANDARD_OUTPUT:

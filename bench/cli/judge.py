@@ -57,14 +57,15 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], report_folder: Path | 
     from bench.analysis.human_eval.judgements import read_judgements
     from bench.analysis.human_eval.review_import import check_review
     from bench.analysis.records.sources import gather
-    from bench.reporting.folder import FILE_LIST
+    from bench.reporting.folder import FILE_LIST, read_file_list
     from bench.store.reviews import read_review, restore_answers
     from bench.store.store import find_latest_run, open_store
 
     if report_folder is not None and not (report_folder / FILE_LIST).is_file():
         raise ConfigError(f"--report {report_folder}: has no report. Pass the folder that contains its index.html.")
     stores = [open_store(str(folder)) for folder in out or (find_latest_run(Path("results")),)]
-    sources = gather(stores)
+    saved_in = report_folder or stores[0].path / "report"
+    sources = gather(stores, all_runs=bool(read_file_list(saved_in).get("all_runs")))
     reviews = {}
     pairwise_files = []
     for file in files:  # Validate all files before storing any.
@@ -120,7 +121,7 @@ def _update_report(sources: Sources, folder: Path, print_results: Callable[[Sour
     from bench.reporting.saved_options import read_saved_options
 
     def write(options: ReportOptions) -> Path:
-        shown = gather(sources.stores, options.methods) if options.methods else sources
+        shown = gather(sources.stores, options.methods, all_runs=options.all_runs) if options.methods else sources
         print_results(shown, options)
         with show_spinner("writing tables, curves and previews"):
             return write_report(sources.stores[0], folder=folder, options=options, sources=shown)

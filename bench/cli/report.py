@@ -67,6 +67,11 @@ from bench.cli.options import (
     help="Compare only the first S seconds of each video. Use this instead of --frames if the frame rates differ.",
 )
 @click.option(
+    "--all-runs",
+    is_flag=True,
+    help="Include the videos of earlier commands with other prompts, seeds or settings. Default: the latest run's.",
+)
+@click.option(
     "--all-videos",
     is_flag=True,
     help="Preview every video. Default: at most 24 per model, and fewer if the videos are long.",

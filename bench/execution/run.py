@@ -23,7 +23,7 @@ from bench.execution.executors.pool import Pool
 from bench.execution.executors.scaling import open_scaled_pool, plan_work
 from bench.execution.interim_saves import describe_interim_saves
 from bench.execution.reference_phase import compare_with_reference
-from bench.execution.summary import RunSummary, summarize_run
+from bench.execution.summary import RunSummary, add_folder_notes, summarize_run
 from bench.planning.changed_files import describe_changed_files, describe_mixed_files
 from bench.planning.devices import require_needed_devices
 from bench.planning.grid import Grid, empty_record, run_info
@@ -107,6 +107,7 @@ def execute(work: PreparedWork, progress: Progress | None = None) -> RunSummary:
     summary = summarize_run(shard, records, outcomes, [*corruption_notes, *pending.damage], warnings)
     if any(cell.external is None for cell in shard.cells):
         summary = replace(summary, reused=pending.reused, changed_files=describe_changed_files(shard, catalog, store))
+        summary = add_folder_notes(summary, store)
     if any(record.fingerprints or any(score.fingerprints for score in record.scores.values()) for record in records):
         summary = replace(summary, mixed_files=describe_mixed_files(store, summary.outdated_methods))
     store.save_index()

@@ -9,17 +9,20 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import NamedTuple
 
+from bench._compat.retrained_weights import describe_mixed_weights
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, pluralize
 from bench._system.garbage_collection import gc_disabled
 from bench.planning.grid import FIRST_CHUNK, Grid
 from bench.planning.metric_weights import explain_missing_models
 from bench.planning.readiness import NO_TORCH
 from bench.planning.task import Outcome
+from bench.store.hidden_videos import describe_hidden_videos, find_hidden_videos
 from bench.store.records import Record, StoredScore
+from bench.store.store import Store
 from metrics.decoding.sources import RANGE_GUESSED
 from metrics.runtime.availability import OMITTED
 
@@ -48,6 +51,7 @@ class RunSummary:
         mixed_files: A warning for each other model or metric of the results folder that mixes versions of a file.
         unsupported: The number of videos in `skipped` whose method does not support the request. No download helps.
         invalid_input: The number of videos in `failed` whose file or resolution is invalid. No retry helps.
+        hidden_note: A note on the stored videos that the report leaves out, with the command that includes them.
     """
 
     planned: int
@@ -70,6 +74,7 @@ class RunSummary:
     mixed_files: tuple[str, ...] = ()
     unsupported: int = 0
     invalid_input: int = 0
+    hidden_note: str = ""
 
     @property
     def exit_code(self) -> int:
@@ -133,6 +138,8 @@ class RunSummary:
         if self.outdated_methods:
             call = f'call run with methods="{",".join(self.outdated_methods)}", redo="all" and this folder as out'
             lines.append(f"To generate these videos again: {redo_command or call}")
+        if self.hidden_note:
+            lines.append(f"note: {self.hidden_note}")
         return lines
 
 
@@ -185,6 +192,18 @@ def summarize_run(
         incomplete=len({entry.video.key for entry in failed_scores}),
         unsupported=sum(video.refused for video in videos),
         invalid_input=sum(_has_invalid_input(video, grid) for video in failed_videos),
+    )
+
+
+def add_folder_notes(summary: RunSummary, store: Store) -> RunSummary:
+    """Add to the summary of a `run` which stored videos are now hidden, and which models mix two toy weights."""
+    info = store.info()
+    listed = list(store.records_without_series())
+    hidden = find_hidden_videos(store, info, listed)
+    return replace(
+        summary,
+        warnings=(*summary.warnings, *describe_mixed_weights(info, listed)),
+        hidden_note=describe_hidden_videos(hidden, ["report", str(store)]) if hidden else "",
     )
 
 

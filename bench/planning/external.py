@@ -73,7 +73,8 @@ def note_replaced_videos(store: Store, grid: Grid) -> list[str]:
         if dropped[method] > replaced[method]:
             notes.append(
                 f"{dropped[method] - replaced[method]} stored videos of {escape_text(grid.titles[method])} are not in "
-                "this command and are no longer shown. To add a separate model instead, pass --method NAME"
+                "this command and are no longer shown, except by `report --all-runs`. To add a separate model instead, "
+                "pass --method NAME"
             )
     return notes
 

@@ -36,7 +36,7 @@ from bench.inputs.prompt_lists import load_prompts
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.records import Record, Status
 from bench.store.renaming import Rename
-from bench.store.run_info import SCHEMA, RunInfo, column_order, external_method_info
+from bench.store.run_info import SCHEMA, RunInfo, VideoSet, column_order, external_method_info, select_video_settings
 from generators.api import MethodInfo
 from generators.first_chunk import FirstChunk
 from generators.seeds import LARGEST_SEED
@@ -69,6 +69,8 @@ class Grid:
         folders: The folder of each model that is named after it.
         renames: The stored models that get another name before the command starts.
         unsupported_sizes: Why a method cannot generate the requested resolution, by method name.
+        versions: For each generated method, a hash of all that determines its videos, except their prompts and seeds.
+        related_keys: The keys of stored videos that have these versions, but that run.json assigns to no version yet.
     """
 
     profile: Profile
@@ -91,6 +93,8 @@ class Grid:
     folders: Mapping[str, str] = field(default_factory=dict)
     renames: tuple[Rename, ...] = ()
     unsupported_sizes: Mapping[str, str] = field(default_factory=dict)
+    versions: Mapping[str, str] = field(default_factory=dict)
+    related_keys: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
 
 def content_key(parts: Settings) -> str:
@@ -231,12 +235,14 @@ def plan(
         if type(seed) is not int or not 0 <= seed <= LARGEST_SEED:
             raise ConfigError(f"invalid seed {seed!r}: seeds must be integers from 0 to {LARGEST_SEED}")
     cells: list[Cell] = []
+    versions = {}
     for name in names:
         plugin = catalog.methods[name]
         reads_start = plugin.info.reads_start and getattr(
             construct(plugin.cls, method_settings[name], name), "needs_start", True
         )
         generator_settings = identify_generator(plugin, method_settings[name])
+        versions[name], _ = video_keys(profile, start_identity, name, generator_settings, Prompt("", ""), seed=0)
         for number, (prompt, seed) in enumerate(product(prompt_set.prompts, seeds)):
             key, start_key = video_keys(profile, start_identity, name, generator_settings, prompt, seed)
             start_key = start_key if reads_start else ""
@@ -254,6 +260,7 @@ def plan(
         plugins=tuple(plugins),
         plugin_hashes=catalog.hashes([*plugins, *user_modules]),
         cells=tuple(cells),
+        versions=versions,
         together=profile.together and not any(catalog.methods[name].digest for name in names),
     )
 
@@ -305,6 +312,10 @@ def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
         "methods": grid.methods,
         "metrics": grid.metrics,
     }
+    history = []
+    for name, version in grid.versions.items():
+        keys = (*(cell.key for cell in grid.cells if cell.method == name), *grid.related_keys.get(name, ()))
+        history.append(VideoSet(name, version, select_video_settings(settings, name), keys))
     methods = catalog.methods
     now = datetime.now(UTC)
     return RunInfo(
@@ -332,6 +343,7 @@ def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
         profile_named=grid.profile_named,
         named_metrics=grid.named_metrics,
         folders=grid.folders,
+        history=tuple(history),
     )
 
 

@@ -19,7 +19,7 @@ from pathlib import Path
 
 import msgspec
 
-from bench._compat.earlier_videos import default_folder, with_earlier_videos
+from bench._compat.earlier_videos import default_folder, find_related_keys, with_earlier_videos
 from bench._system.console import log_message, muted_messages
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import quote_argument
@@ -123,6 +123,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     settings, _ = keep_color_conversion(settings, store.info_or_none(), options.profile, options.overrides)
     grid = replace(grid, profile=settings, metrics=metric_settings(catalog, settings))
     grid, release_notes = with_earlier_videos(grid, catalog, store)
+    grid = replace(grid, related_keys=find_related_keys(grid, catalog, store))
     check_device_names(grid, catalog)
     notes += note_changed_packages(grid, catalog, store)
     reuse_notes = note_reusable_run(grid, store) if not out and redo != "all" else ()

@@ -60,7 +60,7 @@ def write_report(
     if options.bundle is not None:
         check_output(options.bundle, "--bundle", ".zip", made=folder)
     try:
-        sources = sources or gather(stores, options.methods, options.imports)
+        sources = sources or gather(stores, options.methods, options.imports, all_runs=options.all_runs)
         sources.log_warnings()
         return write_report_files(sources, folder, options, progress)
     except OSError as cause:

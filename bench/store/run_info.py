@@ -50,6 +50,22 @@ class FormerModel:
 
 
 @dataclass(frozen=True)
+class VideoSet:
+    """The videos of a generated model that differ only in their prompts and seeds.
+
+    Attributes:
+        version: A hash of everything else that determines them, or "" if an earlier release planned them.
+        settings: See `select_video_settings`.
+        keys: Their cache keys, whether or not they were generated.
+    """
+
+    method: Name
+    version: str
+    settings: Mapping[str, Any]
+    keys: tuple[str, ...]
+
+
+@dataclass(frozen=True)
 class RunInfo:
     """The content of run.json.
 
@@ -75,6 +91,9 @@ class RunInfo:
         former_models: The renamed models by their earlier name, oldest first. See `bench.store.renaming`.
         merged_runs: The names of the runs that a report or bundle combines. Their settings and provenance are nested
             under these names. It is empty for a single run.
+        history: The generated videos of all commands, those of the latest one last. See `bench.store.hidden_videos`.
+        earlier_metrics: The names of the metrics that only earlier `run` commands scored.
+        has_all_runs: Whether this describes a report or bundle that includes the videos of earlier commands.
     """
 
     schema: int
@@ -101,6 +120,9 @@ class RunInfo:
     former_names: Mapping[str, tuple[Name, ...]] = field(default_factory=dict)
     former_models: Mapping[Name, FormerModel] = field(default_factory=dict)
     merged_runs: tuple[str, ...] = ()
+    history: tuple[VideoSet, ...] = ()
+    earlier_metrics: tuple[str, ...] = ()
+    has_all_runs: bool = False
 
     @property
     def run_names(self) -> tuple[str, ...]:
@@ -149,12 +171,53 @@ def _list_nested_settings(info: RunInfo) -> list[Settings]:
     return [part for part in info.settings.values() if isinstance(part, Mapping) and {"methods", "metrics"} & {*part}]
 
 
+def select_video_settings(run_settings: Settings, method: str) -> Settings:
+    """Return the settings of a run that determine a method's videos, apart from their format. Secrets are omitted."""
+
+    def select(section: Settings) -> Settings:
+        return {name: value for name, value in section.items() if name not in ("weights_dir", "offload")}
+
+    selected: Settings = without_secrets(
+        {
+            **select(run_settings.get("methods", {}).get(method, {})),
+            "first_chunk": select(run_settings.get("first_chunk", {})),
+            "run": {"threads": run_settings.get("run", {}).get("threads")},
+        }
+    )
+    return selected
+
+
+def list_video_sets(info: RunInfo) -> list[VideoSet]:
+    """Return `info.history`, extended by the listed videos of the models that an earlier release planned."""
+    known = {f"{video_set.method}/{key}" for video_set in info.history for key in video_set.keys}
+    unknown = [cell for cell in info.cells if cell not in known]
+    video_sets = list(info.history)
+    for method in generated_methods(info) if unknown else ():
+        if keys := tuple(cell.partition("/")[2] for cell in unknown if _method_name(cell) == method):
+            video_sets.append(VideoSet(method, "", select_video_settings(info.settings, method), keys))
+    return video_sets
+
+
+def _merge_histories(old: RunInfo, new: RunInfo) -> tuple[VideoSet, ...]:
+    """Append the video sets of a command. Each absorbs the earlier ones with its version or with a common video."""
+    history = list_video_sets(old)
+    for latest in list_video_sets(new):
+        keys = dict.fromkeys(latest.keys)
+        for earlier in [video_set for video_set in history if video_set.method == latest.method]:
+            is_same_version = bool(latest.version) and earlier.version == latest.version
+            if is_same_version or not keys.keys().isdisjoint(earlier.keys):
+                history.remove(earlier)
+                keys |= dict.fromkeys(earlier.keys)
+        history.append(replace(latest, keys=tuple(keys)))
+    return tuple(history)
+
+
 def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
     """Merge a command's run information into that of the results folder.
 
-    A model that is in both is taken from the new command and keeps its position. Prompts, seeds, metrics and settings
-    come from the latest `run`. External videos that are added to generated ones contribute only their metrics. If they
-    are added to other external videos, they also contribute prompts and seeds.
+    A model that is in both is taken from the new command and keeps its position. Metrics accumulate. Prompts, seeds
+    and settings come from the latest `run`. External videos that are added to generated ones contribute only their
+    metrics. If they are added to other external videos, they also contribute prompts and seeds.
     """
     if old is None:
         return new
@@ -162,7 +225,7 @@ def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
     kept = tuple(name for name in old.methods if name not in new.methods)
     method_infos = {name: info for name, info in old.method_infos.items() if name in kept} | dict(new.method_infos)
     only_external = not generated_methods(new)
-    base = _add_external_videos(old, new) if only_external else new
+    base = _add_external_videos(old, new) if only_external else _keep_earlier_metrics(old, new)
     methods = kept + new.methods if only_external else new.methods + kept
     if set(new.methods) <= set(old.methods):
         methods = old.methods
@@ -185,6 +248,7 @@ def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
         folders={name: folder for name, folder in old.folders.items() if name in kept} | dict(new.folders),
         former_names={**old.former_names, **new.former_names},
         former_models={**old.former_models, **new.former_models},
+        history=_merge_histories(old, new),
     )
 
 
@@ -203,6 +267,20 @@ def column_order(rows: Iterable[Sequence[str]]) -> tuple[str, ...]:
                 order.insert(position, name)
             position = order.index(name) + 1
     return tuple(order)
+
+
+def _keep_earlier_metrics(old: RunInfo, new: RunInfo) -> RunInfo:
+    """Add the folder's other metrics to those of a `run`. The existing columns keep their order."""
+    current = {metric.name for metric in new.metrics}
+    earlier = tuple(metric.name for metric in old.metrics if metric.name not in current)
+    if not earlier:
+        return new
+    metrics = {metric.name: metric for metric in (*old.metrics, *new.metrics)}
+    sections = {name: section for name, section in _section(old, "metrics").items() if name in earlier}
+    settings = {**new.settings, "metrics": {**sections, **_section(new, "metrics")}}
+    if "run" in settings:  # `score` adds models to the folder with these metrics.
+        settings["run"] = {**settings["run"], "metrics": list(metrics)}
+    return replace(new, metrics=tuple(metrics.values()), settings=settings, earlier_metrics=earlier)
 
 
 def _add_external_videos(old: RunInfo, new: RunInfo) -> RunInfo:

@@ -186,6 +186,21 @@ class Store:
         }
         return list(latest.values())
 
+    def list_earlier_records(self, info: RunInfo) -> list[Record]:
+        """Return the valid records of run.json's models that it no longer lists, oldest first and without series."""
+        listed = set(info.cells)
+        files = [
+            f"cells/{method}/{path.name}"
+            for method in info.methods
+            for path in list_visible(self.path / "cells" / method, "*.json")
+            if f"{method}/{path.stem}" not in listed
+        ]
+        records = []
+        for file in sorted(files, key=lambda file: (self._files.modification_time(file), file)):
+            with suppress(CorruptFileError):  # `verify` reports corrupt records.
+                records.append(self._index.find_without_series(self._files, file))
+        return list(filter(None, records))
+
     def records_of_methods(self, names: Iterable[str]) -> list[Record]:
         """Return all valid records of the named models, including those of earlier commands, oldest first."""
         paths = (path for name in names for path in list_visible(self.path / "cells" / name, "*.json"))

@@ -98,6 +98,7 @@ class ReportOptions:
     frames: int | None = None
     seconds: float | None = None
     review_prompts: int = 0
+    all_runs: bool = False
 
 
 @dataclass(frozen=True, eq=False)
@@ -525,6 +526,7 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
     if protocol is not None:
         published = protocol_table(protocol, whole_results, report.rows, column_titles)
         warnings = (*published.caveats, *warnings)
+    warnings = (*sources.hidden_notes, *warnings)
     remarks = [
         *_as_notes([*common.sources.notes, *missing]),
         *_as_notes(describe_detector_agreement(results.records), CUT_DETECTORS),

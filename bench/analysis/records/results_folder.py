@@ -1,13 +1,15 @@
 """Read the records of one results folder, and adapt those of earlier releases.
 
-A folder contributes every model that it has for the prompts, seeds and video length of its latest `run`.
+A folder contributes every model that it has for the prompts, seeds and video length of its latest `run`. Its other
+videos are hidden unless they are requested; see `bench.store.hidden_videos`.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import chain
 
 from bench._system.console import pluralize, to_one_line
 from bench.analysis.inline_code import without_backticks
@@ -15,7 +17,8 @@ from bench.analysis.protocols.table_1 import upgrade_table_1
 from bench.execution.reference_scoring import drop_outdated_scores
 from bench.identity.comparison import without_local_paths
 from bench.inputs.known_lists import identify_known_list
-from bench.store.records import Record
+from bench.store.hidden_videos import HiddenVideo, find_foreign_records, find_hidden_videos
+from bench.store.records import Record, read_record
 from bench.store.renaming import restore_former_models
 from bench.store.run_info import RunInfo, external_method_info, generated_methods
 from bench.store.store import Store
@@ -37,6 +40,7 @@ class RunRecords:
         places: For each record key, its store and the record as stored there, where the model may have another name.
         notes: Notes on omitted or corrupt records.
         merge_warnings: The notes on models that were not merged because their files differ.
+        hidden: The finished videos that `records` leaves out.
     """
 
     info: RunInfo
@@ -44,33 +48,99 @@ class RunRecords:
     places: Mapping[str, tuple[Store, Record]]
     notes: tuple[str, ...] = ()
     merge_warnings: tuple[str, ...] = field(default=(), kw_only=True)
+    hidden: tuple[HiddenVideo, ...] = field(default=(), kw_only=True)
 
 
-def read_results_folder(store: Store) -> RunRecords:
-    """Return the records of a folder that belong in its table, with notes on the others."""
-    # Only planning needs the folders, and the locations of files. Local paths must not reach a report or a bundle.
-    info = replace(_upgrade_run_info(store.info()), folders={})
+def read_results_folder(store: Store, *, all_runs: bool = False, hidden_rows: Collection[str] = ()) -> RunRecords:
+    """Return the records of a folder that belong in its table, with notes on the others.
+
+    Args:
+        store: The folder.
+        all_runs: Whether to include all hidden videos.
+        hidden_rows: The values of `HiddenVideo.row` whose videos are included in any case.
+    """
+    stored_info = store.info()
     listed, corruption_notes = store.load_records()
     restored, former_models = restore_former_models(store)
-    info = replace(info, former_models=former_models)
+    # Only planning needs the folders, and the locations of files. Local paths must not reach a report or a bundle.
+    info = replace(_upgrade_run_info(stored_info), folders={}, history=(), former_models=former_models)
     unlisted = [*store.unlisted_records(), *_with_current_prompt_ids(restored, info)]
-    records = [_without_local_paths(_upgrade_record(record, info.profile)) for record in (*listed, *unlisted)]
+    foreign = find_foreign_records(info, [*listed, *unlisted])
+    hidden = find_hidden_videos(store, stored_info, [*listed, *unlisted])
+    included = [video for video in hidden if all_runs or video.row in hidden_rows]
+    hidden = [video for video in hidden if not all_runs and video.row not in hidden_rows]
+
+    records = [record for record in (*listed, *unlisted) if record.key not in foreign]
+    records += _with_current_prompt_ids([_read_series(store, video.record) for video in included], info)
+    records = [_without_local_paths(_upgrade_record(record, info.profile)) for record in records]
     records, outdated_notes = drop_outdated_scores(records, info.reference)
-    foreign = _find_foreign_records(info, records) if generated_methods(info) else {}
-    shown = tuple(record for record in records if record.key not in foreign)
+    places = {record.key: (store, record) for record in records}
+    shown = _move_to_rows(records, included)
 
     info = _add_unlisted_records(info, unlisted)
     cells = tuple(cell for cell in info.cells if cell.partition("/")[2] not in foreign)
-    methods_with_cells = {cell.partition("/")[0] for cell in cells}
+    info = _add_hidden_videos(replace(info, cells=cells), included)
+    methods_with_cells = {cell.partition("/")[0] for cell in info.cells}
     methods = tuple(method for method in info.methods if method in methods_with_cells)
     unknown_prompts = tuple(record.prompt for record in shown if not record.prompt.text)
-    info = replace(info, cells=cells, methods=methods, prompts=info.prompts + unknown_prompts)
+    info = _without_empty_columns(replace(info, methods=methods, prompts=info.prompts + unknown_prompts), shown)
     if not generated_methods(info):
         info = _with_current_prompts(info, shown)
 
-    places = {record.key: (store, record) for record in shown}
-    notes = (*corruption_notes, *outdated_notes, *_describe_foreign_records(records, foreign))
-    return RunRecords(info, shown, places, notes)
+    notes = (*corruption_notes, *outdated_notes, *_describe_hidden_videos(hidden))
+    return RunRecords(info, shown, places, notes, hidden=tuple(hidden))
+
+
+def _read_series(store: Store, record: Record) -> Record:
+    return read_record(store.record_path(record)).with_packed_series()
+
+
+def _move_to_rows(records: Sequence[Record], included: Sequence[HiddenVideo]) -> tuple[Record, ...]:
+    """Give the records of formerly hidden videos the name and title of their rows, and group all records by row."""
+    by_key = {video.record.key: video for video in included}
+    rows: dict[str, list[Record]] = {}
+    for record in records:
+        video = by_key.get(record.key)
+        moved = replace(record, method=video.row, title=to_one_line(video.title)) if video else record
+        rows.setdefault(moved.method, []).append(moved)
+    return tuple(chain.from_iterable(rows.values()))
+
+
+def _add_hidden_videos(info: RunInfo, videos: Sequence[HiddenVideo]) -> RunInfo:
+    """Add formerly hidden videos, with their prompts, seeds and rows, to the description of a run."""
+    if not videos:
+        return info
+    methods = list(info.methods)
+    method_infos = dict(info.method_infos)
+    method_settings = dict(info.settings.get("methods", {}))
+    prompts = {prompt.text_hash: prompt for prompt in info.prompts}
+    for video in videos:
+        method = video.record.method
+        if video.record.prompt.text:
+            prompts.setdefault(video.record.prompt.text_hash, video.record.prompt)
+        if video.row not in methods:
+            methods.insert(methods.index(method) + 1, video.row)
+            method_settings[video.row] = video.settings or method_settings.get(method, {})
+            if method in method_infos:
+                method_infos[video.row] = replace(method_infos[method], name=video.row, title=video.title)
+    has_new_prompts = len(prompts) > len(info.prompts)
+    return replace(
+        info,
+        methods=tuple(methods),
+        method_infos=method_infos,
+        settings={**info.settings, "methods": method_settings},
+        cells=(*info.cells, *(f"{video.row}/{video.record.key}" for video in videos)),
+        prompts=tuple(prompts.values()),
+        prompt_set=f"{info.prompt_set} and earlier prompts" if has_new_prompts else info.prompt_set,
+        seeds=tuple(sorted({*info.seeds, *(video.record.seed for video in videos)})),
+        has_all_runs=True,
+    )
+
+
+def _without_empty_columns(info: RunInfo, records: Sequence[Record]) -> RunInfo:
+    """Drop the metrics of earlier commands that none of the shown videos has."""
+    empty = {name for name in info.earlier_metrics if not any(name in record.scores for record in records)}
+    return replace(info, metrics=tuple(metric for metric in info.metrics if metric.name not in empty))
 
 
 def _upgrade_run_info(info: RunInfo) -> RunInfo:
@@ -131,26 +201,10 @@ def _add_unlisted_records(info: RunInfo, records: Sequence[Record]) -> RunInfo:
     )
 
 
-def _find_foreign_records(info: RunInfo, records: Sequence[Record]) -> dict[str, str]:
-    """Return the records whose prompt, seed or length does not belong to the run, as a reason by record key."""
-    length = info.settings.get("video", {}).get("num_frames")  # None in a bundle of several folders: already filtered
-    texts = {prompt.text_hash for prompt in info.prompts}
-    reasons = dict[str, str]()
-    for record in records:
-        if record.prompt.text_hash not in texts:
-            reasons[record.key] = "other prompts"
-        elif record.seed not in info.seeds:
-            reasons[record.key] = "other seeds"
-        elif record.status == "ok" and not record.source and length is not None and record.num_frames != length:
-            reasons[record.key] = f"another length ({record.num_frames} frames)"
-    return reasons
-
-
-def _describe_foreign_records(records: Sequence[Record], reasons: Mapping[str, str]) -> Iterator[str]:
-    """Yield a note for each model and reason in the result of `_find_foreign_records`."""
-    counts: Counter[tuple[str, str]] = Counter()
-    for record in records:
-        if record.key in reasons:
-            counts[without_backticks(record.title), reasons[record.key]] += 1
-    for (title, reason), count in counts.items():
-        yield f"{title}: {count} of its videos {pluralize(count, 'is', 'are')} not shown (generated with {reason})."
+def _describe_hidden_videos(videos: Sequence[HiddenVideo]) -> Iterator[str]:
+    """Yield a note for each model and reason."""
+    counts = Counter((video.record.title, video.reason, bool(video.record.source)) for video in videos)
+    for (title, reason, is_external), count in counts.items():
+        origin = f"{'scored' if is_external else 'generated'} with {reason}"
+        note = f"{title}: {count} of its videos {pluralize(count, 'is', 'are')} not shown ({origin})."
+        yield without_backticks(to_one_line(note))

@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Any
 
 from bench._system.console import normalize_nfc
+from bench.analysis.records.results_folder import RunRecords
 from bench.analysis.titles import display_title
 from bench.config.prompt import Prompt
 from bench.config.protocol import Protocol
@@ -30,10 +31,8 @@ def parse_selection(text: str, known: Mapping[str, str], option: str) -> dict[st
         known: The canonical name for every accepted name or title.
         option: The command-line option, for error messages.
     """
-    one_line = " ".join(text.split())
-    entries = next(csv.reader([one_line], skipinitialspace=True), [])
     titles = {}
-    for entry in filter(None, entries):
+    for entry in _split_entries(text):
         name = normalize_nfc(entry.strip())
         title = ""
         if name not in known:  # A known title may itself contain "=".
@@ -44,6 +43,20 @@ def parse_selection(text: str, known: Mapping[str, str], option: str) -> dict[st
             raise ConfigError(f"{option} {entry}: unknown name. Available: {available}")
         titles[known[name]] = title.strip()
     return titles
+
+
+def _split_entries(text: str) -> list[str]:
+    one_line = " ".join(text.split())
+    return list(filter(None, next(csv.reader([one_line], skipinitialspace=True), [])))
+
+
+def find_hidden_rows(runs: Sequence[RunRecords], text: str) -> set[str]:
+    """Return the models in a selection that no run shows, but of which some run has hidden videos."""
+    entries = [normalize_nfc(entry.strip()) for entry in _split_entries(text)]
+    names = {*entries, *(entry.partition("=")[0].strip() for entry in entries)}
+    for run in runs:
+        names -= {*run.info.methods, *(record.title for record in run.records)}
+    return {video.row for run in runs for video in run.hidden if names & {video.row, video.title}}
 
 
 def select_models(info: RunInfo, records: Sequence[Record], text: str) -> tuple[RunInfo, tuple[Record, ...]]:

@@ -26,7 +26,7 @@ from bench.analysis.records.merged_keys import choose_final_keys, rename_keys
 from bench.analysis.records.merging import merge_runs
 from bench.analysis.records.preview_files import preview_file
 from bench.analysis.records.results_folder import RunRecords, read_results_folder
-from bench.analysis.records.selection import select_models
+from bench.analysis.records.selection import find_hidden_rows, select_models
 from bench.analysis.records.variants import with_common_variant
 from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.analysis.temporal.switch_scores import describe_excused_metrics, with_switch_scores
@@ -34,6 +34,7 @@ from bench.errors import StoreError
 from bench.execution.interim_saves import describe_interim_saves
 from bench.identity.mixtures import describe_mixed_scores, describe_mixed_videos
 from bench.store.files import path_exists
+from bench.store.hidden_videos import HiddenVideo, describe_hidden_videos
 from bench.store.records import Record
 from bench.store.store import Store
 from generators.api import Frames
@@ -49,12 +50,14 @@ class Sources(RunRecords):
         import_warnings: The notes on imported numbers that are not shown as their file states them.
         former_keys: The key of each video of merged folders, by the key that reports up to 0.9.0 gave it.
         stores: The results folders, including those whose videos are all in an earlier one.
+        hidden_notes: The sentences that count the hidden videos, each with the command that includes them.
     """
 
     imported: ImportedResults | None = None
     import_warnings: tuple[str, ...] = ()
     former_keys: Mapping[str, str] = field(default_factory=dict)
     stores: tuple[Store, ...] = ()
+    hidden_notes: tuple[str, ...] = ()
 
     @property
     def folders(self) -> dict[Path, Store]:
@@ -99,7 +102,9 @@ class Sources(RunRecords):
         return [*self.merge_warnings, *mixed_models, *describe_mixed_scores(self.records)]
 
     def log_warnings(self) -> None:
-        """Warn about imported results, mixed versions, interim saves, and videos overwritten after scoring."""
+        """Warn about imported results, mixed versions, interim saves, hidden videos, and overwritten videos."""
+        for note in self.hidden_notes:
+            log_message(f"note: {note}")
         for warning in (*self.import_warnings, *self.describe_versions(), *describe_interim_saves(self.records)):
             log_message(f"warning: {warning}")
         places = [self.places[record.key] for record in self.records]
@@ -145,7 +150,13 @@ class Sources(RunRecords):
 
 
 def gather(
-    stores: Sequence[Store], methods: str = "", imports: Sequence[str] = (), *, keep_variants: bool = False
+    stores: Sequence[Store],
+    methods: str = "",
+    imports: Sequence[str] = (),
+    *,
+    keep_variants: bool = False,
+    all_runs: bool = False,
+    wanted: str = "",
 ) -> Sources:
     """Read and merge results folders.
 
@@ -154,12 +165,17 @@ def gather(
         methods: The models to keep, in the format of `selection.parse_selection`. Empty for all.
         imports: Result files of other benchmarks, as `[MODEL=]FILE`, in addition to those saved in the folders.
         keep_variants: Do not call `Sources.with_common_variant`, because the caller selects models first.
+        all_runs: Include the hidden videos of earlier commands. See `bench.store.hidden_videos`.
+        wanted: Models that the caller will select. Like those in `methods`, they are included even if they are hidden.
 
     Raises:
         ConfigError: A model is not in any folder, or an imported file matches no model.
         StoreError: A run.json cannot be read.
     """
-    run = merge_runs([read_results_folder(store) for store in stores])
+    runs = [read_results_folder(store, all_runs=all_runs) for store in stores]
+    if hidden_rows := find_hidden_rows(runs, methods or wanted):
+        runs = [read_results_folder(store, hidden_rows=hidden_rows) for store in stores]
+    run = merge_runs(runs)
     final_keys = choose_final_keys(run) if len(stores) > 1 else {}
     run = rename_keys(run, final_keys)
     imported, import_warnings = merge_imports(run, stores, imports)
@@ -172,5 +188,16 @@ def gather(
     if methods:
         info, records = select_models(sources.info, sources.records, methods)
         sources = replace(sources, info=info, records=records)
+    if hidden := _list_hidden_videos(runs, sources.info.methods if methods else None):
+        command = ["report", *map(str, stores), *(["--out", "all-runs"] if len(stores) > 1 else [])]
+        sources = replace(sources, hidden=hidden, hidden_notes=(describe_hidden_videos(hidden, command),))
     sources = replace(sources, notes=(*sources.notes, *map(without_backticks, describe_interim_saves(sources.records))))
     return sources if keep_variants else sources.with_common_variant()
+
+
+def _list_hidden_videos(runs: Sequence[RunRecords], methods: Sequence[str] | None) -> tuple[HiddenVideo, ...]:
+    """Return the hidden videos of these models, or of all, unless another folder shows the same video."""
+    shown = {(record.key, record.video_sha256) for run in runs for record in run.records}
+    videos = {(video.record.key, video.record.video_sha256): video for run in runs for video in run.hidden}
+    hidden = [video for identity, video in videos.items() if identity not in shown]
+    return tuple(video for video in hidden if methods is None or video.record.method in methods)

@@ -84,6 +84,7 @@ class CompareOptions:
     margins: Mapping[str, Margin] = field(default_factory=dict)
     fail_if_worse: bool | None = None
     allow_missing: bool = False
+    all_runs: bool = False
 
     @property
     def named(self) -> tuple[str, ...]:
@@ -288,7 +289,7 @@ def assemble_comparison(
         comparisons = [broken, *comparisons]
     table = pd.DataFrame([comparison.to_row() for comparison in comparisons]).astype({"prompts_needed": "Int64"})
     table["failures"] = [list(comparison.failures) for comparison in comparisons]
-    scope_notes = tuple(describe_unpaired_broken_videos(results))
+    scope_notes = (*describe_unpaired_broken_videos(results), *results.sources.hidden_notes)
     return VersionComparison(
         runs.version_title(results, OLD),
         runs.version_title(results, NEW),

@@ -29,6 +29,7 @@ from bench.errors import ConfigError, StoreError
 from bench.identity.mixtures import describe_mixed_videos
 from bench.store.bundles import open_records
 from bench.store.files import CREATE_RUN_HINT
+from bench.store.hidden_videos import HiddenVideo, describe_hidden_videos
 from bench.store.records import Record
 from bench.store.run_info import external_method_info, list_aliases
 from bench.store.store import find_latest_run, open_store
@@ -64,7 +65,7 @@ def _locate_version(argument: str) -> tuple[str, str]:
     except StoreError:
         return location, model  # Opening it raises an error that names the argument.
     name = Path(location).as_posix()  # Tab completion turns `old` into `old/` or `.\old\`.
-    run = gather([open_records(latest)], keep_variants=True)
+    run = gather([open_records(latest)], keep_variants=True, all_runs=True)
     if name in run.info.methods or name in _list_other_names(run):
         return latest, name
     raise StoreError(
@@ -73,18 +74,22 @@ def _locate_version(argument: str) -> tuple[str, str]:
     )
 
 
-def open_versions(*arguments: str, named: Collection[str] = ()) -> Sources:
+def open_versions(*arguments: str, named: Collection[str] = (), all_runs: bool = False) -> Sources:
     """Open one or two arguments of the form `RUN`, `RUN:MODEL` or `MODEL` as the old and the new version.
 
     A run with several models needs `:MODEL`. If only one argument has it, the other run's model of the same name is
-    used. See `combine_versions` for `named`.
+    used. See `combine_versions` for `named`, and `gather` for `all_runs`.
 
     Raises:
         ConfigError: The model is ambiguous or unknown.
         StoreError: A run does not exist or cannot be read.
     """
     locations, models = zip(*map(_locate_version, arguments), strict=True)
-    opened = {location: gather([open_records(location)], keep_variants=True) for location in dict.fromkeys(locations)}
+    wanted = ",".join(f'"{model}"' for model in models if model)
+    opened = {
+        location: gather([open_records(location)], keep_variants=True, all_runs=all_runs, wanted=wanted)
+        for location in dict.fromkeys(locations)
+    }
     runs = [opened[location] for location in locations]
     methods = list(map(_resolve_method, runs, models, locations))
     if locations[0] != locations[-1]:
@@ -97,7 +102,27 @@ def open_versions(*arguments: str, named: Collection[str] = ()) -> Sources:
             raise ConfigError(
                 f"{argument}: choose one of the models {available}, such as {location}:{run.info.methods[0]}"
             )
-    return combine_versions(*zip(runs, methods, arguments, strict=True), named=named)
+    versions = combine_versions(*zip(runs, methods, arguments, strict=True), named=named)
+    return replace(versions, hidden_notes=_describe_hidden_videos(runs, methods, locations))
+
+
+def _describe_hidden_videos(
+    runs: Sequence[Sources], methods: Sequence[str], locations: Sequence[str]
+) -> tuple[str, ...]:
+    """Count the hidden videos of the versions. Those with another format or other settings are another model."""
+    comparable = []
+    variants: dict[str, list[HiddenVideo]] = {}
+    run_by_location = dict(zip(locations, runs, strict=True))
+    for location, method in dict.fromkeys(zip(locations, methods, strict=True)):
+        for video in run_by_location[location].hidden:
+            if video.row == method:
+                comparable.append(video)
+            elif video.record.method == method:
+                variants.setdefault(location, []).append(video)
+    arguments = [f"{location}:{method}" for location, method in zip(locations, methods, strict=True)]
+    notes = [describe_hidden_videos(comparable, ["compare", *arguments])] if comparable else []
+    notes += [describe_hidden_videos(videos, ["report", location]) for location, videos in variants.items()]
+    return tuple(notes)
 
 
 def combine_versions(*versions: tuple[Sources, str, str], named: Collection[str] = ()) -> Sources:

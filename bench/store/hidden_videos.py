@@ -1,0 +1,210 @@
+"""Find the finished videos of a results folder that its report leaves out, because a later command took their place.
+
+A report covers the prompts, seeds and length of the latest `run`, and each model as its latest command defined it. The
+other videos stay on disk. A video is not hidden, but replaced, if the report has a newer version of it: the same file
+scored again, or the same prompt, seed and settings generated with newer code or weights.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import count
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from bench._system.console import abbreviate, count_noun, escape_text, join_words, to_one_line
+from bench._system.portability import join_arguments
+from bench.identity.comparison import shorten_outside_path
+from bench.store.records import Record
+from bench.store.run_info import RunInfo, VideoSet, generated_methods, list_video_sets
+from bench.store.store import Store
+from metrics.decoding.sources import stored_file
+
+MAX_NAMED = 3
+"""The number of models, reasons or settings that a sentence or a title names."""
+
+MAX_LABEL_LENGTH = 50
+
+EARLIER_RUN = "earlier run"
+
+
+@dataclass(frozen=True)
+class HiddenVideo:
+    """A finished video that a report leaves out unless it covers all runs.
+
+    Attributes:
+        record: Its record, possibly without series.
+        reason: How it differs from the videos of the report, such as "other seeds".
+        row: The name of its model in a report of all runs. Other settings or another format get a row of their own.
+        title: The title of that row.
+        settings: The settings of its method, or None unless they are known and the row is not the model's own.
+    """
+
+    record: Record
+    reason: str
+    row: str
+    title: str
+    settings: Mapping[str, Any] | None = None
+
+
+class _Variant(NamedTuple):
+    """How a video's format and settings differ from its model's current ones, in a note and in a row's title."""
+
+    reasons: tuple[str, ...] = ()
+    labels: tuple[str, ...] = ()
+
+
+def find_foreign_records(info: RunInfo, records: Sequence[Record]) -> dict[str, str]:
+    """Return the records whose prompt, seed or length does not belong to the latest `run`, as a reason by key."""
+    if not generated_methods(info) or info.has_all_runs:
+        return {}
+    length = info.settings.get("video", {}).get("num_frames")  # None in a bundle of several folders: already filtered
+    texts = {prompt.text_hash for prompt in info.prompts}
+    reasons = {}
+    for record in records:
+        if record.prompt.text_hash not in texts:
+            reasons[record.key] = "other prompts"
+        elif record.seed not in info.seeds:
+            reasons[record.key] = "other seeds"
+        elif record.status == "ok" and not record.source and length is not None and record.num_frames != length:
+            reasons[record.key] = f"another length ({record.num_frames} frames)"
+    return reasons
+
+
+def find_hidden_videos(store: Store, info: RunInfo, listed: Sequence[Record]) -> list[HiddenVideo]:
+    """Return the hidden videos of a folder. `listed` has the records of each model's latest command."""
+    foreign = find_foreign_records(info, listed)
+    hidden = [
+        HiddenVideo(record, foreign[record.key], record.method, record.title)
+        for record in listed
+        if record.status == "ok" and record.key in foreign
+    ]
+    earlier = [record for record in store.list_earlier_records(info) if record.status == "ok"]
+    earlier = _drop_rescored_files(earlier, listed)
+    taken_names = set(info.methods)
+    for method in dict.fromkeys(record.method for record in earlier):
+        model = _ModelHistory(info, method, [record for record in listed if record.method == method], taken_names)
+        hidden += model.place([record for record in earlier if record.method == method])
+    return hidden
+
+
+def _drop_rescored_files(earlier: Sequence[Record], listed: Sequence[Record]) -> list[Record]:
+    """Drop the records of external videos that were scored again later, or deleted. `earlier` is oldest first."""
+    seen = {name for record in listed if record.source for name in (record.source, record.video_sha256)} - {""}
+    kept = []
+    for record in reversed(earlier):
+        if not record.source:
+            kept.append(record)
+        elif seen.isdisjoint((record.source, record.video_sha256)) and stored_file(Path(record.source)).exists():
+            seen.update(filter(None, (record.source, record.video_sha256)))
+            kept.append(record)
+    return kept[::-1]
+
+
+class _ModelHistory:
+    """Assigns a model's earlier videos to rows, so that no row mixes formats, settings or code."""
+
+    def __init__(self, info: RunInfo, method: str, listed: Sequence[Record], taken_names: set[str]) -> None:
+        self._method = method
+        self._listed = listed
+        self._taken_names = taken_names
+        video_sets = [video_set for video_set in list_video_sets(info) if video_set.method == method]
+        self._set_by_key = {key: video_set for video_set in video_sets for key in video_set.keys}
+        self._current = video_sets[-1] if video_sets else VideoSet(method, "", {}, ())
+        finished = next((record for record in listed if record.status == "ok"), None)
+        self._format = _read_format(finished) if finished else info.settings.get("video", {})
+        self._rows: dict[Hashable, tuple[str, str]] = {}
+
+    def place(self, earlier: Sequence[Record]) -> list[HiddenVideo]:
+        """Return the hidden ones among the model's earlier videos, which are given oldest first."""
+        listed_prompts = {record.prompt_key for record in self._listed}
+        occupied = {(_Variant(), (record.prompt_key, record.seed)) for record in self._listed}
+        hidden = []
+        for record in reversed(earlier):
+            variant = self._find_variant(record)
+            video_set = self._set_by_key.get(record.key)
+            is_current = bool(record.source) or video_set is self._current
+            sample = (record.prompt_key, record.seed)
+            if record.source and (variant, sample) in occupied:
+                variant = _Variant(reasons=("the same prompts in other files",))
+            if (variant, sample) in occupied:
+                continue
+            occupied.add((variant, sample))
+            other_sample = "other seeds" if record.prompt_key in listed_prompts else "other prompts"
+            reason = join_words(variant.reasons) or other_sample
+            if is_current and not variant.reasons:
+                title = self._listed[0].title if self._listed else record.title
+                hidden.append(HiddenVideo(record, reason, self._method, title))
+            else:
+                row, title = self._name_row(record, variant, video_set.version if video_set else "")
+                hidden.append(HiddenVideo(record, reason, row, title, video_set.settings if video_set else None))
+        return hidden[::-1]
+
+    def _find_variant(self, record: Record) -> _Variant:
+        if record.source:
+            return _Variant()
+        differences = dict(_compare_formats(_read_format(record), self._format))
+        reasons = [f"another {quantity} ({label})" for quantity, label in differences.items()]
+        labels = list(differences.values())
+        if record.key in self._set_by_key:  # Earlier releases did not keep the settings of earlier commands.
+            changes = dict(_compare_settings(self._set_by_key[record.key].settings, self._current.settings))
+            if changes:
+                reasons.append(f"other settings ({abbreviate(list(changes), MAX_NAMED)})")
+                labels += [f"{name}={value}" for name, value in changes.items()]
+        return _Variant(tuple(reasons), tuple(labels))
+
+    def _name_row(self, record: Record, variant: _Variant, version: str) -> tuple[str, str]:
+        """Return the name and the title of the row for one variant and version of the model."""
+        if (variant, version) not in self._rows:
+            names = (f"{self._method[:58]}_{number}" for number in count(2))
+            name = next(name for name in names if name not in self._taken_names)
+            self._taken_names.add(name)
+            labels = [label[:MAX_LABEL_LENGTH] for label in variant.labels]
+            title = to_one_line(f"{record.title} ({abbreviate(labels, MAX_NAMED) or EARLIER_RUN})")
+            if any(title == other for _, other in self._rows.values()):
+                title += f" {name.rpartition('_')[2]}"
+            self._rows[variant, version] = name, title
+        return self._rows[variant, version]
+
+
+def _read_format(record: Record) -> dict[str, float]:
+    """Return the format of a video, with the names of a profile's section `video`."""
+    return {"num_frames": record.num_frames, "width": record.width, "height": record.height, "fps": record.fps}
+
+
+def _compare_formats(own: Mapping[str, float], current: Mapping[str, float]) -> Iterator[tuple[str, str]]:
+    """Yield each quantity in which a video's format differs, with the video's value."""
+    different = {name for name, value in own.items() if current.get(name, value) != value}
+    if "num_frames" in different:
+        yield "length", f"{own['num_frames']} frames"
+    if different & {"width", "height"}:
+        yield "resolution", f"{own['width']}x{own['height']}"
+    if "fps" in different:
+        yield "frame rate", f"{own['fps']:g} fps"
+
+
+def _compare_settings(
+    own: Mapping[str, Any], current: Mapping[str, Any], prefix: str = ""
+) -> Iterator[tuple[str, str]]:
+    """Yield the dotted name of each setting that differs, with its own value. A path is reduced to its last part."""
+    for name in dict.fromkeys([*own, *current]):
+        value, current_value = own.get(name), current.get(name)
+        if isinstance(value, Mapping) and isinstance(current_value, Mapping):
+            yield from _compare_settings(value, current_value, f"{prefix}{name}.")
+        elif value != current_value and (prefix or (name in own and name in current)):  # Releases add settings.
+            items = value if isinstance(value, list | tuple) else [value]
+            yield f"{prefix}{name}", " ".join(shorten_outside_path(str(item)) for item in items)
+
+
+def describe_hidden_videos(hidden: Sequence[HiddenVideo], command: Sequence[str]) -> str:
+    """Return a sentence that counts hidden videos, and the `command` with the option that includes them."""
+    titles = list(dict.fromkeys(video.record.title for video in hidden))
+    reasons = list(dict.fromkeys(video.reason for video in hidden))
+    finding = (
+        f"Not shown: {count_noun(len(hidden), 'stored video')} of {join_words(titles, most=MAX_NAMED)}, "
+        f"with {join_words(reasons, 'or', most=MAX_NAMED, rest='other differences')}."
+    )
+    words = join_arguments(["python", "-m", "bench", *command, "--all-runs"])
+    finding = to_one_line(finding).replace("`", "'")  # In a note, backticks delimit code.
+    return f"{finding} To include them: `{escape_text(words)}`"
