@@ -227,16 +227,32 @@ def load_part(pipeline_class: Any, name: str, folder: Path, settings: PipelineSe
     A model's class is taken from its configuration. If that class is unknown, for example because it was renamed, or if
     the component is not a model, the class in the pipeline's signature is used.
     """
+    annotation = _read_annotation(pipeline_class, name)
+    if not (folder / "config.json").is_file() and isinstance(annotation, type):
+        with quiet_libraries():
+            return annotation.from_pretrained(folder, local_files_only=True)  # type: ignore[attr-defined]
+    return load_network(_network_class(folder, name, annotation), folder, settings)
+
+
+def build_empty_network(pipeline_class: Any, name: str, folder: Path) -> Any:
+    """Build a pipeline's diffusers model from the configuration in its folder, with parameters that hold no data."""
+    from accelerate import init_empty_weights
+
+    if not (folder / "config.json").is_file():
+        raise MissingWeightsError(f"{folder} has no config.json. Check that weights names a complete pipeline folder")
+    network_class = _network_class(folder, name, _read_annotation(pipeline_class, name))
+    with quiet_libraries(), init_empty_weights():
+        return network_class.from_config(network_class.load_config(folder))
+
+
+def _read_annotation(pipeline_class: Any, name: str) -> Any:
+    """Return the type of a component in a pipeline's signature."""
     parameters = inspect.signature(pipeline_class).parameters
     if name not in parameters:
         raise ValueError(
             f"parts.{name}: {pipeline_class.__name__} has no such component. Available: {', '.join(parameters)}"
         )
-    annotation = parameters[name].annotation
-    if not (folder / "config.json").is_file() and isinstance(annotation, type):
-        with quiet_libraries():
-            return annotation.from_pretrained(folder, local_files_only=True)  # type: ignore[attr-defined]
-    return load_network(_network_class(folder, name, annotation), folder, settings)
+    return parameters[name].annotation
 
 
 def _network_class(folder: Path, name: str, expected: object) -> Any:

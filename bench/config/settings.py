@@ -54,6 +54,9 @@ WEIGHT_SCHEMES = ("mini:", "hub:", "unreleased:")
 ADDED_KEY = "added"
 """The key in a dataclass field's metadata that names the release which added the setting, such as "0.2.0"."""
 
+BEFORE_KEY = "before"
+"""The key for the value that reproduces the releases before an added setting, if its default does not."""
+
 AFFECTS_FRAMES_KEY = "affects_frames"
 """The key in a dataclass field's metadata that is False for a setting, such as a limit, that enters no cache key."""
 
@@ -105,6 +108,8 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
             raise PluginError(f"{where}: the setting {name!r} has no default; give it one")
         else:
             settings[name] = default
+    if hasattr(cls, "add_stored_settings"):  # Such settings are read from files, and enter the key like any other.
+        return dict(cls.add_stored_settings(settings))
     return settings
 
 
@@ -130,8 +135,9 @@ def drop_added_defaults(cls: type[Any], settings: Settings) -> Settings:
 
 
 def get_added_defaults(cls: type[Any]) -> dict[str, Any]:
-    """Return the defaults of the settings that a later release added. Results omit them."""
-    return {field.name: _get_default(field) for field in dataclasses.fields(cls) if ADDED_KEY in field.metadata}
+    """Return the value that each added setting had in effect before it was added. Results omit these values."""
+    added = [field for field in dataclasses.fields(cls) if ADDED_KEY in field.metadata]
+    return {field.name: field.metadata.get(BEFORE_KEY, _get_default(field)) for field in added}
 
 
 def _get_default(field: dataclasses.Field[Any]) -> Any:

@@ -8,7 +8,10 @@ from PIL import Image
 from safetensors.torch import save_file
 
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
+from bench.config.catalog import find_plugins
+from bench.config.profile import load_profile
 from bench.config.settings import drop_added_defaults, resolve_settings
+from bench.planning.grid import plan
 from generators.api import InitialChunk, Request
 from generators.seeds import chunk_seed
 from generators.weights import MissingWeightsError
@@ -83,16 +86,19 @@ def test_frames_equal_those_of_the_pipeline_and_depend_on_every_lora_and_scale(w
 @pytest.mark.parametrize(
     ("tensors", "message"),
     [
-        (make_lora("unet.mid_block.to_q"), "matches no layer of Wan.*'unet.mid_block.to_q'"),
-        (make_lora("base_model.model.blocks.0.attn1.to_v"), "matches no layer of Wan.*'base_model.model"),
+        (make_lora("unet.mid_block.to_q"), "matches no layer of Wan.*'unet.mid_block.to_q.*convert_lora.py"),
         ({"lora_te_mlp.lora_up.weight": torch.ones(2, 2)}, "matches no layer of Wan.*'lora_te_mlp"),
         (make_lora(LAYER, "transformer.blocks.39.attn1.to_v"), "only partly matches.*blocks.39"),
         (make_lora(LAYER, width=32), "cannot load tuned.safetensors: .*size mismatch"),
-        (make_lora(LAYER) | {f"{LAYER}.dora_scale": torch.ones(24)}, "is a DoRA"),
+        (make_lora(LAYER) | {f"{LAYER}.dora_scale": torch.ones(24)}, "is a DoRA.*ComfyUI"),
+        ({"lycoris_blocks_0_ffn_0.lokr_w1": torch.ones(2, 2)}, "is a LoKr.*ComfyUI"),
+        ({"blocks.0.ffn.0.weight": torch.ones(32, 24)}, "is not a LoRA.*ComfyUI"),
+        (make_lora(LAYER) | {f"{LAYER}.lora_A.other.weight": torch.ones(2, 24)}, "has two LoRAs"),
         (dict(list(make_lora(LAYER, "transformer.blocks.1.attn1.to_v").items())[1:]), "lacks the tensor"),
     ],
 )
-def test_a_lora_that_would_be_ignored_wholly_or_partly_is_an_error(weights, tensors, message):
+def test_an_unusable_lora_is_an_error_before_the_base_model_loads(weights, tensors, message, monkeypatch):
+    monkeypatch.setattr("baselines.adapters.diffusers_pipeline.method.load_pipeline", lambda *_: pytest.fail("loaded"))
     save_file(tensors, "tuned.safetensors")
     with pytest.raises(ValueError, match=message):
         generate(weights, lora="tuned.safetensors")
@@ -107,6 +113,7 @@ def test_a_lora_that_would_be_ignored_wholly_or_partly_is_an_error(weights, tens
         ({"lora": ["a.safetensors", "b.safetensors"], "lora_scale": [1]}, "one value per LoRA"),
         ({"lora": "a.safetensors", "lora_scale": "high"}, "lora_scale = 'high' is invalid"),
         ({"lora": "a.safetensors", "lora_part": "vae"}, "lora_part"),
+        ({"lora": "a.safetensors"}, "a.safetensors is empty"),
         ({"lora_scale": 0.5}, "need a LoRA"),
     ],
 )
@@ -135,3 +142,19 @@ def test_lora_settings_enter_the_key_only_if_they_are_set():
 
     assert list_keys() == set()
     assert list_keys(lora="a.safetensors", lora_scale=0.5) == {"lora", "lora_scale"}
+
+
+def test_videos_from_before_a_stored_alpha_was_applied_are_not_reused(tmp_path):
+    def plan_video(*overrides):
+        (cell,) = plan(find_plugins(), load_profile("mine.toml", overrides), methods="mine", prompts="1").cells
+        return cell.key
+
+    section = f'class = "diffusers_video"\npipeline = "{PIPELINE}"\nweights = "."\nlora = "tuned.safetensors"'
+    (tmp_path / "mine.toml").write_text(f'extends = "mini"\nname = "mine"\n[methods.mine]\n{section}')
+    save_file(make_lora(LAYER), "tuned.safetensors")
+    without_alpha = plan_video()
+    (tmp_path / "adapter_config.json").write_text('{"r": 2, "lora_alpha": 2}')
+    assert plan_video() == without_alpha
+    (tmp_path / "adapter_config.json").write_text('{"r": 2, "lora_alpha": 1}')
+    assert plan_video() != without_alpha
+    assert plan_video("methods.mine.lora_config_scale=1") == without_alpha

@@ -33,7 +33,8 @@ from baselines.adapters.diffusers_pipeline.checks import (
     resolve_spec,
 )
 from baselines.adapters.diffusers_pipeline.context import conditioning_arguments, select_context
-from baselines.adapters.diffusers_pipeline.lora import check_lora_support, find_lora_file, load_loras, parse_loras
+from baselines.adapters.diffusers_pipeline.lora.scales import list_config_scales
+from baselines.adapters.diffusers_pipeline.lora.settings import parse_loras
 from baselines.adapters.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS, Drop, PipelineSpec
 from baselines.autoregressive import continue_video
 from baselines.padding import unletterbox
@@ -84,7 +85,9 @@ class DiffusersVideo(ImageVaeSettings):
         parts: Locations of models, tokenizers and processors outside the weights folder, by component name.
         part_dtypes: Precision of individual components, such as { vae = "float32" }. The others use `dtype`.
         lora: Location of a LoRA's safetensors file or of its folder, or a list of several.
-        lora_scale: Scale of all LoRAs, or a list with one scale per LoRA. The default is 1.
+        lora_scale: Scale of all LoRAs, or a list with one scale per LoRA. The default, 1, is the trained strength.
+        lora_config_scale: The factor alpha / rank in a trainer's configuration, or a list with one per LoRA. By
+            default, it is read from `adapter_config.json` or finetrainers' header. 1 ignores these, as diffusers does.
         lora_part: Component that receives all LoRAs, or a list with one per LoRA: "transformer" (the default) or
             "transformer_2", the low-noise expert of Wan 2.2.
         scheduler: Class name of a diffusers scheduler; empty for the one in the weights folder.
@@ -123,6 +126,7 @@ class DiffusersVideo(ImageVaeSettings):
     part_dtypes: dict[str, str] = field(default_factory=dict)
     lora: str | Sequence[str] | None = field(default=None, metadata={"added": "0.9.0"})
     lora_scale: float | Sequence[float] | None = field(default=None, metadata={"added": "0.9.0"})
+    lora_config_scale: float | Sequence[float] | None = field(default=None, metadata={"added": "0.10.0", "before": 1.0})
     lora_part: str | Sequence[str] | None = field(default=None, metadata={"added": "0.9.0"})
     scheduler: str = ""
     scheduler_settings: dict[str, Any] = field(default_factory=dict)
@@ -151,7 +155,7 @@ class DiffusersVideo(ImageVaeSettings):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        self._loras = parse_loras(self.lora, self.lora_scale, self.lora_part)
+        self._loras = parse_loras(self.lora, self.lora_scale, self.lora_part, self.lora_config_scale)
         spec = self.facts
         check_context(self.pipeline, spec)
         if self.num_frames:
@@ -162,6 +166,20 @@ class DiffusersVideo(ImageVaeSettings):
                 f"fps = {self.fps:g}: {self.pipeline} has no known frame rate argument. Remove fps, or name the "
                 'argument with names = { fps = "..." }'
             )
+
+    @classmethod
+    def add_stored_settings(cls, settings: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the settings with `lora_config_scale` as the LoRAs' files give it, or without it if it is 1.
+
+        The factor thereby enters the videos' keys, so that videos from a release that ignored it are not reused.
+        """
+        completed = dict(settings)
+        if completed.get("lora_config_scale") is None:
+            completed.pop("lora_config_scale", None)
+            scales = list_config_scales(settings.get("lora"), settings["weights_dir"])
+            if any(scale != 1 for scale in scales):
+                completed["lora_config_scale"] = scales[0] if len(set(scales)) == 1 else tuple(scales)
+        return completed
 
     @cached_property
     def facts(self) -> PipelineSpec:
@@ -274,19 +292,17 @@ class DiffusersVideo(ImageVaeSettings):
     def _pipeline(self) -> Any:
         import diffusers
 
+        from baselines.adapters.diffusers_pipeline.lora.loading import load_loras, prepare_loras
+
         cls = getattr(diffusers, self.pipeline)
         folder = resolve_weights(self.weights, self.weights_dir, self.revision)
-        lora_files = [find_lora_file(lora.location, self.weights_dir) for lora in self._loras]
-        if self._loras:
-            check_lora_support(cls)
-        parts = {
-            name: load_part(cls, name, resolve_weights(location, self.weights_dir), self._part_settings(name))
-            for name, location in self.parts.items()
-        }
+        part_folders = {name: resolve_weights(location, self.weights_dir) for name, location in self.parts.items()}
+        loras = prepare_loras(cls, self._loras, folder, part_folders, self.weights_dir) if self._loras else []
+        parts = {name: load_part(cls, name, path, self._part_settings(name)) for name, path in part_folders.items()}
         pipeline = load_pipeline(cls, folder, self, parts, self.part_dtypes)
         check_tokenizers(pipeline.components)
-        if self._loras:
-            load_loras(pipeline, self._loras, lora_files)
+        if loras:
+            load_loras(pipeline, loras)
         use_scheduler(pipeline, self.scheduler, self.scheduler_settings)
         if self.guider:
             pipeline.guider = pipeline.guider.new(**self.guider)

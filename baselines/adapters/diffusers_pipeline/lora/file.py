@@ -1,0 +1,130 @@
+"""Read the header of a LoRA's safetensors file, and group its tensors by layer.
+
+Example:
+    >>> parse_key("base_model.model.blocks.0.attn1.to_q.lora_A.default.weight")
+    (Layer(prefix='base_model.model.', name='blocks.0.attn1.to_q'), 'down')
+    >>> parse_key("lora_unet_blocks_0_ffn_2.alpha")
+    (Layer(prefix='lora_unet_', name='blocks_0_ffn_2'), 'alpha')
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NamedTuple
+
+from generators.weights.integrity import describe_damage, read_safetensors_header
+
+_ADAPTER_NAME = r"(\.\w+)?"
+"""PEFT and DiffSynth may leave the adapter's name, such as "default", in a key."""
+
+ROLES = {
+    "down": rf"(lora_A|lora[._]down){_ADAPTER_NAME}\.weight",
+    "up": rf"(lora_B|lora[._]up){_ADAPTER_NAME}\.weight",
+    "bias": rf"lora_B{_ADAPTER_NAME}\.bias",
+    "magnitude": rf"lora_magnitude_vector{_ADAPTER_NAME}(\.weight)?",
+    "alpha": "alpha",
+    "weight difference": "diff",
+    "bias difference": "diff_b",
+}
+"""The end of a key, by the role of its tensor. A layer's weight changes by alpha / rank * up @ down."""
+
+_PREFIX = re.compile(
+    r"((base_model|diffusion_model|dit2?|model|module|pipe|transformer|unet|vace)\.)*(lora_(unet|transformer)_)?"
+)
+"""The names under which trainers store the denoiser."""
+
+_WRAPPER = re.compile(r"\b_(orig_mod|fsdp_wrapped_module|checkpoint_wrapped_module)\.")
+"""The modules that torch.compile, FSDP and activation checkpointing insert into a name."""
+
+UNSUPPORTED_ADAPTERS = {"dora_scale": "DoRA", "hada_w1": "LoHa", "lokr_w1": "LoKr"}
+"""Other kinds of adapters, by a part of their keys."""
+
+EXTRACT_ADVICE = (
+    'Convert it to a plain LoRA, for example with the node "Extract and Save Lora" of ComfyUI. Or merge it into the '
+    "model, and set weights to the merged pipeline's folder"
+)
+
+
+class Layer(NamedTuple):
+    """A layer as a file names it. The prefix stands for the network."""
+
+    prefix: str
+    name: str
+
+
+@dataclass(frozen=True)
+class LoraFile:
+    """The header of a LoRA's file.
+
+    Attributes:
+        shapes: The shape of every tensor, by key.
+        layers: The keys of each layer's tensors, by role.
+        metadata: The texts that the trainer stored in the header.
+    """
+
+    path: Path
+    shapes: Mapping[str, tuple[int, ...]]
+    layers: Mapping[Layer, Mapping[str, str]]
+    metadata: Mapping[str, str]
+
+    @property
+    def ranks(self) -> dict[Layer, int]:
+        """The rank of each layer that has a down matrix."""
+        shapes = {layer: self.shapes[keys["down"]] for layer, keys in self.layers.items() if "down" in keys}
+        return {layer: shape[0] for layer, shape in shapes.items() if shape and shape[0]}
+
+    @property
+    def has_alphas(self) -> bool:
+        """Whether the file stores alphas as tensors, as kohya's trainers do."""
+        return any("alpha" in keys for keys in self.layers.values())
+
+
+def parse_key(key: str) -> tuple[Layer, str] | None:
+    """Return the layer and the role of a tensor, or None if its role is not one of `ROLES`."""
+    key = _WRAPPER.sub("", key)
+    for role, ending in ROLES.items():
+        if match := re.search(rf"\.{ending}$", key):
+            path = key[: match.start()]
+            name = _PREFIX.sub("", path, count=1)
+            return Layer(path.removesuffix(name), name), role
+    return None
+
+
+def read_lora_file(path: Path) -> LoraFile:
+    """Read a LoRA's header.
+
+    Raises:
+        ValueError: The file is damaged, or does not hold exactly one plain LoRA.
+    """
+    if problem := describe_damage(path):
+        raise ValueError(f"lora: {path} {problem}. Copy or download it again")
+    header = read_safetensors_header(path) or {}
+    metadata = header.pop("__metadata__", None) or {}
+    if not header:
+        raise ValueError(f"lora: {path} has no tensors. Save the LoRA again")
+    layers: dict[Layer, dict[str, str]] = defaultdict(dict)
+    for key in sorted(header):
+        if parsed := parse_key(key):
+            layer, role = parsed
+            if other_key := layers[layer].get(role):
+                raise ValueError(f"lora: {path} has two LoRAs, with {other_key!r} and {key!r}. Save each on its own")
+            layers[layer][role] = key
+    shapes = {key: tuple(tensor.get("shape", ())) for key, tensor in header.items()}
+    file = LoraFile(path, shapes, dict(layers), metadata if isinstance(metadata, dict) else {})
+    _check_kind(file)
+    return file
+
+
+def _check_kind(file: LoraFile) -> None:
+    for marker, kind in UNSUPPORTED_ADAPTERS.items():
+        is_unusable = kind == "DoRA" or not file.ranks  # The matrices of a DoRA mean nothing without its other tensors.
+        if is_unusable and any(marker in key for key in file.shapes):
+            raise ValueError(f"lora: {file.path} is a {kind}, which diffusers cannot apply. {EXTRACT_ADVICE}")
+    if not any("lora" in key for key in file.shapes):
+        raise ValueError(
+            f"lora: {file.path} is not a LoRA: its tensors have names such as {min(file.shapes)!r}. {EXTRACT_ADVICE}"
+        )

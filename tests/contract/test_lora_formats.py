@@ -1,0 +1,301 @@
+"""A LoRA changes each weight by the same amount after loading as it did in the trainer, in every file format."""
+
+import json
+import re
+from pathlib import Path
+
+import diffusers
+import pytest
+import torch
+from accelerate import init_empty_weights
+from peft import LoraConfig, get_peft_model
+from peft.tuners.lora import LoraLayer
+from peft.utils import get_peft_model_state_dict
+from safetensors.torch import load_file, save_file
+
+from baselines.adapters.diffusers_pipeline.lora.conversion import convert_lora
+from baselines.adapters.diffusers_pipeline.lora.file import read_lora_file
+from baselines.adapters.diffusers_pipeline.lora.layer_names import find_layers, index_layers
+from baselines.adapters.diffusers_pipeline.lora.loading import load_loras, prepare_loras
+from baselines.adapters.diffusers_pipeline.lora.settings import parse_loras
+from generators.weights import resolve_weights
+from tests.support import tiny_modern
+
+pytestmark = pytest.mark.filterwarnings("ignore")  # diffusers and transformers warn about the tiny configurations.
+
+FILE = "tuned.safetensors"
+RANK = 4
+
+
+@pytest.fixture(autouse=True)
+def workdir(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def build_network(model, part="transformer"):
+    return tiny_modern.build_component(tiny_modern.load_pipeline_specs()[model]["components"].get(part))
+
+
+def list_updates(network):
+    """Return the change of each layer's weight by all its adapters. Layers without a change are left out."""
+    updates = {}
+    for name, layer in network.named_modules():
+        if isinstance(layer, LoraLayer):
+            update = sum(layer.get_delta_weight(adapter) for adapter in layer.lora_A)
+            updates |= {name: update} if update.any() else {}
+    return updates
+
+
+def train(model, layers=("to_q", "to_out.0", "net.2"), **config):
+    """Return a PEFT model with a random LoRA, and its updates."""
+    network = build_network(model)
+    config = LoraConfig(**{"r": RANK, "lora_alpha": 3, **config}, target_modules=list(layers), init_lora_weights=False)
+    return get_peft_model(network, config), list_updates(network)
+
+
+def load(model, lora=FILE, scale=None, part=None, config_scale=None, dtype=torch.float32):
+    """Return a pipeline with the LoRA. Only the networks that can take a LoRA are built."""
+    cls = getattr(diffusers, tiny_modern.load_pipeline_specs()[model]["pipeline"])
+    pipeline = cls.__new__(cls)
+    pipeline.register_modules(**{name: build_network(model, name) for name in cls._lora_loadable_modules})
+    pipeline.__class__ = type(cls.__name__, (cls,), {"components": {}, "hf_device_map": None})
+    for name in cls._lora_loadable_modules:
+        if network := getattr(pipeline, name):
+            network.to(dtype).save_config(Path(model, name))
+    load_loras(pipeline, prepare_loras(cls, parse_loras(lora, scale, part, config_scale), Path(model), {}, ""))
+    return pipeline
+
+
+def assert_updates(network, expected, factor=1.0):
+    assert expected
+    torch.testing.assert_close(list_updates(network), {name: factor * update for name, update in expected.items()})
+
+
+def export(trained, prefix="transformer."):
+    tensors = get_peft_model_state_dict(trained)
+    return {prefix + key.removeprefix("base_model.model."): tensor for key, tensor in tensors.items()}
+
+
+def to_kohya(tensors, alpha, prefix="lora_unet_", separator="_"):
+    converted = {}
+    for key, tensor in tensors.items():
+        layer, matrix, _ = key.rsplit(".", 2)
+        layer = prefix + layer.replace(".", separator)
+        converted[f"{layer}.{'lora_down' if matrix == 'lora_A' else 'lora_up'}.weight"] = tensor
+        converted[f"{layer}.alpha"] = torch.tensor(float(alpha))
+    return converted
+
+
+def to_wan_names(tensors):
+    names = {"attn1": "self_attn", "attn2": "cross_attn", "to_q": "q", "to_out.0": "o", "ffn.net.2": "ffn.2"}
+    names["proj_out"] = "after_proj"
+    pattern = "|".join(map(re.escape, names))
+    return {re.sub(pattern, lambda match: names[match[0]], key): tensor for key, tensor in tensors.items()}
+
+
+CONFIGS = {
+    "plain": {},
+    "rank-stabilized": {"use_rslora": True},
+    "patterns": {"alpha_pattern": {"attn1.to_q": 16}, "rank_pattern": {"net.2": 2}},
+}
+
+
+@pytest.mark.parametrize("config", CONFIGS)
+@pytest.mark.parametrize("writer", ["peft", "diffusers"])
+def test_the_configuration_of_the_trainer_is_applied_once(writer, config):
+    trained, expected = train("cogvideox_i2v", **CONFIGS[config])
+    trained.save_pretrained("tuned")
+    if writer == "diffusers":  # The header repeats adapter_config.json, which stays in the folder.
+        Path("tuned/adapter_model.safetensors").unlink()
+        metadata = trained.peft_config["default"].to_dict()
+        diffusers.CogVideoXPipeline.save_lora_weights(
+            "tuned", export(trained, ""), transformer_lora_adapter_metadata=metadata
+        )
+    assert_updates(load("cogvideox_i2v", "tuned", scale=0.8).transformer, expected, 0.8)
+
+
+def test_the_header_of_finetrainers_is_applied_but_not_the_one_that_a_converter_keeps(capsys):
+    trained, expected = train("cogvideox_i2v")
+    save_file(export(trained), FILE, {"lora_config": json.dumps({"r": RANK, "lora_alpha": 3})})
+    assert_updates(load("cogvideox_i2v", scale=2).transformer, expected, 2)
+    assert "at scale 1.5 (lora_scale 2 x alpha / rank 0.75 from the file's lora_config)" in capsys.readouterr().err
+
+    save_file(export(trained), FILE, {"ss_network_alpha": "3", "ss_network_dim": str(RANK)})
+    assert_updates(load("cogvideox_i2v").transformer, expected, RANK / 3)
+    assert re.search("at scale 1. No alpha.*\nwarning: .*CogVideo's trainer", capsys.readouterr().err)
+
+
+@pytest.mark.parametrize(
+    ("config", "settings", "factor", "warning"),
+    [
+        ('{"r": 8, "lora_alpha": 4}', {}, 1, "describes rank 8, but the file has rank 4"),
+        ('{"r": 4, "lora_alpha": 2', {}, 1, "is invalid"),
+        ('{"r": 4, "lora_alpha": NaN}', {}, 1, "is invalid"),
+        ('{"r": 4, "lora_alpha": 2}', {"config_scale": 1}, 1, "overrides alpha / rank = 0.5"),
+        ('{"r": 4, "lora_alpha": 2}', {"scale": 0.5}, 0.25, "both are applied"),
+        ('{"r": 4, "lora_alpha": 2, "init_lora_weights": "pissa"}', {}, 0.5, "base weights that pissa had changed"),
+    ],
+)
+def test_a_doubtful_configuration_gets_a_warning(config, settings, factor, warning, capsys):
+    trained, expected = train("cogvideox_i2v", lora_alpha=RANK)
+    save_file(export(trained), FILE)
+    Path("adapter_config.json").write_text(config)
+    assert_updates(load("cogvideox_i2v", **settings).transformer, expected, factor)
+    assert re.search(f"warning: .*{warning}", capsys.readouterr().err)
+
+
+WAN_FORMATS = {
+    "DiffSynth": lambda tensors: {key.replace(".weight", ".default.weight"): value for key, value in tensors.items()},
+    "DiffSynth with its prefix": lambda tensors: {f"pipe.dit.{key}": value for key, value in tensors.items()},
+    "compiled": lambda tensors: {f"base_model.model._orig_mod.{key}": value for key, value in tensors.items()},
+    "ComfyUI": lambda tensors: to_kohya(tensors, 3, "diffusion_model.", "."),
+    "musubi": lambda tensors: to_kohya(tensors, 3),
+}
+
+
+@pytest.mark.parametrize("name", WAN_FORMATS)
+@pytest.mark.parametrize("model", ["wan21_i2v", "wan_vace"])
+def test_the_original_names_of_wan(model, name, capsys):
+    layers = ["to_q", "to_out.0", "ffn.net.2", "vace_blocks.1.proj_out"]
+    trained, expected = train(model, layers, lora_alpha=3 if name in ("ComfyUI", "musubi") else RANK)
+    save_file(WAN_FORMATS[name](to_wan_names(export(trained, ""))), FILE)
+    assert_updates(load(model).transformer, expected)
+    assert "warning" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("model", ["ltx_condition", "ltx2_condition", "framepack", "sana_i2v", "helios"])
+def test_alpha_tensors_with_the_names_of_diffusers(model):
+    trained, expected = train(model)
+    save_file(to_kohya(export(trained, ""), 3), FILE)
+    assert_updates(load(model).transformer, expected)
+
+
+def test_a_small_alpha_survives_half_precision():
+    trained, expected = train("wan21_i2v", r=128, lora_alpha=1)
+    save_file({key: tensor.half() for key, tensor in to_kohya(export(trained, ""), 1).items()}, FILE)
+    network = load("wan21_i2v", dtype=torch.float16).transformer
+    torch.testing.assert_close(list_updates(network.float()), expected, rtol=0, atol=1e-5)
+
+
+def test_the_fused_layers_of_framepack():
+    down, up = torch.randn(RANK, 20), torch.randn(3 * 20 + 80, RANK)
+    tensors = {"single_blocks.0.linear1.lora_A.weight": down, "single_blocks.0.linear1.lora_B.weight": up}
+    save_file(to_kohya(tensors, 1), FILE)
+    names = [f"single_transformer_blocks.0.{name}" for name in ("attn.to_q", "attn.to_k", "attn.to_v", "proj_mlp")]
+    expected = dict(zip(names, (up @ down / RANK).split([20, 20, 20, 80]), strict=True))
+    assert_updates(load("framepack").transformer, expected)
+
+
+def test_dropped_tensors_are_counted_and_named(capsys):
+    trained, expected = train("wan22_ti2v_5b", lora_alpha=RANK)
+    tensors = to_wan_names(export(trained, "diffusion_model."))
+    bias = tensors["diffusion_model.blocks.0.self_attn.q.diff_b"] = torch.randn(24)
+    tensors["diffusion_model.blocks.0.norm3.diff"] = torch.zeros(24)
+    for name in ("blocks.0.diff_m", "patch_embedding.diff", "blocks.0.cross_attn.k_img.lora_A.weight"):
+        tensors[f"diffusion_model.{name}"] = torch.ones(2, 2)
+    tensors["lora_te_mlp.lora_up.weight"] = torch.ones(2, 2)
+    save_file(tensors, FILE)
+    network = load("wan22_ti2v_5b").transformer
+    assert_updates(network, expected)
+    torch.testing.assert_close(network.blocks[0].attn1.to_q.lora_B["adapter0"].bias, bias)
+    assert re.search(f"warning: .* 4 of its {len(tensors)} tensors .*k_img.*diff_m.*patch_emb", capsys.readouterr().err)
+
+
+@pytest.mark.parametrize(
+    ("parts", "warnings"),
+    [
+        (["transformer", "transformer_2"], []),
+        (None, ["transformer_2, the low-noise expert, has no LoRA", "named after the low-noise expert"]),
+        (["transformer_2", "transformer"], ["named after the high-noise expert", "named after the low-noise expert"]),
+    ],
+)
+def test_each_expert_needs_its_own_lora(parts, warnings, capsys):
+    files = ["high_noise_model.safetensors", "low_poly_LOW.safetensors"]
+    trained, expected = train("wan22_a14b_i2v", lora_alpha=RANK)
+    for file in files:
+        save_file(export(trained), file)
+    pipeline = load("wan22_a14b_i2v", files, part=parts)
+    assert_updates(pipeline.transformer, expected, 1 if parts else 2)
+    printed = [line for line in capsys.readouterr().err.splitlines() if line.startswith("warning")]
+    assert all(warning in line for warning, line in zip(warnings, printed, strict=True))
+
+
+@pytest.mark.parametrize("writer", ["peft", "diffusers", "kohya"])
+def test_a_pipeline_with_a_unet(writer):
+    folder = resolve_weights("mini:text_to_image")
+    unet = diffusers.UNet2DConditionModel.from_pretrained(folder / "unet")
+    config = LoraConfig(r=RANK, lora_alpha=3, target_modules=["to_q"], init_lora_weights=False)
+    trained = get_peft_model(unet, config)
+    trained.save_pretrained("tuned")
+    if writer != "peft":
+        tensors = export(trained, "unet.") if writer == "diffusers" else to_kohya(export(trained, ""), 3)
+        save_file(tensors, "tuned/adapter_model.safetensors")
+    pipeline = diffusers.AnimateDiffPipeline.from_pretrained(
+        resolve_weights("mini:text_to_video"),
+        unet=diffusers.UNet2DConditionModel.from_pretrained(folder / "unet"),
+        motion_adapter=diffusers.MotionAdapter.from_pretrained(resolve_weights("mini:motion_adapter")),
+    )
+    load_loras(pipeline, prepare_loras(type(pipeline), parse_loras("tuned", None, None), folder, {}, ""))
+    assert_updates(pipeline.unet, list_updates(unet))
+
+
+WAN_LAYERS = """
+    blocks.0.self_attn.q blocks.0.self_attn.k blocks.0.self_attn.v blocks.0.self_attn.o blocks.0.cross_attn.q
+    blocks.0.cross_attn.k blocks.0.cross_attn.v blocks.0.cross_attn.o blocks.0.cross_attn.k_img
+    blocks.0.cross_attn.v_img blocks.0.ffn.0 blocks.0.ffn.2 text_embedding.0 text_embedding.2 time_embedding.0
+    time_embedding.2 time_projection.1 img_emb.proj.1 img_emb.proj.3
+"""
+HUNYUAN_LAYERS = """
+    double_blocks.0.img_attn_qkv double_blocks.0.img_attn_proj double_blocks.0.img_mod.linear
+    double_blocks.0.img_mlp.fc1 double_blocks.0.img_mlp.fc2 double_blocks.0.txt_attn_qkv double_blocks.0.txt_attn_proj
+    double_blocks.0.txt_mod.linear double_blocks.0.txt_mlp.fc1 double_blocks.0.txt_mlp.fc2 single_blocks.0.linear1
+    single_blocks.0.linear2 single_blocks.0.modulation.linear time_in.mlp.0 time_in.mlp.2 guidance_in.mlp.0
+    guidance_in.mlp.2 vector_in.in_layer vector_in.out_layer final_layer.linear txt_in.input_embedder
+    txt_in.t_embedder.mlp.0 txt_in.t_embedder.mlp.2 txt_in.c_embedder.linear_1
+    txt_in.individual_token_refiner.blocks.0.mlp.fc1 txt_in.individual_token_refiner.blocks.0.self_attn_proj
+    txt_in.individual_token_refiner.blocks.0.adaLN_modulation.1
+"""
+LTX_LAYERS = """
+    patchify_proj audio_patchify_proj adaln_single.linear audio_adaln_single.linear transformer_blocks.0.attn1.to_q
+    av_ca_video_scale_shift_adaln_single.linear av_ca_audio_scale_shift_adaln_single.linear
+    av_ca_a2v_gate_adaln_single.linear av_ca_v2a_gate_adaln_single.linear
+"""
+
+
+@pytest.mark.parametrize(
+    ("pipeline", "network", "config", "layers"),
+    [
+        ("WanPipeline", "WanTransformer3DModel", {"image_dim": 1280, "added_kv_proj_dim": 5120}, WAN_LAYERS),
+        ("HunyuanVideoPipeline", "HunyuanVideoTransformer3DModel", {"num_single_layers": 1}, HUNYUAN_LAYERS),
+        ("LTX2Pipeline", "LTX2VideoTransformer3DModel", {}, LTX_LAYERS),
+    ],
+    ids=["Wan", "HunyuanVideo", "LTX-2"],
+)
+def test_original_names_are_converted_as_by_diffusers(pipeline, network, config, layers):
+    with init_empty_weights():
+        network = getattr(diffusers, network)(num_layers=1, **config)
+    modules = dict(network.named_modules())
+    tensors = {}
+    for layer in layers.split():
+        targets = [modules[name] for name in find_layers(layer, index_layers(modules))]
+        tensors[f"diffusion_model.{layer}.lora_A.weight"] = torch.randn(2, targets[0].in_features)
+        tensors[f"diffusion_model.{layer}.lora_B.weight"] = torch.randn(sum(one.out_features for one in targets), 2)
+    if layers == WAN_LAYERS:
+        for layer in layers.split():
+            outputs = len(tensors[f"diffusion_model.{layer}.lora_B.weight"])
+            tensors[f"diffusion_model.{layer}.diff_b"] = torch.randn(outputs)
+        tensors["diffusion_model.head.head.diff"] = torch.randn(64, 5120)
+        tensors["diffusion_model.head.head.diff_b"] = torch.randn(64)
+    save_file(tensors, FILE)
+    converted = convert_lora(read_lora_file(Path(FILE)), {"transformer": network}, {})
+    expected = getattr(diffusers, pipeline).lora_state_dict(load_file(FILE))
+    torch.testing.assert_close(converted.tensors, expected, rtol=0, atol=0)
+    assert converted.dropped == []
+
+
+def test_the_final_modulation_of_hunyuan_video_returns_the_scale_first():
+    down, up = torch.randn(RANK, 20), torch.randn(40, RANK)
+    layer = "diffusion_model.final_layer.adaLN_modulation.1"
+    save_file({f"{layer}.lora_A.weight": down, f"{layer}.lora_B.weight": up}, FILE)
+    shift, scale = (up @ down).chunk(2)
+    assert_updates(load("framepack").transformer, {"norm_out.linear": torch.cat([scale, shift])})
