@@ -10,12 +10,11 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import count
-from pathlib import Path
+from pathlib import Path, PureWindowsPath
 from typing import Any, NamedTuple
 
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, to_one_line
 from bench._system.portability import join_arguments
-from bench.identity.comparison import shorten_outside_path
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, VideoSet, generated_methods, list_video_sets
 from bench.store.store import Store
@@ -187,14 +186,21 @@ def _compare_formats(own: Mapping[str, float], current: Mapping[str, float]) -> 
 def _compare_settings(
     own: Mapping[str, Any], current: Mapping[str, Any], prefix: str = ""
 ) -> Iterator[tuple[str, str]]:
-    """Yield the dotted name of each setting that differs, with its own value. A path is reduced to its last part."""
+    """Yield the dotted name of each setting that differs, with its own value."""
     for name in dict.fromkeys([*own, *current]):
         value, current_value = own.get(name), current.get(name)
         if isinstance(value, Mapping) and isinstance(current_value, Mapping):
             yield from _compare_settings(value, current_value, f"{prefix}{name}.")
         elif value != current_value and (prefix or (name in own and name in current)):  # Releases add settings.
-            items = value if isinstance(value, list | tuple) else [value]
-            yield f"{prefix}{name}", " ".join(shorten_outside_path(str(item)) for item in items)
+            yield f"{prefix}{name}", _format_setting(value)
+
+
+def _format_setting(value: object) -> str:
+    """Format a setting for a title. An absolute path keeps only its last part, because reports are shared."""
+    if isinstance(value, list | tuple):
+        return " ".join(map(_format_setting, value))
+    path = PureWindowsPath(str(value))  # It accepts the separators of all platforms.
+    return path.name if path.anchor else str(value)
 
 
 def describe_hidden_videos(hidden: Sequence[HiddenVideo], command: Sequence[str]) -> str:
