@@ -77,7 +77,7 @@ def convert_lora(file: LoraFile, networks: Mapping[str, nn.Module], scales: Mapp
     if any("bias" in matrices for matrices in adapted.values()):  # PEFT expects a bias in all layers or in none.
         for matrices in adapted.values():
             matrices.setdefault("bias", matrices["up"].new_zeros(len(matrices["up"])))
-    tensors = {}
+    tensors: dict[str, Tensor] = {}
     for name, matrices in adapted.items():
         path = name if name.partition(".")[0] in others else f"{denoiser}.{name}"
         tensors |= {f"{path}.{DIFFUSERS_ENDINGS[role]}": tensor for role, tensor in matrices.items()}
