@@ -2,7 +2,8 @@
 
 With `--videos`, whole processes are compared on real videos: `score --profile gate --no-cache`, the PyAV loop and
 FFmpeg with comparable filters, if installed. If DINOv2 has been fetched, the gate is also timed with it. With
-`--flow-weights` too, MAWE is compared with a torchvision loop on the first frames of the first video. With `--busy`,
+`--flow-weights` too, MAWE is compared with a torchvision loop on the first frames of the first video. Adding
+`--cores` compares its wall-clock time on one core and on several instead, which needs an idle machine. With `--busy`,
 `score` is timed alone and beside two busy processes. Without videos, single steps are timed on synthetic frames.
 
 The measurements take turns, so that a busy machine slows all of them alike. Compare ratios between machines, not times.
@@ -10,6 +11,7 @@ The measurements take turns, so that a busy machine slows all of them alike. Com
 Example:
     $ python -m bench.studies.speed --videos a.mp4 b.mp4
     $ python -m bench.studies.speed --videos a.mp4 --flow-weights raft-sintel.pth --frames 6
+    $ python -m bench.studies.speed --videos a.mp4 --flow-weights raft-sintel.pth --frames 5 --cores 2
     $ python -m bench.studies.speed --videos a.mp4 --flow-weights raft-sintel.pth --busy mawe_fast
     $ python -m bench.studies.speed
 """
@@ -166,6 +168,35 @@ def compute_mawe_with_torchvision(model: RAFT, frames: Frames, size: int) -> flo
     return fmean(ratios)
 
 
+def prepare_mawe(frames: Frames, weights: str, size: int) -> Callable[[], float | None]:
+    """Load `mawe`, and return a function that scores the frames. Time it only once: a second call reuses the flow."""
+    metric = Mawe(flow_weights=weights, size=size)
+
+    def compute_mawe(video: Frames = frames) -> float | None:
+        accumulator = metric.begin("", fps=1.0)
+        accumulator.update(video)
+        return accumulator.compute().value
+
+    compute_mawe(moving_texture(2, size, size))  # The first pair also transforms the network's filters.
+    return compute_mawe
+
+
+def compare_cores(frames: Frames, weights: str, rounds: int, cores: int, size: int = FLOW_SIDE) -> pd.DataFrame:
+    """Return the value and the best wall-clock time per frame pair of `mawe`, with one thread and with several."""
+    import torch
+
+    rows = []
+    for threads in [1, cores] * rounds:
+        torch.set_num_threads(threads)
+        compute_mawe = prepare_mawe(frames, weights, size)
+        start = time.perf_counter()
+        value = compute_mawe()
+        rows.append((threads, value, (time.perf_counter() - start) / (len(frames) - 1)))
+    table = pd.DataFrame(rows, columns=["threads", "MAWE", "s per pair"]).groupby("threads").min()
+    seconds = table["s per pair"]
+    return table.assign(speedup=seconds[1] / seconds)
+
+
 def compare_mawe(frames: Frames, weights: str, rounds: int, size: int = FLOW_SIDE) -> pd.DataFrame:
     """Return the value and the best CPU time per frame pair of `mawe` and of a torchvision loop, with one thread."""
     import torch
@@ -173,20 +204,16 @@ def compare_mawe(frames: Frames, weights: str, rounds: int, size: int = FLOW_SID
     torch.set_num_threads(1)
     cv2.setNumThreads(1)
     model = load_pretrained_raft("raft_large", weights)
-    metric = Mawe(flow_weights=weights, size=size)
-    metric.begin("", fps=1.0)  # Load the weights before the clock starts.
-
-    def compute_mawe() -> float | None:
-        accumulator = metric.begin("", fps=1.0)
-        accumulator.update(frames)
-        return accumulator.compute().value
-
-    calls = {TORCHVISION_BASELINE: lambda: compute_mawe_with_torchvision(model, frames, size), "mawe": compute_mawe}
     rows = []
-    for name, call in [*calls.items()] * rounds:
-        start = time.process_time()
-        value = call()
-        rows.append((name, value, (time.process_time() - start) / (len(frames) - 1)))
+    for _ in range(rounds):
+        calls = {
+            TORCHVISION_BASELINE: lambda: compute_mawe_with_torchvision(model, frames, size),
+            "mawe": prepare_mawe(frames, weights, size),
+        }
+        for name, call in calls.items():
+            start = time.process_time()
+            value = call()
+            rows.append((name, value, (time.process_time() - start) / (len(frames) - 1)))
     table = pd.DataFrame(rows, columns=["program", "MAWE", "CPU s per pair"]).groupby("program", sort=False).min()
     seconds = table["CPU s per pair"]
     return table.assign(speedup=seconds[TORCHVISION_BASELINE] / seconds)
@@ -265,6 +292,7 @@ def main() -> None:
     parser.add_argument("--videos", type=Path, nargs="+", help="video files on which whole programs are compared")
     parser.add_argument("--flow-weights", help="a RAFT checkpoint; times MAWE on the first of --videos")
     parser.add_argument("--frames", type=int, default=16, help="length of the synthetic videos, or frames for MAWE")
+    parser.add_argument("--cores", type=int, help="with --flow-weights: compare MAWE on one core and on this many")
     parser.add_argument("--busy", metavar="A,B", help="metrics to time on --videos beside two busy processes")
     parser.add_argument("--rounds", type=int, help="repetitions (default: 3 with --videos, otherwise 10)")
     options = parser.parse_args()
@@ -278,7 +306,11 @@ def main() -> None:
         if not options.videos or options.frames < 2:
             parser.error("--flow-weights needs --videos, and --frames of at least 2")
         frames = next(read_frames(options.videos[0], chunk=options.frames))
-        print(markdown_table(compare_mawe(frames, options.flow_weights, options.rounds or 3), ".6f"))
+        if options.cores:
+            table = compare_cores(frames, options.flow_weights, options.rounds or 3, options.cores)
+        else:
+            table = compare_mawe(frames, options.flow_weights, options.rounds or 3)
+        print(markdown_table(table, ".6f"))
         return
     if options.videos:
         table = compare_programs(options.videos, options.rounds or 3)

@@ -13,9 +13,10 @@ from metrics.errors import SettingError
 from metrics.features.base import Arrays, Loaded
 from metrics.features.flow_statistics import FlowSettings, FlowStatistics
 from metrics.flow.dis import Flow, Image, measure_motion, measure_warp_error
-from metrics.flow.pair_sampling import PairSampler
+from metrics.flow.pair_sampling import PairSampler, Segment
 from metrics.flow.resizing import resize_frame_array, resize_frames
-from metrics.runtime.threads import at_most_one_thread_per_core
+from metrics.runtime.precision import full_float32
+from metrics.runtime.threads import at_most_one_thread_per_core, map_single_threaded
 
 if TYPE_CHECKING:
     from metrics.flow.raft_streaming import RaftFlow
@@ -104,8 +105,12 @@ class SampledFlowPass:
 
     def arrays(self) -> Arrays:
         segments = self._sampler.segments
-        pairs = (np.stack([self._frames[segment.pair], self._frames[segment.pair + 1]]) for segment in segments)
-        rows = [measure_pair(self._network, pair, self._settings) for pair in pairs]
+        if self._network.uses_cpu_path:
+            with full_float32():  # It is global, so parallel calls must not set and restore it.
+                rows = map_single_threaded(self._measure, segments)
+        else:
+            with at_most_one_thread_per_core():
+                rows = [self._measure(segment) for segment in segments]
         warp_error, known, motion, motion_squared = np.array(rows, np.float64).reshape(-1, 4).T.copy()
         return {
             "pair": np.array([segment.pair for segment in segments], np.int64),
@@ -116,6 +121,10 @@ class SampledFlowPass:
             "known": known.astype(np.int64),
             "cells": np.array([self._settings.size**2]),
         }
+
+    def _measure(self, segment: Segment) -> tuple[float, int, float, float]:
+        frames = np.stack([self._frames[segment.pair], self._frames[segment.pair + 1]])
+        return measure_pair(self._network, frames, self._settings)
 
     def _copy(self, frame: Image) -> Image:
         is_large = frame.shape[0] * frame.shape[1] > MAX_BUFFERED_PIXELS
@@ -131,9 +140,7 @@ def measure_pair(network: RaftFlow, frames: Frames, settings: SampledFlowSetting
     size, flow_size = settings.size, settings.flow_size
     left, right = resize_frame_array(frames, size)
     small = np.stack([_shrink(left, flow_size), _shrink(right, flow_size)])
-    with at_most_one_thread_per_core():
-        (estimated,) = network.stream(pairs_per_batch=1).push(resize_frames(small, 0, network.device))
-    flow = estimated.flow[0].cpu().numpy()
+    flow = network.estimate_pair(resize_frames(small, 0, network.device)).cpu().numpy()
     if settings.refinements and flow_size < size:
         flow = _refine_flow(left, right, _resize_flow(flow, max(flow_size, size // 2)), settings.refinements)
     flow = _resize_flow(flow, size)

@@ -5,23 +5,30 @@ flows only to discard eleven, and convolves the constant context in each iterati
 steps. Batches start at fixed frame indices and are always full, so a pair's flow depends neither on how the frames are
 chunked nor on the video's length.
 
+This is the implementation for GPUs and for half precision. In float32 on a CPU, `RaftFlow` hands the work to
+`metrics.flow.cpu_stream`.
+
 Source: Teed and Deng, RAFT (arXiv:2003.12039), section 3 and appendix B; torchvision `models/optical_flow/raft.py`.
 """
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import torch
-from torch import Tensor, nn
+from torch import Tensor
 from torch.nn import functional
 
 from metrics.errors import SettingError
-from metrics.flow.api import FlowPairs
-from metrics.runtime.precision import full_float32
+from metrics.flow.api import FlowPairs, FlowStream
+from metrics.flow.cpu_raft import CpuRaft
+from metrics.flow.cpu_stream import CpuRaftStream, FlowCache
+from metrics.flow.gru_weights import GruWeights, split_gru_weights
+from metrics.runtime.precision import full_float32, has_native_bfloat16
 
 if TYPE_CHECKING:
     from torchvision.models.optical_flow import RAFT
@@ -44,9 +51,18 @@ CELL_SIDE = 8
 MAX_CPU_BATCHED_PIXELS = 128 * 128
 """Largest frame, in pixels, that is batched on a CPU. Up to this size, operator overhead dominates."""
 
+SLOW_BFLOAT16_WARNING = (
+    "this CPU has no bfloat16 instructions, so optical flow in bfloat16 is several times slower than in float32, and "
+    'less accurate: set `flow_precision` to "float32"'
+)
+
 
 class RaftFlow:
-    """A flow estimator that calls the submodules of a RAFT directly to avoid redundant work."""
+    """A flow estimator that calls the submodules of a RAFT directly to avoid redundant work.
+
+    Attributes:
+        uses_cpu_path: Whether `metrics.flow.cpu_raft` computes the flow. Threads may then share this estimator.
+    """
 
     def __init__(self, model: RAFT, device: str = "cpu", precision: str = "float32", updates: int = 12) -> None:
         """Wrap a torchvision RAFT. `updates` is the number of refinement iterations."""
@@ -57,17 +73,34 @@ class RaftFlow:
         self._model = model.to(device).eval()
         self._updates = updates
         self.smallest_side = 8 * 2**model.corr_block.num_levels  # in pixels: the coarsest level keeps 2 x 2 cells
-        block = model.update_block
-        context = block.recurrent_block.convgru1.convz.in_channels - block.hidden_state_size
-        context -= block.motion_encoder.out_channels
-        grus = [block.recurrent_block.convgru1]
-        if isinstance(block.recurrent_block.convgru2, nn.Module):
-            grus.append(block.recurrent_block.convgru2)
-        self._grus = [_ContextFreeGru(gru, block.hidden_state_size, context) for gru in grus]
+        self._grus = [_ContextFreeGru(weights) for weights in split_gru_weights(model)]
+        on_cpu = torch.device(device).type == "cpu"
+        self.uses_cpu_path = on_cpu and precision == "float32"
+        self._cpu_network = CpuRaft(model, updates) if self.uses_cpu_path else None
+        self._first_flows = FlowCache()
+        if on_cpu and precision == "bfloat16" and not has_native_bfloat16():
+            warnings.warn(SLOW_BFLOAT16_WARNING, stacklevel=2)
 
-    def stream(self, pairs_per_batch: int = 0) -> _RaftStream:
-        """Return a fresh stream for one video. By default, the batch size follows from the device and frame size."""
-        return _RaftStream(self, self._precision, pairs_per_batch)
+    def stream(self) -> FlowStream:
+        """Return a fresh stream for one video."""
+        return _LazyStream(self._open_stream)
+
+    def estimate_pair(self, frames: Tensor) -> Tensor:
+        """Return the flow, float32 [2, H, W], between two frames, uint8 [2, 3, H, W], outside any video."""
+        _check_size(frames, self)
+        if self._cpu_network is None:
+            (pairs,) = _RaftStream(self, self._precision, pairs_per_batch=1).push(frames)
+            return pairs.flow[0]
+        with full_float32():
+            first, second = (self._cpu_network.encode(frame[None]) for frame in frames)
+            return self._cpu_network.flow(frames[:1], first, second)[0]
+
+    def _open_stream(self, frames: Tensor) -> FlowStream:
+        """Return the stream that suits the device, the precision and the size of a video's frames."""
+        _check_size(frames, self)
+        if self._cpu_network is None:
+            return _RaftStream(self, self._precision, _pairs_per_batch(frames))
+        return CpuRaftStream(self._cpu_network, self._first_flows, _pairs_per_batch(frames))
 
     def encode(self, frames: Tensor) -> Tensor:
         """Encode frames [N, 3, H, W] in -1..1 to the features [N, C, H/8, W/8] for the correlation volume."""
@@ -112,27 +145,14 @@ class RaftFlow:
 
 
 class _ContextFreeGru:
-    """A convolutional GRU on (context, motion) inputs that computes the context's contribution only once.
+    """A convolutional GRU on (context, motion) inputs that computes the context's contribution only once."""
 
-    A convolution of concatenated inputs is the sum of the convolutions of each input, and the context is the same in
-    every iteration. The update and reset gates have the same input, so they are fused into one convolution.
-    """
-
-    def __init__(self, gru: Any, hidden: int, context: int) -> None:
-        context_channels = slice(hidden, hidden + context)
-        motion_channels = slice(hidden + context, None)
-
-        def convolve_with(weight: Tensor, bias: Tensor | None = None) -> Callable[[Tensor], Tensor]:
-            return partial(functional.conv2d, weight=weight, bias=bias, padding=gru.convz.padding)
-
-        convolutions = (gru.convz, gru.convr, gru.convq)
-        weights = torch.cat([convolution.weight.detach() for convolution in convolutions])
-        biases = torch.cat([convolution.bias.detach() for convolution in convolutions])
-        recurrent_weights = torch.cat([weights[:, :hidden], weights[:, motion_channels]], dim=1)
-        self._context = convolve_with(weights[:, context_channels].contiguous(), biases)
-        self._gates = convolve_with(recurrent_weights[: 2 * hidden])
-        self._candidate = convolve_with(recurrent_weights[2 * hidden :])
-        self._hidden = hidden
+    def __init__(self, weights: GruWeights) -> None:
+        convolve = partial(functional.conv2d, padding=weights.padding)
+        self._context = partial(convolve, weight=weights.context, bias=weights.bias)
+        self._gates = partial(convolve, weight=weights.gates)
+        self._candidate = partial(convolve, weight=weights.candidate)
+        self._hidden = len(weights.candidate)
 
     def context_terms(self, context: Tensor) -> tuple[Tensor, Tensor]:
         """Return the contribution of the context and the biases to the gates and to the candidate state."""
@@ -209,19 +229,34 @@ def upsample(flow: Tensor, mask: Tensor | None) -> Tensor:
     return fine.reshape(n, 2, 8 * height, 8 * width)
 
 
+class _LazyStream:
+    """A stream that is opened when the first frames arrive, because it depends on their size."""
+
+    def __init__(self, open_stream: Callable[[Tensor], FlowStream]) -> None:
+        self._open_stream = open_stream
+        self._stream: FlowStream | None = None
+
+    def push(self, frames: Tensor) -> Iterator[FlowPairs]:
+        if self._stream is None:
+            self._stream = self._open_stream(frames)
+        yield from self._stream.push(frames)
+
+    def flush(self) -> Iterator[FlowPairs]:
+        if self._stream is not None:
+            yield from self._stream.flush()
+
+
 class _RaftStream:
     """The flow computation for one video. Every frame is encoded once, and pairs are processed in fixed batches."""
 
     def __init__(self, network: RaftFlow, precision: str, pairs_per_batch: int) -> None:
         self._network = network
         self._precision = precision
-        self._batch = pairs_per_batch  # if 0, it is set when the first frame arrives
+        self._batch = pairs_per_batch
         self._frames: list[Tensor] = []
         self._features: Tensor | None = None  # features of the last encoded frame
 
     def push(self, frames: Tensor) -> Iterator[FlowPairs]:
-        _check_size(frames, self._network)
-        self._batch = self._batch or _pairs_per_batch(frames)
         for frame in frames:
             self._frames.append(frame)
             if len(self._frames) == self._batch + 1:

@@ -60,3 +60,11 @@ def find_widest_float(device: torch.device) -> torch.dtype:
         return torch.empty(0, dtype=torch.float64, device=device).dtype
     except TypeError:
         return torch.float32
+
+
+def has_native_bfloat16() -> bool:
+    """Return whether the CPU has instructions for bfloat16 arithmetic, on x86 or on ARM."""
+    import torch
+
+    capabilities = torch.cpu.get_capabilities()
+    return any(capabilities.get(name) for name in ("avx512_bf16", "amx_bf16", "bf16"))

@@ -65,11 +65,11 @@ def test_inherited_settings_stay_inherited():
 
 def test_flow_does_not_depend_on_precision_settings():
     torch.manual_seed(0)
-    estimator = RaftFlow(build_raft(RAFT_MINI))
+    model = build_raft(RAFT_MINI)
     frames = torch.randint(0, 256, (3, 3, 64, 64), dtype=torch.uint8)
 
     def flow():
-        stream = estimator.stream()
+        stream = RaftFlow(model).stream()
         return torch.cat([pairs.flow for pairs in (*stream.push(frames), *stream.flush())])
 
     expected = flow()

@@ -19,6 +19,7 @@ from metrics.flow.raft_streaming import RaftFlow
 from metrics.flow.resizing import resize_frames
 
 PRECISIONS_TRIED = ("float32", "bfloat16")
+GPU_PATH = "tf32"  # On a CPU, this precision runs the code for GPUs.
 PLAIN = {**RAFT_MINI, "mask_hidden": None, "gru_kernels": [[3, 3]], "gru_paddings": [[1, 1]], "context_norm": "none"}
 
 
@@ -49,17 +50,19 @@ def make_seeded_raft(build):
     [lambda: build_raft(RAFT_MINI), lambda: build_raft(PLAIN), lambda: raft_small(weights=None)],
     ids=["mini", "one GRU, no mask", "raft_small"],
 )
-def test_streaming_raft_matches_torchvision(build):
+@pytest.mark.parametrize("precision", ["float32", GPU_PATH])
+def test_streaming_raft_matches_torchvision(build, precision):
     model = make_seeded_raft(build)
     frames = resize_frames(make_moving_frames(3, 128), 0)
     images = frames.float() / 127.5 - 1
     with torch.inference_mode():
         expected = model(images[:-1], images[1:])[-1]
-    difference = (estimate_flow(RaftFlow(model), frames) - expected).abs().max()
+    difference = (estimate_flow(RaftFlow(model, precision=precision), frames) - expected).abs().max()
     assert difference < 1e-4 * max(1.0, float(expected.abs().max()))
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:this CPU has no bfloat16")
 def test_half_precision_applies_only_to_the_network():
     model = make_seeded_raft(lambda: build_raft(RAFT_MINI))
     network = RaftFlow(model, updates=1)
@@ -78,11 +81,12 @@ def test_half_precision_applies_only_to_the_network():
 
 
 @pytest.mark.parametrize("cuts", [(), (1, 2), (9,), (3, 10, 11)])
-def test_flow_does_not_depend_on_chunking_or_video_length(cuts):
-    estimator = RaftFlow(make_seeded_raft(lambda: build_raft(RAFT_MINI)), updates=2)
+@pytest.mark.parametrize("precision", ["float32", GPU_PATH])
+def test_flow_does_not_depend_on_chunking_or_video_length(cuts, precision):
+    model = make_seeded_raft(lambda: build_raft(RAFT_MINI))
     frames = resize_frames(make_moving_frames(19, 64), 0)
-    whole = estimate_flow(estimator, frames)
-    stream = estimator.stream()
+    whole = estimate_flow(RaftFlow(model, precision=precision, updates=2), frames)
+    stream = RaftFlow(model, precision=precision, updates=2).stream()
     pieces = [pairs for part in torch.tensor_split(frames[:13], cuts) for pairs in stream.push(part)]
     pieces += stream.flush()
     assert torch.equal(torch.cat([pairs.flow for pairs in pieces]), whole[:12])
@@ -123,10 +127,12 @@ def test_running_out_of_memory_halves_the_batch_and_changes_nothing(monkeypatch)
         return sanitized(self, images, *rest)
 
     monkeypatch.setattr(RaftFlow, "flow", flow_with_little_memory)
-    torch.testing.assert_close(estimate_flow(RaftFlow(model), frames), expected, atol=1e-4, rtol=0)
+    flow = estimate_flow(RaftFlow(model, precision=GPU_PATH), frames)
+    torch.testing.assert_close(flow, expected, atol=1e-4, rtol=0)
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:this CPU has no bfloat16")
 def test_half_precision_is_an_option_that_stays_close():
     frames = resize_frames(make_moving_frames(2, 64), 0)
     full, half = (
@@ -135,6 +141,17 @@ def test_half_precision_is_an_option_that_stays_close():
     )
     assert half.dtype == torch.float32
     assert 0 < float((full - half).abs().max()) < 0.1  # 0.04 measured
+
+
+def test_bfloat16_warns_on_a_cpu_without_instructions_for_it(monkeypatch, recwarn):
+    model = build_raft(RAFT_MINI)
+    monkeypatch.setattr(torch.cpu, "get_capabilities", lambda: {"avx2": True, "avx512_bf16": True})
+    RaftFlow(model, precision="bfloat16")
+    monkeypatch.setattr(torch.cpu, "get_capabilities", lambda: {"avx2": True, "avx512_bf16": False})
+    RaftFlow(model)
+    assert not recwarn
+    with pytest.warns(UserWarning, match='several times slower .* set `flow_precision` to "float32"'):
+        RaftFlow(model, precision="bfloat16")
 
 
 def test_dis_finds_a_translation():

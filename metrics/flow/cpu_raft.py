@@ -1,0 +1,211 @@
+"""RAFT inference in float32, arranged for a CPU. It computes torchvision's function, except for rounding.
+
+All maps are channels-last, [N, H, W, C], the layout in which a CPU convolves fastest. Batch norms are folded into
+their convolutions, wide convolutions use `metrics.flow.winograd`, and correlations come from
+`metrics.flow.cpu_correlation`. The layers keep no state between calls, so threads can share one network.
+
+Source: Teed and Deng, RAFT (arXiv:2003.12039), section 3 and appendices A and B.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cached_property
+from typing import TYPE_CHECKING, Any
+
+import torch
+from torch import Tensor, nn
+from torch.nn import functional
+from torch.nn.utils import fuse_conv_bn_eval
+
+from metrics.flow.cpu_correlation import CorrelationPyramid
+from metrics.flow.gru_weights import GruWeights, split_gru_weights
+from metrics.flow.winograd import Activation, WinogradConvolution
+
+if TYPE_CHECKING:
+    from torchvision.models.optical_flow import RAFT
+
+WINOGRAD_KERNELS = ((3, 3), (1, 5), (5, 1))
+
+MIN_WINOGRAD_CHANNELS = 64
+"""With fewer input or output channels, Winograd's transforms cost more than the multiplications that they save."""
+
+
+class CpuRaft:
+    """The layers of a torchvision RAFT in evaluation mode. `updates` is the number of refinement iterations."""
+
+    def __init__(self, model: RAFT, updates: int) -> None:
+        block = model.update_block
+        self._updates = updates
+        self._hidden_size = block.hidden_state_size
+        self._num_levels, self._radius = model.corr_block.num_levels, model.corr_block.radius
+        self._feature_encoder = _Encoder(model.feature_encoder)
+        self._context_encoder = _Encoder(model.context_encoder)
+        motion = block.motion_encoder
+        self._correlation_layers = _convert_layers(motion.convcorr1, motion.convcorr2)
+        self._flow_layers = _convert_layers(motion.convflow1, motion.convflow2)
+        self._motion_layer = _Layer(motion.conv)
+        self._grus = [_Gru(weights) for weights in split_gru_weights(model)]
+        self._flow_head = [_Layer([block.flow_head.conv1, block.flow_head.relu]), _Layer([block.flow_head.conv2])]
+        self._mask_layers: list[_Layer] = []
+        if (predictor := model.mask_predictor) is not None:
+            self._mask_layers = _convert_layers(predictor.convrelu, [predictor.conv])
+            self._mask_scale = predictor.multiplier
+
+    @torch.inference_mode()
+    @torch.autocast("cpu", enabled=False)
+    def encode(self, frames: Tensor) -> Tensor:
+        """Return the features [N, H/8, W/8, C] of frames, uint8 [N, 3, H, W]."""
+        return self._feature_encoder(_normalize(frames))
+
+    @torch.inference_mode()
+    @torch.autocast("cpu", enabled=False)
+    def flow(self, frames: Tensor, features: Tensor, next_features: Tensor) -> Tensor:
+        """Return the flow, float32 [N, 2, H, W], from each of the frames, uint8 [N, 3, H, W], to its next frame."""
+        encoded = self._context_encoder(_normalize(frames))
+        hidden, context = encoded[..., : self._hidden_size].tanh(), encoded[..., self._hidden_size :].relu()
+        context_terms = [gru.compute_context_terms(context) for gru in self._grus]
+        pyramid = CorrelationPyramid(features, next_features, self._num_levels, self._radius)
+        start = _make_grid(features)
+        coordinates = start
+        for _ in range(self._updates):
+            flow = coordinates - start
+            correlations = _apply(self._correlation_layers, pyramid.look_up(coordinates))
+            motion = self._motion_layer(correlations, _apply(self._flow_layers, flow))
+            for gru, terms in zip(self._grus, context_terms, strict=True):
+                gru.update(hidden, [motion, flow], terms)
+            coordinates = coordinates + _apply(self._flow_head, hidden)
+        return self._upsample(coordinates - start, hidden)
+
+    def _upsample(self, flow: Tensor, hidden: Tensor) -> Tensor:
+        """Convert a flow [N, h, w, 2] in cells to a flow [N, 2, 8 h, 8 w] in pixels."""
+        n, height, width, _ = flow.shape
+        flow = 8 * flow.permute(0, 3, 1, 2).contiguous()
+        if not self._mask_layers:
+            return functional.interpolate(flow, scale_factor=8, mode="bilinear", align_corners=True)
+        # Each of a cell's 8 x 8 pixels is a convex combination of the 3 x 3 cells around it.
+        weights = _apply(self._mask_layers, hidden).mul_(self._mask_scale).reshape(-1, 9, 64).softmax(dim=1)
+        neighbors = functional.unfold(flow, kernel_size=3, padding=1).transpose(1, 2).reshape(-1, 2, 9)
+        pixels = torch.bmm(neighbors, weights).view(n, height, width, 2, 8, 8)
+        return pixels.permute(0, 3, 1, 4, 2, 5).reshape(n, 2, 8 * height, 8 * width)
+
+
+class _Convolution:
+    """A convolution that picks the faster algorithm. Its call is that of `WinogradConvolution`, with a batch axis."""
+
+    def __init__(self, weight: Tensor, padding: tuple[int, ...], stride: tuple[int, ...] = (1, 1)) -> None:
+        self._weight = weight.detach().contiguous(memory_format=torch.channels_last)
+        self._padding = padding
+        self._stride = stride
+        is_wide = min(weight.shape[:2]) >= MIN_WINOGRAD_CHANNELS
+        self._suits_winograd = is_wide and stride == (1, 1) and weight.shape[2:] in WINOGRAD_KERNELS
+
+    @cached_property
+    def _winograd(self) -> WinogradConvolution:
+        return WinogradConvolution(self._weight)
+
+    def __call__(self, inputs: Sequence[Tensor], bias: Tensor, activation: Activation | None = None) -> Tensor:
+        has_pixel_bias = bias.ndim > 1
+        if self._suits_winograd and len(inputs[0]) == 1:  # Only small frames are batched, and they have too few tiles.
+            return self._winograd([maps[0] for maps in inputs], bias[0] if has_pixel_bias else bias, activation)[None]
+        maps = (inputs[0] if len(inputs) == 1 else torch.cat(list(inputs), dim=3)).permute(0, 3, 1, 2)
+        result = functional.conv2d(maps, self._weight, None if has_pixel_bias else bias, self._stride, self._padding)
+        result = result.permute(0, 2, 3, 1)
+        if has_pixel_bias:
+            result += bias
+        if activation:
+            activation(result)
+        return result
+
+
+class _Layer:
+    """A convolution, followed by an optional batch norm or instance norm, and an optional ReLU."""
+
+    def __init__(self, modules: Sequence[Any]) -> None:
+        convolution, *rest = modules
+        self._instance_norm_eps: float | None = None
+        self._activation: Activation | None = None
+        for module in rest:
+            if isinstance(module, nn.BatchNorm2d):
+                convolution = fuse_conv_bn_eval(convolution, module)
+            elif isinstance(module, nn.InstanceNorm2d) and not module.affine:
+                self._instance_norm_eps = module.eps
+            elif isinstance(module, nn.ReLU):
+                self._activation = torch.relu_
+            else:
+                raise TypeError(f"torchvision's RAFT has no layer such as {module}")
+        self._convolve = _Convolution(convolution.weight, convolution.padding, convolution.stride)
+        self._bias = convolution.bias.detach()
+
+    def __call__(self, *inputs: Tensor) -> Tensor:
+        if self._instance_norm_eps is None:
+            return self._convolve(inputs, self._bias, self._activation)
+        # The norm cancels the bias. Unlike `instance_norm`, `group_norm` reads channels-last maps without a copy.
+        maps = self._convolve(inputs, torch.zeros_like(self._bias)).permute(0, 3, 1, 2)
+        result = functional.group_norm(maps, len(self._bias), eps=self._instance_norm_eps).permute(0, 2, 3, 1)
+        if self._activation:
+            self._activation(result)
+        return result
+
+
+class _Encoder:
+    """The feature encoder or the context encoder: a residual network that downsamples by 8."""
+
+    def __init__(self, encoder: Any) -> None:
+        self._first = _Layer(encoder.convnormrelu)
+        self._last = _Layer([encoder.conv])
+        self._blocks = []
+        for block in (*encoder.layer1, *encoder.layer2, *encoder.layer3):
+            residual = [layer for name, layer in block.named_children() if name.startswith("convnormrelu")]
+            self._blocks.append((_convert_layers(*residual), _convert_layers(block.downsample)))
+
+    def __call__(self, images: Tensor) -> Tensor:
+        maps = self._first(images)
+        for residual, shortcut in self._blocks:
+            maps = _apply(residual, maps).add_(_apply(shortcut, maps)).relu_()
+        return self._last(maps)
+
+
+class _Gru:
+    """A convolutional GRU whose context is convolved only once. See `metrics.flow.gru_weights`."""
+
+    def __init__(self, weights: GruWeights) -> None:
+        self._context = _Convolution(weights.context, weights.padding)
+        self._gates = _Convolution(weights.gates, weights.padding)
+        self._candidate = _Convolution(weights.candidate, weights.padding)
+        self._bias = weights.bias
+
+    def compute_context_terms(self, context: Tensor) -> Tensor:
+        """Return the contribution of the context and the biases to the two gates and the candidate state."""
+        return self._context([context], self._bias)
+
+    def update(self, hidden: Tensor, motion: Sequence[Tensor], context_terms: Tensor) -> None:
+        """Update the hidden state in place."""
+        size = hidden.shape[3]
+        gates = self._gates([hidden, *motion], context_terms[..., : 2 * size], torch.sigmoid_)
+        update, reset = gates.chunk(2, dim=3)
+        candidate = self._candidate([reset.mul_(hidden), *motion], context_terms[..., 2 * size :], torch.tanh_)
+        hidden.lerp_(candidate, update)
+
+
+def _convert_layers(*layers: Any) -> list[_Layer]:
+    """Convert sequences of torch modules to layers, and leave out the identities that stand for absent layers."""
+    return [_Layer(modules) for modules in layers if not isinstance(modules, nn.Identity)]
+
+
+def _apply(layers: Sequence[_Layer], maps: Tensor) -> Tensor:
+    for layer in layers:
+        maps = layer(maps)
+    return maps
+
+
+def _normalize(frames: Tensor) -> Tensor:
+    """Convert frames, uint8 [N, 3, H, W], to channels-last images in -1..1."""
+    return frames.permute(0, 2, 3, 1).contiguous().float().div_(127.5).sub_(1)
+
+
+def _make_grid(maps: Tensor) -> Tensor:
+    """Return the x and y of every cell of maps [N, h, w, C], as [N, h, w, 2]."""
+    n, height, width, _ = maps.shape
+    x, y = (torch.arange(size, dtype=maps.dtype, device=maps.device) for size in (width, height))
+    return torch.stack(torch.meshgrid(x, y, indexing="xy"), dim=2).expand(n, -1, -1, -1)
