@@ -56,13 +56,13 @@ class CpuRaft:
     @torch.autocast("cpu", enabled=False)
     def encode(self, frames: Tensor) -> Tensor:
         """Return the features [N, H/8, W/8, C] of frames, uint8 [N, 3, H, W]."""
-        return self._feature_encoder(_normalize(frames))
+        return self._feature_encoder(_to_images(frames))
 
     @torch.inference_mode()
     @torch.autocast("cpu", enabled=False)
     def flow(self, frames: Tensor, features: Tensor, next_features: Tensor) -> Tensor:
         """Return the flow, float32 [N, 2, H, W], from each of the frames, uint8 [N, 3, H, W], to its next frame."""
-        encoded = self._context_encoder(_normalize(frames))
+        encoded = self._context_encoder(_to_images(frames))
         hidden, context = encoded[..., : self._hidden_size].tanh(), encoded[..., self._hidden_size :].relu()
         context_terms = [gru.compute_context_terms(context) for gru in self._grus]
         pyramid = CorrelationPyramid(features, next_features, self._num_levels, self._radius)
@@ -140,9 +140,8 @@ class _Layer:
     def __call__(self, *inputs: Tensor) -> Tensor:
         if self._instance_norm_eps is None:
             return self._convolve(inputs, self._bias, self._activation)
-        # The norm cancels the bias. Unlike `instance_norm`, `group_norm` reads channels-last maps without a copy.
-        maps = self._convolve(inputs, torch.zeros_like(self._bias)).permute(0, 3, 1, 2)
-        result = functional.group_norm(maps, len(self._bias), eps=self._instance_norm_eps).permute(0, 2, 3, 1)
+        result = self._convolve(inputs, self._bias)
+        _normalize_instances(result, self._instance_norm_eps)
         if self._activation:
             self._activation(result)
         return result
@@ -199,7 +198,14 @@ def _apply(layers: Sequence[_Layer], maps: Tensor) -> Tensor:
     return maps
 
 
-def _normalize(frames: Tensor) -> Tensor:
+def _normalize_instances(maps: Tensor, eps: float) -> None:
+    """Apply an instance norm in place. torch's kernel for channels-last maps loses precision on flat images."""
+    for instance in maps:  # One instance at a time stays in the cache.
+        instance.sub_(instance.mean(dim=(0, 1)))
+        instance.mul_(instance.square().mean(dim=(0, 1)).add_(eps).rsqrt_())
+
+
+def _to_images(frames: Tensor) -> Tensor:
     """Convert frames, uint8 [N, 3, H, W], to channels-last images in -1..1."""
     return frames.permute(0, 2, 3, 1).contiguous().float().div_(127.5).sub_(1)
 
