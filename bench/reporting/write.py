@@ -28,6 +28,7 @@ from bench.reporting.figures.filmstrip import choose_filmstrip_videos, draw_film
 from bench.reporting.figures.plots import draw_figures
 from bench.reporting.figures.style import explain_missing_glyphs
 from bench.reporting.figures.survival_chart import draw_survival
+from bench.reporting.figures.table_1_curves import draw_table_1_curves
 from bench.reporting.figures.time_curves import DATA_FILE as TIME_WINDOWS_FILE
 from bench.reporting.figures.time_curves import draw_time_curves
 from bench.reporting.folder import ReportFolder
@@ -72,6 +73,8 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
         progress.show_step("figures")
         figures = draw_figures(replace(report, rows=for_figures.rows), folder)
         figures |= draw_time_curves(for_figures, tables[TIME_WINDOWS_FILE], folder)
+        if report.has_table_1:
+            figures |= draw_table_1_curves(for_page, folder)
         if report.stability:
             figures["survival"] = draw_survival(for_figures, folder)
 

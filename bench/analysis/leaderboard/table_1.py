@@ -10,6 +10,7 @@ from bench._system.console import join_words, pluralize
 from bench.analysis.dataframes.comparisons import has_too_few_prompts
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.timelines import summarize_table_1_windows
+from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import ScorecardRow
 from bench.analysis.scorecard.verdict import describe_scope, find_sole_leader
 from bench.analysis.sentences.scope import describe_toys
@@ -92,6 +93,12 @@ def _list_drift_curves(report: Report) -> dict[str, tuple[float, ...]]:
         if len(means) > 1:
             curves[method] = tuple(means)
     return curves
+
+
+def select_curve_rows(report: Report) -> list[TableRow]:
+    """Return the rows that the stability curves show: the ranked models or, if there are none, every row."""
+    rows = [row for row in report.ordered_rows if row.ok]
+    return [row for row in rows if row.ranked] or rows
 
 
 def describe_significance(report: Report, columns: Sequence[MetricInfo]) -> str:

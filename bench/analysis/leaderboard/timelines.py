@@ -24,8 +24,8 @@ MIN_VIDEOS_TO_CUT = 5
 WINDOW_SECONDS = (0.5, 1.0, 2.0, 5.0, 10.0, 30.0)
 """The window lengths to choose from, in seconds. Longer windows are a whole number of minutes."""
 
-TABLE_1_WINDOWS = {"mawe": 12, "scuts": 6, "clip": 12}
-"""The number of time windows in the curves of Table 1, by metric. Cuts are rare, so their rate needs longer windows."""
+TABLE_1_WINDOWS = {"mawe": 6, "scuts": 6, "clip": 12}
+"""The number of time windows in the curves of Table 1, by metric. MAWE and SCuts are noisy in short windows."""
 
 CUT_METRIC = "scuts"
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 import pandas as pd
 
@@ -57,6 +57,8 @@ def build_scorecard(
     titles = {row.method: row.title for row in table}
     main_findings = {row.model.method: row.findings[:1] for row in rows}
     other_events = [event for event in events if name_event(event) not in main_findings[event.method]]
+    findings = {row.model.method: row.findings for row in rows}
+    unnamed_events = [event for event in events if name_event(event) not in findings[event.method]]
 
     if main_columns:
         qualifications = [
@@ -92,9 +94,10 @@ def build_scorecard(
         warnings=_list_distinct(score_warnings),
         qualifications=_list_distinct([*qualifications, *remarks]),
         notes_on_checks=_list_distinct([*notes_on_checks, *notes_on_detector]),
+        notes_on_events=_list_distinct(describe_model_events(unnamed_events, titles, also=True)),
     )
     return review.add_to(scorecard) if review else scorecard
 
 
-def _list_distinct(sentences: Sequence[str]) -> tuple[str, ...]:
+def _list_distinct(sentences: Iterable[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(filter(None, sentences)))

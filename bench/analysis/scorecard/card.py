@@ -87,6 +87,7 @@ class Scorecard:
         warnings: The notes without which the rows would be misread, except the one on toy weights.
         qualifications: The notes on how far the verdict can be trusted, and on what the columns cover.
         notes_on_checks: The notes on the checks for failures.
+        notes_on_events: The notes on the events that no row names.
         reviewed_rows: The failures and the time of each model in a blind review, by method. Empty without one.
         review_sentences: The result of that review, and its agreement with the automatic checks.
         brief_review: These sentences in one short line, for a full screen.
@@ -99,6 +100,7 @@ class Scorecard:
     warnings: tuple[str, ...] = ()
     qualifications: tuple[str, ...] = ()
     notes_on_checks: tuple[str, ...] = ()
+    notes_on_events: tuple[str, ...] = ()
     reviewed_rows: Mapping[str, ScorecardRow] = field(default_factory=dict)
     review_sentences: tuple[str, ...] = ()
     brief_review: str = ""

@@ -12,6 +12,7 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.timelines import choose_axis_end
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.reporting.tables.formatting import is_identical
+from metrics.aggregation.drift import PREFIX_LENGTHS
 from metrics.stability import STABLE_TIME
 
 if TYPE_CHECKING:
@@ -50,6 +51,15 @@ def _mask_identical(report: Report, rows: pd.DataFrame) -> pd.DataFrame:
         is_placeholder = np.fromiter(map(is_identical, rows[name], row_units), bool)
         masked[name] = rows[name].mask(is_placeholder)
     return rows.assign(**masked)
+
+
+def start_like_the_paper(curves: ModelCurves) -> ModelCurves:
+    """Drop the points before the paper's first length, unless a model's videos are too short to keep a line."""
+    shortened = {method: points[points["stop"] >= PREFIX_LENGTHS[0]] for method, points in curves.items()}
+    for method, points in curves.items():
+        if points["mean"].count() and shortened[method]["mean"].count() < 2:
+            return curves
+    return shortened
 
 
 def has_line(curves: ModelCurves) -> bool:

@@ -24,6 +24,7 @@ from bench.reporting.figures.curves import (
     has_line,
     list_frame_counts,
     select_curves,
+    start_like_the_paper,
     use_log_scale_if_wide,
 )
 from bench.reporting.figures.model_plot import ModelPlot, has_small_multiples
@@ -100,7 +101,7 @@ def _select_timelines(report: Report) -> dict[str, ModelCurves]:
 
 def _draw_cumulative_curves(report: Report, column: MetricInfo, curves: ModelCurves) -> ModelPlot:
     if report.has_table_1:
-        curves = _start_like_the_paper(curves)
+        curves = start_like_the_paper(curves)
     plot = ModelPlot(report, curves, f"{format_header(column)} on the first n frames", column.unit, "n (frames)")
     opacity = 0.18 if has_small_multiples(report) else 0.08
     for method, points in curves.items():
@@ -114,15 +115,6 @@ def _draw_cumulative_curves(report: Report, column: MetricInfo, curves: ModelCur
     cut_long_videos(plot.axes, list_frame_counts(report))
     fit_y_axis(plot.axes, curves)
     return plot
-
-
-def _start_like_the_paper(curves: ModelCurves) -> ModelCurves:
-    """Drop the points before the paper's first length, unless a model's videos are too short to keep a line."""
-    shortened = {method: points[points["stop"] >= PREFIX_LENGTHS[0]] for method, points in curves.items()}
-    for method, points in curves.items():
-        if points["mean"].count() and shortened[method]["mean"].count() < 2:
-            return curves
-    return shortened
 
 
 def _draw_seam_contrast(report: Report, profiles: ModelCurves) -> ModelPlot:

@@ -45,6 +45,7 @@ class SavedFigure:
         height: Height in pixels.
         text: The alternative text for screen readers.
         data: The name of the CSV file with the plotted numbers.
+        narrow: The version for phones, if there is one.
     """
 
     file: str
@@ -52,6 +53,7 @@ class SavedFigure:
     height: int
     text: str
     data: str
+    narrow: SavedFigure | None = None
 
     @property
     def pdf(self) -> str:

@@ -26,7 +26,6 @@ from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.metric_names import is_time_to_failure
-from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.sentences.footnotes import LOWER_BOUND, MEDIAN_NOTE, NOT_COMPARED, OWN_START, describe_intervals
 from bench.analysis.temporal.breaks import KINDS
 from bench.analysis.temporal.windows import column_metric
@@ -34,6 +33,7 @@ from bench.analysis.titles import display_unit
 from bench.reporting.figures.model_plot import has_small_multiples
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import get_method_style
+from bench.reporting.figures.table_1_curves import CUMULATIVE_FIGURE, WINDOWS_FIGURE
 from bench.reporting.figures.time_curves import MAX_LINES
 from bench.reporting.html.failures import list_failure_entries, read_public_url
 from bench.reporting.html.filmstrips import build_filmstrips
@@ -42,6 +42,7 @@ from bench.reporting.html.previews import STRIP_FRAMES, Previews
 from bench.reporting.html.review import ReviewSample, describe_comparison_form, describe_review_form
 from bench.reporting.html.review_results import describe_review_results
 from bench.reporting.html.scorecard import describe_scorecard
+from bench.reporting.html.table_1 import describe_table_1, keep_failures
 from bench.reporting.tables import formatting, protocol
 from bench.reporting.tables.breaks import describe_evidence
 from bench.reporting.tables.causes import count_first_failures, name_first_failure
@@ -66,7 +67,7 @@ MAX_SHORT_NAME_LENGTH = 20
 VISIBLE_CURVES = 3
 """Number of plots that are visible without a click. They fill one row on a desktop screen."""
 
-FIGURE_SECTIONS = ("table 1", "over time", "curve", "survival", "breaks", "live", "more")
+FIGURE_SECTIONS = ("over time", "curve", "survival", "breaks", "live", "more")
 """The parts of the page that show figures. Most are named after the first word of their figures' file names."""
 
 HIDDEN_SETTINGS = ("table", "published")
@@ -122,12 +123,17 @@ def render_page(
     filmstrips = build_filmstrips(report, previews)
     public_links = {record.key: url for record in report.results.records if (url := read_public_url(record))}
     links = {**public_links, **links}
+    table_1_figures = {name: figures[name] for name in (WINDOWS_FIGURE, CUMULATIVE_FIGURE) if name in figures}
+    scorecard = report.scorecard
+    if report.has_table_1:
+        scorecard = keep_failures(scorecard)
     variables = {
         "report": report,
         "info": report.info,
         "titles": {row.method: formatting.format_model_name(row) for row in report.rows},
         "colors": {row.method: get_method_style(report, row.method)[0] for row in report.rows},
-        "figures": group_figures(figures, with_table_1=report.has_table_1),
+        "figures": group_figures({name: figure for name, figure in figures.items() if name not in table_1_figures}),
+        "table_1_figures": table_1_figures,
         "has_small_multiples": has_small_multiples(report),
         "paper_files": paper_files or {},
         "css": _read_asset("page.css"),
@@ -144,7 +150,8 @@ def render_page(
         "viewer": to_script_json(build_viewer_data(report, previews)),
         # The other parts of the page
         **_describe_header(report),
-        **describe_scorecard(report.scorecard),
+        **describe_table_1(report),
+        **describe_scorecard(scorecard),
         **_describe_score_tables(report),
         **_describe_details(report),
         **describe_review_form(report.results, review_sample, previews),
@@ -181,8 +188,9 @@ def _describe_header(report: Report) -> dict[str, object]:
 def _describe_score_tables(report: Report) -> dict[str, object]:
     """Return the variables of `table.html.j2` and `segments.html.j2`."""
     main_columns, other_columns = split_columns(report)
+    if report.has_table_1:  # Its columns are at the top of the page.
+        main_columns, other_columns = other_columns, ()
     return {
-        "opens_with_table_1": report.has_table_1,
         "main_columns": main_columns,
         "other_columns": other_columns,
         "shared_flags": find_shared_flags(report.rows),
@@ -230,10 +238,10 @@ def _describe_details(report: Report) -> dict[str, object]:
     }
 
 
-def group_figures(figures: Mapping[str, SavedFigure], *, with_table_1: bool = False) -> dict[str, list[SavedFigure]]:
+def group_figures(figures: Mapping[str, SavedFigure]) -> dict[str, list[SavedFigure]]:
     """Return the figures by the part of the page that shows them.
 
-    One part is visible without a click: "table 1", which has the cumulative curves of its metrics, or else "over time".
+    Only the part "over time" is visible without a click.
 
     Example:
         >>> parts = group_figures({name: name for name in ("curve-mawe", "window-mawe", "seams", "live-1")})
@@ -242,13 +250,10 @@ def group_figures(figures: Mapping[str, SavedFigure], *, with_table_1: bool = Fa
     """
     time_curves = [name for name in figures if name.startswith("window-")]
     visible = ["training", *time_curves[:VISIBLE_CURVES]]
-    table_1_curves = [f"curve-{metric}" for metric in TABLE_1] if with_table_1 else []
     sections: dict[str, list[SavedFigure]] = {name: [] for name in FIGURE_SECTIONS}
     for name, figure in figures.items():
         first_word = name.partition("-")[0]
-        if name in table_1_curves:
-            sections["table 1"].append(figure)
-        elif name in visible:
+        if name in visible:
             sections["over time"].append(figure)
         elif first_word in sections:
             sections[first_word].append(figure)

@@ -254,6 +254,16 @@ if (pageData) {
     return true;
   }
 
+  // Play the videos while they are on the screen, until the user takes over.
+  function playWhileVisible() {
+    const observer = new IntersectionObserver((entries) => {
+      if (userInteracted) observer.disconnect();
+      else if (entries.at(-1).isIntersecting) clock.play();
+      else clock.pause();
+    });
+    observer.observe($("grid"));
+  }
+
   function onControl(id, eventType, action) {
     $(id).addEventListener(eventType, () => {
       userInteracted = true;
@@ -327,5 +337,6 @@ if (pageData) {
     selectPrompt(groups.find((group) => group.open).dataset.prompt);
     // Every model looks fine in its first frame, so the players open on the last one. Play starts from the beginning.
     clock.seek(clock.frames - 1);
+    if ("autoplay" in $("grid").dataset && !matchMedia("(prefers-reduced-motion: reduce)").matches) playWhileVisible();
   }
 }

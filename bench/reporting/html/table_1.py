@@ -1,0 +1,56 @@
+"""Lay out Table 1 for the page, and reduce the scorecard to what Table 1 does not show."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.table_1 import build_table_1, select_curve_rows
+from bench.analysis.scorecard.card import Scorecard
+from bench.analysis.sentences.footnotes import NOT_COMPARED, OWN_START, describe_intervals
+from bench.reporting.tables.drift import DRIFT_HEADER, format_drift, scale_curves
+from bench.reporting.tables.formatting import UNRANKED_SIGN, format_score
+
+CURVE_WIDTH, CURVE_HEIGHT = 64, 18
+"""The size of a model's curve in pixels."""
+
+
+def describe_table_1(report: Report) -> dict[str, object]:
+    """Return the variables of `table_1.html.j2` and `stability_curves.html.j2`. `table_1` is None without Table 1."""
+    if not report.has_table_1:
+        return {"table_1": None}
+    table = build_table_1(report)
+    heights = scale_curves(table.drift_curves)
+    drawn = {row.method for row in select_curve_rows(report)}
+
+    signs = []
+    if any(row.own_start for row in report.rows):
+        signs.append(f"{OWN_START} Generates its own first frames.")
+    if any(row.ok and row.unranked for row in report.rows):
+        signs.append(f"{UNRANKED_SIGN} Not ranked.")
+    if any(format_score(row, column).sign for row in report.rows for column in table.columns):
+        signs.append(f"{NOT_COMPARED} Not compared.")
+    return {
+        "table_1": table,
+        "table_1_signs": signs,
+        "table_1_intervals": describe_intervals(report.rows, report.results.records),
+        "unranked_sign": UNRANKED_SIGN,
+        "drift_header": DRIFT_HEADER,
+        "drifts": {method: format_drift(curve).replace("-", "−") for method, curve in table.drift_curves.items()},
+        "drift_points": {method: _list_points(curve) for method, curve in heights.items()},
+        "undrawn_models": [
+            row.title for row in report.rows if row.ok and row.block == "systems" and row.method not in drawn
+        ],
+    }
+
+
+def _list_points(heights: Sequence[float]) -> str:
+    """Return the `points` of an SVG polyline."""
+    step = CURVE_WIDTH / (len(heights) - 1)
+    return " ".join(f"{index * step:.1f},{CURVE_HEIGHT * (1 - height):.1f}" for index, height in enumerate(heights))
+
+
+def keep_failures(scorecard: Scorecard) -> Scorecard:
+    """Return the scorecard with the time to failure instead of Table 1's columns, and without Table 1's notes."""
+    return replace(scorecard, columns=(), all_notes=(*scorecard.notes_on_checks, *scorecard.notes_on_events))
