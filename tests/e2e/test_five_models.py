@@ -11,7 +11,7 @@ from bench.config.catalog import find_plugins
 from bench.reporting.tables.display import arrange_for_display
 from bench.reporting.terminal.summary import format_summary
 from bench.store.bundles import unpack
-from bench.studies.five_models.__main__ import COMMIT, METRICS, main
+from bench.studies.five_models.__main__ import COMMIT, METRICS, TITLES, main
 from bench.studies.five_models.variants import compare_variants
 from bench.studies.readme import README, format_readme_scorecard
 from bench.validation.markdown import markdown_table
@@ -21,13 +21,6 @@ from tests.conftest import REPOSITORY
 pytestmark = pytest.mark.slow
 
 BUNDLE = REPOSITORY / "results/published/five-models.zip"
-TITLES = {
-    "reward_forcing": "Reward Forcing",
-    "longlive": "LongLive",
-    "self_forcing": "Self-Forcing",
-    "skyreels": "SkyReels",
-    "causvid": "CausVid",
-}
 
 
 @pytest.fixture(scope="module")
@@ -56,9 +49,9 @@ def test_the_scores_come_from_the_current_metrics(sources):
 def test_all_models_are_ranked_and_their_typical_failures_are_named(report):
     assert [(row.method, row.ok) for row in report.rows if row.ranked] == [(method, 13) for method in TITLES]
     summary = format_summary(report)
-    assert "reward_forcing lasts significantly longest" in summary
-    assert "longlive resets at 50.1 s in 12 of 13 videos" in summary
-    assert "causvid also flashes by 12% every 3.75 s (60 frames)" in summary
+    assert "Reward Forcing lasts significantly longest" in summary
+    assert "LongLive resets at 50.1 s in 12 of 13 videos" in summary
+    assert "CausVid also flashes by 12% every 3.75 s (60 frames)" in summary
 
 
 def test_a_diagnostic_that_cannot_be_shortened_is_named_in_a_footnote_and_not_in_captions(report):

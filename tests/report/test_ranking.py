@@ -589,7 +589,7 @@ def test_an_unranked_model_shows_the_reason() -> None:
     new_report = make_report(data.info, records)
     assert "not ranked" in next(row.findings for row in new_report.scorecard.rows if row.model.method == "glide")
     glide = next(line for line in format_summary(new_report).splitlines() if line.startswith("Glide "))
-    assert glide.endswith("not ranked: all 3 videos loop")
+    assert glide.endswith("not ranked: all 3 videos loop for most of their length")
     breaks = [(one.method, one.kind, one.frame) for one in new_report.results.breaks.itertuples()]
     assert breaks == [("glide", "repeat", 16)] * 3  # the end of the shared first chunk
     (loops,) = summarize_break_kinds(new_report.results.breaks).itertuples()

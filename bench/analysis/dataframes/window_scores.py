@@ -49,14 +49,24 @@ def score_windows(
     readings: Collection[str],
 ) -> Iterator[ScoreBlock]:
     """Yield the scores of some readings, for the videos whose series are compatible with the current metric version."""
-    lengths = [record.num_frames for record in records if record.status == "ok"]
-    prefixes = prefix_lengths(min(lengths, default=0), max(lengths, default=0))
+    prefixes = _choose_prefixes(records)
     for batch, videos in _group_into_batches(records, metric_class.info, count_shared_frames).items():
         scores = [records[video].scores[metric] for video in videos]
         with use_modules_of(metric_class):
             batch_readings = _score_batch(batch, scores, metric_class, prefixes, readings)
         for reading, windows, values in batch_readings:
             yield ScoreBlock(metric, reading, videos, windows, values)
+
+
+def _choose_prefixes(records: Sequence[Record]) -> list[int]:
+    """Return the usual prefix lengths and the length of each model's videos, so that a curve ends at its mean."""
+    lengths: dict[str, list[int]] = {}
+    for record in records:
+        if record.status == "ok":
+            lengths.setdefault(record.method, []).append(record.num_frames)
+    shortest = [min(frames) for frames in lengths.values()]
+    longest = max(map(max, lengths.values()), default=0)
+    return sorted({*prefix_lengths(min(shortest, default=0), longest), *shortest, longest})
 
 
 def _group_into_batches(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 
 import numpy as np
@@ -71,6 +71,7 @@ class Flag:
         unranked: A clause that explains why the model is excluded from rankings and tests. Empty if it is not.
         compared: False if the model's scores cannot be compared with the others at all. Such a model is not ranked.
         kind: What the flag is about.
+        precise_word: A label for people that replaces `word`, or empty.
     """
 
     word: str
@@ -78,6 +79,12 @@ class Flag:
     unranked: str = ""
     compared: bool = True
     kind: FlagKind = FlagKind.REMARK
+    precise_word: str = ""
+
+    @property
+    def label(self) -> str:
+        """The short label that tables show."""
+        return self.precise_word or self.word
 
 
 OTHER_VIDEOS = "so its means cover different videos. Tests use only the videos that two models share."
@@ -304,14 +311,19 @@ def find_static_flag(finished: Sequence[Record]) -> Flag | None:
         return None
     static = counts.total()
     verbs = {
-        "loop": pluralize(static, "loops", "loop"),
+        "loop": pluralize(static, "loops for most of its length", "loop for most of their length"),
         "frozen": pluralize(static, "is frozen", "are frozen"),
         "nearly static": pluralize(static, "is nearly static", "are nearly static"),
         "moving still": pluralize(static, "is a moving still image", "are moving still images"),
     }
     predicate = " or ".join(verbs.get(kind, kind) for kind in sorted(counts, reverse=True))
     most_common_kind, _ = counts.most_common(1)[0]
-    return _flag_failed_videos(FlagKind.STATIC, most_common_kind, static, checked, predicate)
+    flag = _flag_failed_videos(FlagKind.STATIC, most_common_kind, static, checked, predicate)
+    if "loop" not in counts:
+        return flag
+    # A short loop also fails a video, so a table may count more loops among the failures.
+    what = "long loop" if len(counts) == 1 else "loop or static"
+    return replace(flag, precise_word=f"{what} {static}/{checked}")
 
 
 def _flag_failed_videos(kind: FlagKind, what: str, number: int, videos: int, predicate: str) -> Flag:

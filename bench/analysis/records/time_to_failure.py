@@ -109,7 +109,7 @@ def _score_by_shared_rules(records: Sequence[Record], load: Callable[[Record], R
     failures = {}
     for index, record in enumerate(records):
         if record.status == "ok" and stated_rate(record):
-            failures[index] = find_failures(_describe_video(load(record)))
+            failures[index] = find_failures(to_scored_video(load(record)))
     own_failures = _select_by_main_check(failures)
 
     intact = {index: found for index, found in own_failures.items() if BROKEN not in found.first_frames}
@@ -118,7 +118,7 @@ def _score_by_shared_rules(records: Sequence[Record], load: Callable[[Record], R
     shared_failures = dict(own_failures)
     for index, found in intact.items():
         if found.optional_series & unshared_series:
-            shared_failures[index] = find_failures(_describe_video(load(records[index]), unshared_series))
+            shared_failures[index] = find_failures(to_scored_video(load(records[index]), unshared_series))
     checks = [check for check in FAILURE_KINDS if all(check in shared_failures[index].checked for index in intact)]
 
     scores = {}
@@ -148,7 +148,8 @@ def _select_by_main_check(failures: Mapping[int, Failures]) -> dict[int, Failure
     return {}
 
 
-def _describe_video(record: Record, ignored_series: Collection[tuple[str, str]] = ()) -> ScoredVideo:
+def to_scored_video(record: Record, ignored_series: Collection[tuple[str, str]] = ()) -> ScoredVideo:
+    """Return a record as the input of the rules for failures."""
     return ScoredVideo(
         scores=record.scores,
         num_frames=record.num_frames,

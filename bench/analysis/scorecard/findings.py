@@ -76,7 +76,7 @@ def _name_exclusions(row: TableRow, model: ModelStability | None) -> Iterator[st
     for flag in row.flags:
         # If the videos were checked for failures, a few static ones are among the failed videos.
         if flag.kind is FlagKind.STATIC and (flag.unranked or model is None):
-            yield flag.word
+            yield flag.label
     if row.is_incomparable or (model is not None and model.has_other_detector):
         yield "not comparable"
     elif row.unranked:

@@ -20,7 +20,7 @@ ROW_HEIGHT = 0.115
 MARKER_OFFSET, TEXT_OFFSET = 0.1, 0.15
 """The distances from the right edge of the plot in inches."""
 
-LEADER_COLOR = "#94a3b8"
+LEADER_COLOR = "#64748b"
 """The color of the connections between lines and labels, which must not look like data."""
 
 

@@ -53,17 +53,17 @@ if TYPE_CHECKING:
 WINDOWS_FIGURE, CUMULATIVE_FIGURE = "curves", "curves-cumulative"
 """The names of the two figures, without their file extensions."""
 
-NARROW_WIDTH = 3.1
-"""The width in inches of the version for phones, whose panels are stacked."""
+PAGE_WIDTH, NARROW_WIDTH = 8.6, 3.1
+"""The widths in inches of the version for the page, and of the version for phones, whose panels are stacked."""
 
 LEFT_MARGIN, RIGHT_MARGIN, TOP_MARGIN, BOTTOM_MARGIN = 0.27, 0.02, 0.22, 0.32
-MIN_PLOT_HEIGHT, NOTE_HEIGHT = 1.6, 0.12
+MIN_PLOT_HEIGHT, NOTE_HEIGHT = 1.75, 0.12
 """Sizes in inches."""
 
 MAX_LABEL_LENGTH = 16
 """A longer label takes two lines, or is shortened."""
 
-MAX_LUMA = 0.55
+MAX_LUMA = 0.6
 """Lighter colors are darkened to this brightness, because they would fade in gray print."""
 
 MAX_OUTLIER_FRACTION = 0.25
@@ -136,10 +136,9 @@ def _select_drawn_curves(report: Report, curves_by_metric: Mapping[str, ModelCur
 def _save(
     report: Report, panels: Sequence[_Panel], stem: str, text: str, data_file: str, folder: ReportFolder
 ) -> SavedFigure:
-    """Save the panels side by side as SVG and PDF, and stacked as a second SVG."""
-    figure = _draw_figure(report, panels, TEXT_WIDTH, num_columns=len(panels))
-    saved = save_svg(figure, stem, text, data_file, folder)
-    save_pdf(figure, saved.pdf, folder)
+    """Save the panels side by side for the page and for a paper, and stacked for a phone."""
+    saved = save_svg(_draw_figure(report, panels, PAGE_WIDTH, len(panels)), stem, text, data_file, folder)
+    save_pdf(_draw_figure(report, panels, TEXT_WIDTH, len(panels)), saved.pdf, folder)
     stacked = _draw_figure(report, panels, NARROW_WIDTH, num_columns=1)
     return replace(saved, narrow=save_svg(stacked, f"{stem}-narrow", text, data_file, folder))
 

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability
+from bench.analysis.records.time_to_failure import to_scored_video
 from bench.analysis.sentences.outcomes import name_cause
 from bench.analysis.temporal.breaks import DRIFTS
 from bench.analysis.temporal.onset_breaks import describe_detector_notes
@@ -52,6 +54,7 @@ class Filmstrip:
         preview: The files that show it.
         frames: The moments at which its frames were taken.
         jumps: Its cuts, visible seams, loops and flashes.
+        faint_jumps: Those of `jumps` that are too faint to count towards a failure.
         drifts: Its other breaks, for a video without a degradation score.
         stability: How long it lasts, or None if that was not scored.
         model: How long its model lasts, or None if the report gives no verdict on that.
@@ -62,6 +65,7 @@ class Filmstrip:
     preview: Preview
     frames: tuple[Moment, ...]
     jumps: tuple[Moment, ...]
+    faint_jumps: tuple[Moment, ...]
     drifts: tuple[Moment, ...]
     stability: VideoStability | None
     model: ModelStability | None
@@ -216,6 +220,14 @@ def _locate_breaks(report: Report, previews: Previews) -> dict[str, list[Moment]
     return breaks
 
 
+def _find_faint_jumps(record: Record, jumps: Sequence[Moment]) -> tuple[Moment, ...]:
+    """Return the jumps that the rules for failures do not see. Only declared seams or a cut detector reveal them."""
+    if not jumps:
+        return ()
+    counted_frames = {event.frame for event in to_scored_video(record).events if event.kind in JUMP_KINDS}
+    return tuple(jump for jump in jumps if jump.frame not in counted_frames)
+
+
 def _build_filmstrip(
     row: TableRow, model: ModelStability | None, record: Record, preview: Preview, breaks: list[Moment]
 ) -> Filmstrip:
@@ -225,12 +237,14 @@ def _build_filmstrip(
         drifts = [moment for moment in breaks if moment.kind not in JUMP_KINDS]
     elif find_degradation_metric(record.scores) is None:
         drifts = [moment for moment in breaks if moment.kind in DRIFTS]
+    jumps = tuple(moment for moment in breaks if moment.kind in JUMP_KINDS)
     return Filmstrip(
         row=row,
         record=record,
         preview=preview,
         frames=tuple(locate_frame(record, frame) for frame in choose_strip_frames(record.num_frames)),
-        jumps=tuple(moment for moment in breaks if moment.kind in JUMP_KINDS),
+        jumps=jumps,
+        faint_jumps=_find_faint_jumps(record, jumps) if stability is not None else (),
         drifts=tuple(drifts),
         stability=stability,
         model=model,

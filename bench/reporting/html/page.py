@@ -145,6 +145,7 @@ def render_page(
         "filmstrips": filmstrips,
         "first_filmstrips": max(filmstrips, key=lambda group: len(group.strips), default=None),
         "has_borderline_videos": any(strip.is_borderline for group in filmstrips for strip in group.strips),
+        "has_faint_jumps": any(strip.faint_jumps for group in filmstrips for strip in group.strips),
         "listed_videos": [record for record in report.results.sources.records if record.key in sampled_keys],
         "sampling_note": sampling_note,
         "viewer": to_script_json(build_viewer_data(report, previews)),

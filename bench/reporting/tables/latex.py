@@ -156,7 +156,7 @@ def _format_model(row: TableRow, layout: _ScoreLayout) -> list[TexRow]:
     if layout.show_counts:
         means.append(f"{row.ok}/{row.planned}")
     own_flags = [flag for flag in row.flags if flag not in layout.shared_flags]
-    flags = " ".join(rf"\emph{{({escape_latex(flag.word)})}}" for flag in own_flags)
+    flags = " ".join(rf"\emph{{({escape_latex(flag.label)})}}" for flag in own_flags)
     lines: list[TexRow] = [means]
     for texts in _list_small_print(flags, cells, layout.show_intervals):
         if not any(texts):
@@ -304,7 +304,7 @@ def _list_caveats(report: Report, layout: _ScoreLayout) -> Iterator[str]:
     """Yield the sentences of a caption that say how the videos were scored, and what limits the comparison."""
     sentences = []
     if layout.shared_flags:
-        words = ", ".join(flag.word for flag in layout.shared_flags)
+        words = ", ".join(flag.label for flag in layout.shared_flags)
         sentences.append(f"Every model: {words}.")
     if report.detector and has_detector_column(layout.columns):
         sentences.append(report.detector)

@@ -31,6 +31,15 @@ REPOSITORY = "Reward-Forcing/reward-forcing.github.io"
 COMMIT = "de1b84c7ceb15d3a639aef4d40dc61a81b213595"
 """The commit of the source that has these files."""
 
+TITLES = {
+    "reward_forcing": "Reward Forcing",
+    "longlive": "LongLive",
+    "self_forcing": "Self-Forcing",
+    "skyreels": "SkyReels",
+    "causvid": "CausVid",
+}
+"""The name of each model as its authors spell it, by method name."""
+
 PIXEL_METRICS = ("scuts", "stillness", "exposure", "collapse", "repetition")
 METRICS = (*PIXEL_METRICS, *metrics_with_trait("stability"), *metrics_with_trait("shares_dinov2"))
 """The metrics that `score` computes after `fetch degradation`."""
@@ -52,7 +61,7 @@ def build_manifest(source: Path) -> pd.DataFrame:
             raise ConfigError(f"{path} is missing or has changed. Check out commit {COMMIT} in {source}")
         prompt = f"Prompt {video.prompt_number + 1}"
         url = GitHub().locate_file(Address(REPOSITORY, COMMIT, video.repo_path))
-        rows.append({"path": path, "method": video.model, "prompt": prompt, PUBLIC_URL: url})
+        rows.append({"path": path, "method": TITLES[video.model], "prompt": prompt, PUBLIC_URL: url})
     return pd.DataFrame(rows)
 
 
