@@ -1,4 +1,4 @@
-"""Update the manual's table of toy results, or the README's scorecard.
+"""Update the toy results in the manual and the README, or the README's scorecard.
 
 Usage:
     python -m bench report results/published/mini-50.zip --out page
@@ -10,21 +10,27 @@ from __future__ import annotations
 
 import argparse
 import re
+import shutil
 from itertools import dropwhile, takewhile
 from pathlib import Path
 
+import pandas as pd
+
 from bench.analysis.leaderboard.report import build_run_report
+from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.records.sources import gather
 from bench.errors import ConfigError
-from bench.reporting.tables.formatting import BLOCK_TITLES
+from bench.reporting.tables.formatting import BLOCK_TITLES, format_value
 from bench.reporting.tables.scorecard import FINDING_HEADER, tabulate_scorecard
 from bench.store.bundles import open_records
 from bench.store.store import Store
 
 PAGE = Path("docs/studies/toy-benchmark.md")
 README = Path("README.md")
+CURVES = Path("docs/assets/curves.svg")
 
 BEGIN_MARK = "<!-- table: begin -->\n"
+TABLE_1_MARK = "<!-- table 1: begin -->\n"
 END_MARK = "<!-- end -->\n"
 
 COLUMNS = ("MAWE ↓", "SCuts ↓", "CLIP ↑", "Seams ↓")
@@ -33,30 +39,39 @@ COLUMNS = ("MAWE ↓", "SCuts ↓", "CLIP ↑", "Seams ↓")
 INTERVAL = re.compile(r" \[[^][]*, [^][]*\]")
 """A confidence interval after a mean."""
 
-RATED_MODELS = {
-    "reward_forcing": ("Reward Forcing", "3.75"),
-    "longlive": ("LongLive", "2.75"),
-    "self_forcing": ("Self-Forcing", "1.27"),
-    "skyreels": ("SkyReels", "not rated"),
-    "causvid": ("CausVid", "1.87"),
+RATINGS = {
+    "reward_forcing": "3.75",
+    "longlive": "2.75",
+    "self_forcing": "1.27",
+    "skyreels": "not rated",
+    "causvid": "1.87",
 }
-"""The title of each model in the README, and its overall rating in table 4 of Reward Forcing's supplement."""
+"""Each model's overall rating in table 4 of Reward Forcing's supplement."""
+
+MARKS = {"best": "**{}**", "second": "<ins>{}</ins>"}
 
 
 def format_readme_scorecard(store: Store) -> str:
     """Return the scorecard of the five real models as Markdown, with people's ratings as a further column."""
-    methods = ",".join(f"{method}={title}" for method, (title, _) in RATED_MODELS.items())
-    scorecard = build_run_report(gather([store], methods)).scorecard
+    scorecard = build_run_report(gather([store])).scorecard
     header, *body = tabulate_scorecard(scorecard)
     table = [
         [*map(str.capitalize, (*header, FINDING_HEADER)), "People's rating, 1 to 4"],
         ["---", *["---:"] * len(header[1:]), "---", "---:"],
     ]
     for row, cells in zip(scorecard.rows, body, strict=True):
-        _, rating = RATED_MODELS[row.model.method]
-        table.append([*cells, row.finding_text, rating])
+        table.append([*cells, row.finding_text, RATINGS[row.model.method]])
     lines = "".join(f"| {' | '.join(cells)} |\n" for cells in table)
     return f"**{scorecard.verdict}**\n\n{lines}\n{scorecard.legend}\n"
+
+
+def format_readme_table_1(results: pd.DataFrame) -> str:
+    """Return the ranked models of a report's `table1.csv` as Markdown, with the best and second-best means marked."""
+    table = [["Toy model", *COLUMNS[: len(TABLE_1)]], ["---", *["---:"] * len(TABLE_1)]]
+    for row in results[results["ranked"].astype(bool)].to_dict("records"):
+        means = [MARKS.get(row[f"{name}_mark"], "{}").format(format_value(row[f"{name}_mean"])) for name in TABLE_1]
+        table.append([row["title"], *means])
+    return "".join(f"| {' | '.join(cells)} |\n" for cells in table)
 
 
 def short_table(markdown: str) -> str:
@@ -86,16 +101,16 @@ def _mark_as_toy(name: str) -> str:
     return f"{title} (toy){mark}{rest}"
 
 
-def replace_table(readme: Path, table: str) -> None:
+def replace_table(readme: Path, table: str, begin_mark: str = BEGIN_MARK) -> None:
     """Replace the text between the two marks in a Markdown file with `table`.
 
     Raises:
         ConfigError: A mark is missing.
     """
-    before, begin, rest = readme.read_text(encoding="utf-8").partition(BEGIN_MARK)
+    before, begin, rest = readme.read_text(encoding="utf-8").partition(begin_mark)
     _, end, after = rest.partition(END_MARK)
     if not begin or not end:
-        raise ConfigError(f"{readme}: put {BEGIN_MARK.strip()!r} and {END_MARK.strip()!r} around the table")
+        raise ConfigError(f"{readme}: put {begin_mark.strip()!r} and {END_MARK.strip()!r} around the table")
     readme.write_text(f"{before}{begin}\n{table}\n{end}{after}", encoding="utf-8")
     print(f"updated {readme}")
 
@@ -113,6 +128,9 @@ def main() -> None:
         return
     report = options.run / "report" if (options.run / "report").is_dir() else options.run
     replace_table(PAGE, short_table((report / "table1.md").read_text(encoding="utf-8")))
+    if (report / CURVES.name).is_file():
+        replace_table(README, format_readme_table_1(pd.read_csv(report / "table1.csv")), TABLE_1_MARK)
+        shutil.copyfile(report / CURVES.name, CURVES)
 
 
 if __name__ == "__main__":

@@ -4,15 +4,17 @@ import numpy as np
 import pytest
 
 from bench.analysis.dataframes.comparisons import paired_values, significant_pairs
+from bench.analysis.leaderboard.table_1 import describe_significance
 from bench.analysis.records.sources import gather
 from bench.analysis.stats.intervals import summarize_rows
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
 from bench.planning.task import TaskPlanner
+from bench.reporting.export.data_files import tabulate_results
 from bench.reporting.templates import format_results_markdown
 from bench.store.bundles import unpack
-from bench.studies.readme import PAGE, short_table
+from bench.studies.readme import PAGE, README, format_readme_table_1, short_table
 from tests.conftest import REPOSITORY
 from tests.support.reports import make_report
 
@@ -63,6 +65,12 @@ def test_bundle_marks_trivial_baselines_and_models_without_the_shared_chunk(data
 
 def test_the_manual_shows_the_table(data):
     assert short_table(format_results_markdown(data)) in (REPOSITORY / PAGE).read_text(encoding="utf-8")
+
+
+def test_the_readme_shows_table_1(data):
+    text = (REPOSITORY / README).read_text(encoding="utf-8")
+    assert format_readme_table_1(tabulate_results(data)) in text
+    assert describe_significance(data, data.scorecard.columns) in text
 
 
 def test_every_ranking_metric_except_stillness_separates_models(data):

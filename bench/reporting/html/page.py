@@ -189,8 +189,6 @@ def _describe_header(report: Report) -> dict[str, object]:
 def _describe_score_tables(report: Report) -> dict[str, object]:
     """Return the variables of `table.html.j2` and `segments.html.j2`."""
     main_columns, other_columns = split_columns(report)
-    if report.has_table_1:  # Its columns are at the top of the page.
-        main_columns, other_columns = other_columns, ()
     return {
         "main_columns": main_columns,
         "other_columns": other_columns,

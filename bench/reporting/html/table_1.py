@@ -7,8 +7,11 @@ from dataclasses import replace
 
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.table_1 import build_table_1, select_curve_rows
+from bench.analysis.ranking.flags import Flag, FlagKind
+from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import Scorecard
 from bench.analysis.sentences.footnotes import NOT_COMPARED, OWN_START, describe_intervals
+from bench.reporting.tables.display import find_shared_flags
 from bench.reporting.tables.drift import DRIFT_HEADER, format_drift, scale_curves
 from bench.reporting.tables.formatting import UNRANKED_SIGN, format_score
 
@@ -34,6 +37,7 @@ def describe_table_1(report: Report) -> dict[str, object]:
     return {
         "table_1": table,
         "table_1_signs": signs,
+        "table_1_flags": _select_flags(report.rows),
         "table_1_intervals": describe_intervals(report.rows, report.results.records),
         "unranked_sign": UNRANKED_SIGN,
         "drift_header": DRIFT_HEADER,
@@ -43,6 +47,16 @@ def describe_table_1(report: Report) -> dict[str, object]:
             row.title for row in report.rows if row.ok and row.block == "systems" and row.method not in drawn
         ],
     }
+
+
+def _select_flags(rows: Sequence[TableRow]) -> dict[str, list[Flag]]:
+    """Return the flags that tell a model from the others, by method. Static videos are among the findings."""
+    shared = find_shared_flags(rows)
+    flags = {}
+    for row in rows:
+        if row.block == "systems":
+            flags[row.method] = [flag for flag in row.flags if flag not in shared and flag.kind is not FlagKind.STATIC]
+    return flags
 
 
 def _list_points(heights: Sequence[float]) -> str:

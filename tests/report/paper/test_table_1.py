@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from bench.analysis.leaderboard.main_columns import find_variants
+from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
 from bench.reporting.export.data_files import tabulate_mean_scores
 from bench.reporting.figures.model_plot import ModelPlot
@@ -16,8 +18,12 @@ from bench.reporting.folder import ReportFolder
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews
 from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.terminal.paths import format_paths
+from bench.reporting.terminal.screen import PIPE, Screen
 from bench.reporting.terminal.summary import format_summary
+from bench.reporting.write import build_text_files
 from bench.store.records import StoredScore
+from generators.api import MethodInfo
 from metrics.api import MetricInfo
 from tests.report.sample import record, run_info
 from tests.support.reports import make_report
@@ -29,6 +35,8 @@ COLUMNS = (
     MetricInfo("seams", "Seams", "× inside of chunks", "lower", "1"),
 )
 TWO_MODELS = {"seine": (10, 10, 30, 5), "svd": (20, 20, 20, 5)}
+TRIVIAL_BASELINES = ("naive", "pan", "still")
+TERMINAL = Screen(80, details=False, height=24)
 
 
 def build_report(means, num_prompts=12, **changes):
@@ -40,10 +48,24 @@ def build_report(means, num_prompts=12, **changes):
             noise = (-1.0) ** (position + index)
             pairs = zip(COLUMNS, values, strict=True)
             scores = {column.name: StoredScore(value + noise, version="1") for column, value in pairs}
+            scores["stillness"] = StoredScore(0.0, version="1")
             records.append(record(model, prompt, 0.0, scores=scores, **changes))
     cells = tuple(f"{video.method}/{video.key}" for video in records)
     info = replace(run_info(tuple(means), Path()), metrics=COLUMNS, prompts=prompts, cells=cells, plugins=())
-    return make_report(info, records)
+    baselines = {name: MethodInfo(name, name, "", "none", True, "floor") for name in TRIVIAL_BASELINES}
+    return make_report(replace(info, method_infos=baselines), records)
+
+
+def build_mixed_report():
+    """Return a report with two models of the paper, one of the user, a variant and a trivial baseline."""
+    means = {
+        "variant": (40, 20, 10, 5),
+        "still": (1, 1, 50, 5),
+        "mine": (30, 7.9, 30.1, 5),
+        "svd": (20, 8, 20, 5),
+        "seine": (10, 9, 30, 5),
+    }
+    return replace(build_report(means), variants=frozenset({"variant"}))
 
 
 @pytest.mark.parametrize(
@@ -72,15 +94,85 @@ def test_the_terminal_shows_three_columns_unless_the_user_chooses_others():
     assert "Jump at seams ↓" in format_summary(build_report(TWO_MODELS, source="external.mp4"))
 
 
-def test_the_page_shows_three_columns_and_their_curves_without_a_click():
-    report = build_report(TWO_MODELS)
-    names = ("curve-mawe", "curve-seams", "window-mawe")
+def test_a_method_of_the_user_that_generates_its_own_first_frames_gets_table_1():
+    assert build_report({"mine": (1, 2, 3, 4)}, start="").has_table_1
+    assert not build_report({"mine": (1, 2, 3, 4)}, source="external.mp4").has_table_1
+
+
+def test_only_built_in_methods_are_variants_of_the_paper():
+    variants = find_variants(find_plugins())
+    assert {"freenoise_animatediff", "streaming_opensora", "streaming_t2v_no_cam"} <= variants
+    assert variants.isdisjoint({"streaming_t2v", "freenoise", "still", "truth"})
+
+
+def test_the_terminal_orders_and_marks_the_rows_like_the_paper():
+    assert format_summary(build_mixed_report(), TERMINAL).replace("─", "-").splitlines() == [
+        "Table 1 (12 prompts, 12 s)",
+        "",
+        "model    MAWE ↓  SCuts ↓  CLIP ↑  main finding",
+        "Seine    10.00*    9.00   30.00+",
+        "Svd      20.00+    8.00+  20.00",
+        "Mine     30.00     7.90*  30.10*",
+        "--------------------------------------------------",
+        "Variant  40.00    20.00   10.00",
+        "Still     1.00     1.00   50.00   trivial baseline",
+        "",
+        "* best mean, + second best. Significant lead: MAWE.",
+        "The trivial baseline Still beats every model on MAWE, SCuts and CLIP.",
+    ]
+
+
+def test_a_pipe_gets_one_table_with_plain_numbers_and_then_the_title_and_the_verdict():
+    report = build_mixed_report()
+    lines = format_summary(report).splitlines()
+    assert [line.split() for line in lines if line.startswith("model")] == [lines[0].split()]
+    assert lines[1].split()[:4] == ["Seine", "10.00", "9.00", "30.00"]
+    assert lines[1].endswith("best MAWE; second-best CLIP")
+    assert lines[lines.index("Table 1 (12 prompts, 12 s)") + 1] == report.scorecard.verdict
+
+
+@pytest.mark.parametrize("screen", [TERMINAL, PIPE])
+def test_a_requested_metric_becomes_a_column_of_table_1(screen):
+    text = format_summary(build_report(TWO_MODELS), screen, requested=["seams"])
+    assert re.findall(r"^model.*", text, re.MULTILINE) == ["model  MAWE ↓  SCuts ↓  CLIP ↑  Jump at seams ↓"]
+
+
+@pytest.mark.parametrize(("num_models", "shows_baselines"), [(12, True), (14, False)])
+def test_a_full_screen_keeps_its_warnings_and_leaves_room_for_the_paths(num_models, shows_baselines):
+    means = {f"model_{index}": (index, index, index, 1) for index in range(num_models)}
+    report = build_report(means | dict.fromkeys(TRIVIAL_BASELINES, (0, 0, 99, 1)))
+    text = format_summary(replace(report, warnings=("A warning.",)), TERMINAL)
+    files = ["mawe-scuts-clip.tex", "curves.pdf"]
+    lines = [*text.splitlines(), *format_paths("page/index.html", files, None, TERMINAL).splitlines()]
+    assert len(lines) < 24
+    assert "A warning." in lines
+    assert ("3 more rows, not ranked: --details" not in lines) is shows_baselines
+    assert [line.split()[-1] for line in lines[-3:]] == [f"page/{name}" for name in ("index.html", *files)]
+
+
+def test_the_latex_table_has_the_same_marks_and_the_wide_tables_point_to_it():
+    files = build_text_files(build_mixed_report())
+    assert r"Seine & \textbf{10.00} & 9.00 & \underline{30.00} \\" in files["mawe-scuts-clip.tex"]
+    assert re.search(
+        r"Mine &.*Variants.*Variant &.*Still & 1.00 & 1.00 & 50.00", files["mawe-scuts-clip.tex"], re.DOTALL
+    )
+    for name in ("table1.md", "table1.tex"):
+        assert "mawe-scuts-clip.tex" in "".join(files[name].splitlines()[:3])
+
+
+def test_the_page_opens_with_table_1_and_its_curves_and_does_not_repeat_them():
+    report = replace(build_mixed_report(), warnings=("A warning.",))
+    names = ("curves", "curves-cumulative", "curve-mawe", "window-mawe")
     figures = {name: SavedFigure(f"{name}.svg", 1, 1, "", "") for name in names}
     page = render_page(arrange_for_display(report), figures, Previews({}, ()), ((), ""), {})
     visible = re.sub(r"<details.*?</details>", "", page, flags=re.DOTALL)
-    assert re.findall(r'<section id="(\w+)"', visible)[:3] == ["scorecard", "curves", "table"]
-    assert re.findall(r'class="head">(\w+)', visible) == ["MAWE", "SCuts", "CLIP"]
-    assert re.findall(r'<img src="(.*?)"', visible) == ["curve-mawe.svg"]
+    assert re.findall(r'<section id="([\w-]+)"', visible)[:2] == ["table-1", "stability-curves"]
+    assert visible.count("<table") == 1
+    assert re.findall(r'<td class="best"><span class="mean">([\d.]+)', visible) == ["10.00", "7.90", "30.10"]
+    assert re.findall(r'<img src="(.*?)"', visible) == ["curves.svg"]
+    assert re.findall(r'href="([^"]+)">LaTeX table', visible) == ["mawe-scuts-clip.tex"]
+    assert "A warning." in visible
+    assert all(f"{name}.svg" in page for name in names)
     assert "ratio; 1 = invisible" in page
     assert "inside of chunks" not in page
     assert "× inside of chunks" in set(tabulate_mean_scores(report)["unit"])

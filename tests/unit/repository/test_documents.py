@@ -89,6 +89,14 @@ def test_readme_has_one_line_that_runs_the_tests() -> None:
     assert len(re.findall(r"^python3 -m venv .*bin/tox$", text, re.MULTILINE)) == 1  # .ci/run runs it
 
 
+def test_readme_is_short_and_opens_with_two_commands() -> None:
+    text = (REPOSITORY / "README.md").read_text(encoding="utf-8")
+    assert len(text.split()) < 1000
+    (_, run), (_, tests) = CODE.findall(text.partition("\n## ")[0])
+    assert run.endswith("python -m bench run --methods all && python -m bench report\n")
+    assert tests.endswith("tox\n")
+
+
 def test_metrics_page_lists_every_metric_under_its_question_with_its_use() -> None:
     text = (REPOSITORY / "docs/reference/metrics.md").read_text(encoding="utf-8").replace("**", "")
     sections = dict(section.split("\n", 1) for section in text.split("\n## ")[1:])
