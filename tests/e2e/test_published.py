@@ -12,9 +12,12 @@ from bench.config.profile import load_profile
 from bench.planning.grid import plan
 from bench.planning.task import TaskPlanner
 from bench.reporting.export.data_files import tabulate_results
+from bench.reporting.html.filmstrips import build_filmstrips
+from bench.reporting.html.previews import Previews
 from bench.reporting.templates import format_results_markdown
 from bench.store.bundles import unpack
 from bench.studies.readme import PAGE, README, format_readme_table_1, short_table
+from metrics.failures.rules import RECURRING_JUMPS
 from tests.conftest import REPOSITORY
 from tests.support.reports import make_report
 
@@ -71,6 +74,18 @@ def test_the_readme_shows_table_1(data):
     text = (REPOSITORY / README).read_text(encoding="utf-8")
     assert format_readme_table_1(tabulate_results(data)) in text
     assert describe_significance(data, data.scorecard.columns) in text
+
+
+def test_a_video_without_a_failure_shows_fewer_than_three_jumps_that_count(sources, data):
+    previews = Previews(dict.fromkeys(sources.viewable_keys), ())
+    strips = [strip for group in build_filmstrips(data, previews) for strip in group.strips if strip.holds_up]
+    assert max(len(strip.jumps) for strip in strips) > 10
+    assert max(len(strip.jumps) - len(strip.faint_jumps) for strip in strips) < RECURRING_JUMPS
+
+
+def test_the_flag_for_loops_says_that_it_counts_only_long_ones(data):
+    (row,) = (row for row in data.rows if row.method == "freenoise")
+    assert [(flag.word, flag.label) for flag in row.flags] == [("loop 7/50", "long loop 7/50")]
 
 
 def test_every_ranking_metric_except_stillness_separates_models(data):

@@ -56,7 +56,7 @@ WINDOWS_FIGURE, CUMULATIVE_FIGURE = "curves", "curves-cumulative"
 PAGE_WIDTH, NARROW_WIDTH = 8.6, 3.1
 """The widths in inches of the version for the page, and of the version for phones, whose panels are stacked."""
 
-LEFT_MARGIN, RIGHT_MARGIN, TOP_MARGIN, BOTTOM_MARGIN = 0.27, 0.02, 0.22, 0.32
+LEFT_MARGIN, RIGHT_MARGIN, TOP_MARGIN, BOTTOM_MARGIN = 0.26, 0.04, 0.22, 0.32
 MIN_PLOT_HEIGHT, NOTE_HEIGHT = 1.75, 0.12
 """Sizes in inches."""
 

@@ -14,6 +14,11 @@ function playFailure(link) {
   playback.scrollIntoView({ block: "nearest" });
 }
 
+// A finding in Table 1 links to its model's failures, which are collapsed.
+for (const link of document.querySelectorAll(".main-finding a")) {
+  link.addEventListener("click", () => (document.getElementById(link.hash.slice(1)).open = true));
+}
+
 // The browser's own player cannot seek in a served file (see `loadVideo`), so the table's links then play in place too.
 const failureLinks = isServed ? ".failures a.play, #videos a[href*='#t=']" : ".failures a.play";
 addEventListener("click", (event) => {

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from bench.analysis.leaderboard.main_columns import find_variants
+from bench.analysis.sentences.detector import describe_accuracy_by_length
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
 from bench.reporting.export.data_files import tabulate_mean_scores
@@ -26,6 +27,7 @@ from bench.store.records import StoredScore
 from generators.api import MethodInfo
 from metrics.api import MetricInfo
 from tests.report.sample import record, run_info
+from tests.report.stable_runs import stability_run, stability_scores
 from tests.support.reports import make_report
 
 COLUMNS = (
@@ -60,8 +62,8 @@ def build_mixed_report():
     """Return a report with two models of the paper, one of the user, a variant and a trivial baseline."""
     means = {
         "variant": (40, 20, 10, 5),
-        "still": (1, 1, 50, 5),
         "mine": (30, 7.9, 30.1, 5),
+        "still": (1, 1, 50, 5),
         "svd": (20, 8, 20, 5),
         "seine": (10, 9, 30, 5),
     }
@@ -176,6 +178,15 @@ def test_the_page_opens_with_table_1_and_its_curves_and_does_not_repeat_them():
     assert "ratio; 1 = invisible" in page
     assert "inside of chunks" not in page
     assert "× inside of chunks" in set(tabulate_mean_scores(report)["unit"])
+
+
+def test_the_accuracy_on_real_videos_is_not_quoted_for_toy_models():
+    info, records = stability_run({"a": [stability_scores()]})
+    (row,) = make_report(info, records).rows
+    assert "toy" not in " ".join(describe_accuracy_by_length(records, [row]))
+    assert describe_accuracy_by_length(records, [replace(row, is_toy=True)]) == [
+        "The accuracy of the checks for failures is untested on toy videos."
+    ]
 
 
 def test_seven_models_get_a_panel_each_with_the_others_in_gray(tmp_path, blank_figures):

@@ -24,7 +24,7 @@ NUM_FRAMES, FPS = 240, 10.0
 METRICS = {name: find_plugins().metrics[name] for name in ("mawe", "scuts", "clip")}
 
 
-def make_video(method, *, error=5.0, clip=(80.0, 80.0), cuts=(), num_frames=NUM_FRAMES):
+def make_video(method, *, error=5.0, clip=(0.8, 0.8), cuts=(), num_frames=NUM_FRAMES):
     """Return a record whose CLIP score changes linearly. `error` is one warp error, or one per frame pair."""
     ones = [1.0] * (num_frames - 1)
     series = {
@@ -39,15 +39,18 @@ def make_video(method, *, error=5.0, clip=(80.0, 80.0), cuts=(), num_frames=NUM_
     return record(method, PROMPTS[0], 0.0, scores=scores, num_frames=num_frames, fps=FPS)
 
 
-def build_report(*videos):
-    info = replace(
+def describe_run(videos):
+    return replace(
         run_info(tuple(video.method for video in videos), Path()),
         metrics=tuple(plugin.info for plugin in METRICS.values()),
         prompts=PROMPTS[:1],
         cells=tuple(f"{video.method}/{video.key}" for video in videos),
         method_infos={"still": MethodInfo("still", "Still", "", "none", True, "floor")},
     )
-    return make_report(info, videos, {name: plugin.cls for name, plugin in METRICS.items()})
+
+
+def build_report(*videos):
+    return make_report(describe_run(videos), videos, {name: plugin.cls for name, plugin in METRICS.items()})
 
 
 @pytest.fixture
@@ -70,7 +73,7 @@ def test_a_constant_rate_of_cuts_gives_a_flat_curve():
 
 
 def test_the_drift_is_the_change_from_the_first_window_to_the_last():
-    table = build_table_1(build_report(make_video("a", clip=(90.0, 60.0)), make_video("b")))
+    table = build_table_1(build_report(make_video("a", clip=(0.9, 0.6)), make_video("b")))
     assert {method: format_drift(curve) for method, curve in table.drift_curves.items()} == {"a": "-27", "b": "0.0"}
 
 
