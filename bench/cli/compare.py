@@ -53,7 +53,7 @@ STANDARD_OUTPUT = "-"
     help="Compare the pixels of NEW's videos with OLD's, instead of their scores. "
     "--margin then sets the required value, such as psnr=30.",
 )
-@click.option("--allow-missing", is_flag=True, help="Do not fail because of missing or failed scores.")
+@click.option("--allow-missing", is_flag=True, help="Do not fail because of missing scores or errors.")
 @click.option("--all-runs", is_flag=True, help="Include the videos of earlier commands with other prompts or seeds.")
 @click.option(
     "--json",

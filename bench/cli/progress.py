@@ -21,6 +21,7 @@ from bench.execution.summary import RunSummary
 from bench.planning.task import Outcome, Task
 from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_path, shorten_path
 from bench.reporting.terminal.screen import Screen
+from bench.store.records import describe_status
 from bench.store.store import Store
 
 STATUS_WIDTH = len(": broken, 100.0 s")
@@ -133,10 +134,10 @@ def show_spinner(description: str) -> AbstractContextManager[Any]:
 def _describe_outcome(outcome: Outcome) -> tuple[str, str]:
     """Return the status to show for a task, and the reason for it. A video with a failed metric is not "ok"."""
     if failures := _find_failed_scores(outcome):
-        return f"{join_words(list(failures), most=4)} failed", next(iter(failures.values()))
+        return f"error in {join_words(list(failures), most=4)}", next(iter(failures.values()))
     if outcome.record is not None and outcome.record.broken:
         return "broken", outcome.reason
-    return outcome.status, outcome.reason
+    return describe_status(outcome.status), outcome.reason
 
 
 def _find_failed_scores(outcome: Outcome) -> dict[str, str]:

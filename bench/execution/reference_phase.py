@@ -45,7 +45,7 @@ UNMATCHED = (
     "the reference has no video with the same prompt and seed, or the same name. If the files are named differently, "
     "give the seeds with --names or in a manifest"
 )
-UNFINISHED = "its partner in the reference failed or is not finished"
+UNFINISHED = "its partner in the reference had an error or is not finished"
 
 
 def compare_with_reference(

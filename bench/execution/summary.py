@@ -131,7 +131,7 @@ class RunSummary:
         if self.invalid_input:
             lines.append("Once the files or settings are corrected, run the command again.")
         if self.failed > self.invalid_input or self.failed_scores:
-            lines.append("To retry the failures, pass --redo failed.")
+            lines.append("To retry after these errors, pass --redo failed.")
         if self.reused is not None:
             lines.append(f"Reused {self.reused} of {count_noun(self.planned, 'video')}.")
         lines += [f"warning: {warning}" for warning in (*self.mixed_files, *self.changed_files.values())]

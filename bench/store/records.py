@@ -257,6 +257,11 @@ class Record:
         return self.prompt.text_hash if self.prompt.text else f"name:{self.prompt.id or self.key}"
 
 
+def describe_status(status: str) -> str:
+    """Return a stored status as people read it. In every output, "failed" describes the quality of a video."""
+    return "error" if status == "failed" else status
+
+
 def read_record(path: Path, *, series: bool = True) -> Record:
     """Read and validate a record. Raise CorruptFileError if any part of it is corrupt.
 

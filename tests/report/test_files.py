@@ -83,7 +83,7 @@ def test_markdown_is_one_table_with_marks_counts_and_notes(data: Report, report:
     assert "| 28.00 [27.00, 29.00] |" in alpha  # Three prompts cannot give a significant winner.
     leading = tuple(replace(row, leads=frozenset({"match"})) if row.method == "alpha" else row for row in data.rows)
     assert re.findall(r"\*\*[\d.]+\*\*", format_results_markdown(replace(data, rows=leading))) == ["**28.00**"]
-    assert "0/3 (1 failed, 1 skipped, 1 pending)" in text
+    assert "0/3 (1 error, 1 skipped, 1 pending)" in text
     heads = text.split("\n\n")[2].splitlines()
     assert len({line.count("|") for line in heads}) == 1
 

@@ -30,7 +30,7 @@ from bench.identity.mixtures import describe_mixed_videos
 from bench.store.bundles import open_records
 from bench.store.files import CREATE_RUN_HINT
 from bench.store.hidden_videos import HiddenVideo, describe_hidden_videos
-from bench.store.records import Record
+from bench.store.records import Record, describe_status
 from bench.store.run_info import external_method_info, list_aliases
 from bench.store.store import find_latest_run, open_store
 
@@ -275,12 +275,12 @@ def _score_state(record: Record | None, metric: str) -> tuple[str, str]:
     if record is None:
         return ABSENT, ""
     if record.status != "ok":
-        return f"video {record.status}", record.reason
+        return f"video {describe_status(record.status)}", record.reason
     score = record.scores.get(metric)
     if score is None:
         return "not scored", ""
     if score.status != "ok":
-        return f"score {score.status}", score.reason
+        return f"score {describe_status(score.status)}", score.reason
     if not is_defined(score.value):
         return UNDEFINED, score.reason
     return "", ""

@@ -49,6 +49,7 @@ from bench.reporting.tables.causes import count_first_failures, name_first_failu
 from bench.reporting.tables.display import find_shared_flags, split_columns
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
 from bench.reporting.templates import create_environment
+from bench.store.records import describe_status
 from metrics.api import MetricInfo
 from metrics.cards import load_cards
 
@@ -79,6 +80,7 @@ TEMPLATE_HELPERS: dict[str, object] = {
     "count_noun": count_noun,
     "describe_broken": describe_broken,
     "describe_evidence": describe_evidence,
+    "describe_status": describe_status,
     "display_unit": display_unit,
     "format_mean": formatting.format_mean,
     "is_missing": pd.isna,

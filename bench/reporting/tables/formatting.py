@@ -13,6 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import groupby
 
+from bench._system.console import pluralize
 from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.rows import Block, TableRow
@@ -149,9 +150,9 @@ def format_score(row: TableRow, column: MetricInfo) -> FormattedScore:
 
 
 def format_video_count(row: TableRow) -> str:
-    """Return "finished/planned", followed by the numbers of failed, skipped and pending videos."""
+    """Return "finished/planned", followed by the numbers of errors, and of skipped and pending videos."""
     count = f"{row.ok}/{row.planned}"
-    unfinished = {"failed": row.failed, "skipped": row.skipped, "pending": row.pending}
+    unfinished = {pluralize(row.failed, "error"): row.failed, "skipped": row.skipped, "pending": row.pending}
     details = [f"{number} {status}" for status, number in unfinished.items() if number]
     if not details:
         return count

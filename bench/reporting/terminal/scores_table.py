@@ -30,7 +30,7 @@ from bench.reporting.tables.formatting import format_header, is_identical
 from bench.reporting.terminal.plan_table import VIDEOS_AT_EACH_END, format_path, shorten_prompt
 from bench.reporting.terminal.screen import PIPE, Screen
 from bench.store.files import write_json
-from bench.store.records import Record, StoredScore
+from bench.store.records import Record, StoredScore, describe_status
 from metrics.api import MetricInfo
 from metrics.content import KINDS
 from metrics.failures.time_to_failure import read_checks
@@ -107,15 +107,15 @@ def _select_columns(records: Sequence[Record], metrics: Sequence[MetricInfo]) ->
 
 
 def list_failed_videos(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[str]:
-    """Return a line that names each video that could not be read, or on which a metric failed."""
+    """Return a line that names each video that could not be read, or on which a metric raised an error."""
     lines = []
     for record in records:
         scores = {metric.name: record.scores.get(metric.name) for metric in metrics}
         failed = [name for name, score in scores.items() if score is not None and score.status == "failed"]
         if record.status != "ok":
-            lines.append(f"{record.status}: {format_path(record.source)}")
+            lines.append(f"{describe_status(record.status)}: {format_path(record.source)}")
         elif failed:
-            lines.append(f"failed: {format_path(record.source)} ({join_words(failed)})")
+            lines.append(f"error: {format_path(record.source)} ({join_words(failed)})")
     return lines
 
 
@@ -256,7 +256,7 @@ def has_any_score(records: Sequence[Record]) -> bool:
 def _get_status(record: Record, metrics: Sequence[str]) -> str:
     """Return a video's status, or "no score" if metrics ran on it but none gave a value."""
     if record.status != "ok":
-        return record.status
+        return describe_status(record.status)
     values = [record.scores[name].value for name in metrics if name in record.scores]
     if values and not any(map(is_defined, values)):
         return "no score"

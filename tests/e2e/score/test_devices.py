@@ -209,6 +209,6 @@ def test_another_device_keeps_the_finished_scores(monkeypatch, capsys):
 def test_a_video_whose_metric_failed_is_not_shown_as_ok(capsys):
     score("clips", "--set", "metrics.brightness.limit=1", metrics="brightness,exposure", code=1)
     output = capsys.readouterr()
-    assert output.err.count(".mkv: brightness failed, ") == 2
+    assert output.err.count(".mkv: error in brightness, ") == 2
     assert ": ok" not in output.err
     assert "0 videos ok, 2 incomplete" in output.out

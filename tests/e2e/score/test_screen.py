@@ -44,8 +44,8 @@ def test_a_terminal_shows_models_and_failures_and_names_the_file(monkeypatch, ca
     output, messages = capsys.readouterr()
     lines = output.splitlines()
     assert [line for line in lines if ".mkv" in line] == [
-        "failed: clips/model9/clip1.mkv",
-        "failed: clips/model10/clip0.mkv (brightness)",
+        "error: clips/model9/clip1.mkv",
+        "error: clips/model10/clip0.mkv (brightness)",
     ]
     assert sum(bool(re.match(r"model\d+  ", line)) for line in lines) == 11
     assert max(len(line) for line in lines if " " in line) <= 80

@@ -16,7 +16,7 @@ from bench.store.cell import Cell
 from bench.store.records import Record, StoredScore
 
 LACKED = "Once the missing weights or packages are installed, run the same command again."
-FAILED = "To retry the failures, pass --redo failed."
+FAILED = "To retry after these errors, pass --redo failed."
 
 CELLS = {method: Cell(method, method, Prompt("p1", "a ball"), 0, "start") for method in ("still", "svd")}
 
@@ -33,7 +33,7 @@ def test_each_task_prints_one_line_with_speed_and_remaining_time(capsys: Any) ->
     assert first.startswith("[1/3 cells] still · p1 · seed 0: ok, 2.0 s · 2.0 s each · ")
     assert first.endswith(" frames/s · 0:04 left")
     assert note == "note: svd is slow"
-    assert second.startswith(r"[2/3 cells] svd · p1 · seed 0: failed, 6.0 s (no \x1bluck) · 4.0 s each · ")
+    assert second.startswith(r"[2/3 cells] svd · p1 · seed 0: error, 6.0 s (no \x1bluck) · 4.0 s each · ")
     assert second.endswith("· 0:04 left")
 
 

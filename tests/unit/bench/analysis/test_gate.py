@@ -93,7 +93,7 @@ def test_a_missing_video_cannot_improve_the_mean(old: Path, tmp_path: Path) -> N
     new = write_scored_run(tmp_path / "new", {"ours": (10 + SPREAD).tolist()}, lost=int(np.argmax(SPREAD)))
     comparison = compare(old, new)
     assert comparison.rows[0].old == comparison.rows[0].new  # both means are over the pairs
-    assert "1 × video failed (out of memory)" in comparison.failures["wobble"][0]
+    assert "1 × video error (out of memory)" in comparison.failures["wobble"][0]
     assert call("compare", str(old), str(new), "--fail-if-worse") == 1
     assert call("compare", str(old), str(new), "--fail-if-worse", "--allow-missing") == 0
 

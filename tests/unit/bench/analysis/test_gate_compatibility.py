@@ -88,7 +88,7 @@ def test_an_added_metric_that_failed_fails_the_gate(tmp_path):
     store = Store(new)
     first, *_ = store.records()
     store.save(replace(first, scores={**first.scores, "degradation": StoredScore(None, status="failed")}))
-    assert "score failed" in compare(old, new).failures["degradation"][0]
+    assert "score error" in compare(old, new).failures["degradation"][0]
 
 
 def test_the_comparison_has_an_object_per_metric_and_lists_of_failures(tmp_path):
