@@ -264,35 +264,51 @@ class _TableReader:
         ]
 
     def _read_rows(self, table: NumberedRows, name: str) -> list[Row]:
-        """Read the rows below the header. Skip borders, comments, totals, and headers of concatenated files."""
+        """Convert the rows below the header, which is the table's first row."""
         (header_number, header), *body = table
-        rows = [
-            (n, cells) for n, cells in body if cells != header and not headers.is_decoration_row(cells, len(header))
-        ]
-        if rows and all(len(row) == len(header) + 1 and row[0] == str(n) for n, (_, row) in enumerate(rows, start=1)):
-            header = ["", *header]  # R omits the column of row numbers from the header.
-        while rows and headers.is_summary_row(rows[-1][1]):
-            rows.pop()
-            self.guesses.append("without the totals at the end")
+        rows = [(number, cells) for number, cells in body if _is_data_row(cells, header)]
+        if _has_unnamed_row_numbers(header, rows):
+            header = ["", *header]
+        rows = self._drop_totals(rows)
 
-        titles = headers.name_columns(header, rows, name, self.schema)
-        entries = [
-            {title: cells[index] if index < len(cells) else "" for index, title in titles.items()} for _, cells in rows
-        ]
-        mapping = self.schema.map_columns(list(titles.values()), f"{name}, row {header_number}")
-        if "prompt" in mapping and entries and all(entry[mapping["prompt"]].isdecimal() for entry in entries):
-            other_titles = [title for title in titles.values() if title != mapping["prompt"]]
-            alternative = self.schema.map_columns(other_titles, name)
-            if "prompt" in alternative:
-                self.guesses.append(f"{alternative['prompt']!r} as `prompt`, since {mapping['prompt']!r} has numbers")
-                mapping = alternative
+        title_by_index = headers.name_columns(header, rows, name, self.schema)
+        titles = list(title_by_index.values())
+        entries = [_label_cells(cells, title_by_index) for _, cells in rows]
+        mapping = self.schema.map_columns(titles, f"{name}, row {header_number}")
+        mapping = self._avoid_numbers_as_prompts(mapping, titles, entries, name)
+        self._fill_merged_cells(entries, mapping)
+        self.guesses += self.schema.describe_guesses(titles)
+
+        numbers = [number for number, _ in rows]
+        return [build_row(f"{name}, row {n}", entry, mapping) for n, entry in zip(numbers, entries, strict=True)]
+
+    def _drop_totals(self, rows: NumberedRows) -> NumberedRows:
+        """Return the rows without the sums or means that a spreadsheet has at its end."""
+        while rows and headers.is_summary_row(rows[-1][1]):
+            rows = rows[:-1]
+            self.guesses.append("without the totals at the end")
+        return rows
+
+    def _avoid_numbers_as_prompts(
+        self, mapping: Mapping[str, str], titles: Sequence[str], entries: Sequence[Mapping[str, str]], name: str
+    ) -> Mapping[str, str]:
+        """Return a mapping with another prompt column, if the chosen one holds only numbers and there is another."""
+        title = mapping.get("prompt")
+        if title is None or not entries or not all(entry[title].isdecimal() for entry in entries):
+            return mapping
+        alternative = self.schema.map_columns([other for other in titles if other != title], name)
+        if "prompt" not in alternative:
+            return mapping
+        self.guesses.append(f"{alternative['prompt']!r} as `prompt`, since {title!r} has numbers")
+        return alternative
+
+    def _fill_merged_cells(self, entries: Sequence[dict[str, str]], mapping: Mapping[str, str]) -> None:
+        """Copy the value of a merged cell, which a spreadsheet stores only in its first row, to its other rows."""
         for column, title in mapping.items():
             if headers.has_merged_cells([entry[title] for entry in entries], column):
                 for previous, entry in pairwise(entries):
                     entry[title] = entry[title] or previous[title]
                 self.guesses.append(f"with empty cells of `{column}` filled from the row above")
-        self.guesses += self.schema.describe_guesses(titles.values())
-        return [build_row(f"{name}, row {n}", entry, mapping) for (n, _), entry in zip(rows, entries, strict=True)]
 
     def _read_values(self, values: list[tuple[int, Any]], is_json_lines: bool = False) -> Table:
         """Read parsed values: either one entry per line, or one document that contains all entries."""
@@ -371,6 +387,24 @@ def build_row(where: str, entry: Mapping[str, Any], mapping: Mapping[str, str]) 
     read = set(mapping.values())
     unread = {name: value for name, value in entry.items() if name not in read and not _is_missing(value)}
     return Row(where, known, entry, unread)
+
+
+def _is_data_row(cells: Sequence[str], header: Sequence[str]) -> bool:
+    """Return False for a border, a comment, and the repeated header of concatenated files."""
+    return cells != header and not headers.is_decoration_row(cells, len(header))
+
+
+def _has_unnamed_row_numbers(header: Sequence[str], rows: NumberedRows) -> bool:
+    """Return whether the rows start with 1, 2, 3 and so on, in a column that the header omits. R writes such tables."""
+    for position, (_, cells) in enumerate(rows, start=1):
+        if len(cells) != len(header) + 1 or cells[0] != str(position):
+            return False
+    return bool(rows)
+
+
+def _label_cells(cells: Sequence[str], title_by_index: Mapping[int, str]) -> dict[str, str]:
+    """Return a row's cells by their column titles. A short row is filled with empty cells."""
+    return {title: cells[index] if index < len(cells) else "" for index, title in title_by_index.items()}
 
 
 def _is_missing(value: object) -> bool:
