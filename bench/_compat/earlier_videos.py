@@ -1,8 +1,14 @@
 """Find the videos that an earlier release generated for the same command, so that they are not generated again.
 
-The settings of release 0.1.0 (d6e5b39) differ in their names and in some defaults. These differences determine the key
-that it gave to a video. Later releases use the current keys, except for the methods in `corrected_settings` and the
-toy models in `retrained_weights`.
+A video's key and a run's default folder are hashes of the settings. If a release changes a setting's name or default,
+the same command therefore looks for other files. To find the stored ones, this module converts the current settings
+back, and hashes them again. There are three independent conversions:
+
+- `retrained_weights.before_retraining` restores the toy weights that were replaced.
+- `corrected_settings.revert_corrections` restores the defaults that were wrong.
+- `first_release_settings`, below, restores the names and defaults of release 0.1.0.
+
+`default_folder` uses them to find the folder, and `with_earlier_videos` to find the videos in it.
 
 Example:
     >>> first_release_settings("i2vgen_xl", {"text_fill": "zero", "weights": "hub:ali-vilab/i2vgen-xl"})
@@ -91,17 +97,26 @@ EARLIER_WEIGHT_NAMES = {
 
 def first_release_settings(owner: str, current: Settings) -> dict[str, Any] | None:
     """Convert current settings to those that the first release put into cache keys, or None if it had no equivalent."""
-    earlier: dict[str, Any] = {"vae": ""} if owner == "svd" else {}
+    added_settings = ADDED_SETTINGS.get(owner, {})
+    earlier: dict[str, Any] = {"vae": ""} if owner == "svd" else {}  # The only setting that was removed.
     for name, value in _flatten(current):
-        if name in ADDED_SETTINGS.get(owner, {}):
-            if value not in ADDED_SETTINGS[owner][name]:
-                return None
-            continue
-        current_default, earlier_default = CHANGED_DEFAULTS.get((owner, name), (value, value))
-        weights = str(value).partition("#")[0]
-        earlier[name] = earlier_default if value == current_default else value
-        earlier[name] = EARLIER_WEIGHT_NAMES.get(weights, earlier[name])
+        if name not in added_settings:
+            earlier[name] = _convert_to_first_release(owner, name, value)
+        elif value not in added_settings[name]:
+            return None
     return earlier
+
+
+def _convert_to_first_release(owner: str, name: str, value: Any) -> Any:
+    """Return the first release's name of some weights, or its default in place of the current default."""
+    weights, _, _ = str(value).partition("#")  # Bundled weights are followed by their hash.
+    if weights in EARLIER_WEIGHT_NAMES:
+        return EARLIER_WEIGHT_NAMES[weights]
+    if (owner, name) in CHANGED_DEFAULTS:
+        current_default, earlier_default = CHANGED_DEFAULTS[owner, name]
+        if value == current_default:
+            return earlier_default
+    return value
 
 
 def _flatten(settings: Settings) -> Iterator[tuple[str, Any]]:
@@ -114,62 +129,70 @@ def _flatten(settings: Settings) -> Iterator[tuple[str, Any]]:
 
 
 def default_folder(grid: Grid, catalog: Catalog) -> str:
-    """Return the default output directory, or the one that an earlier release chose if only that one exists.
+    """Return the default output directory, or the one that an earlier release chose if only that one exists."""
+    folders = [f"results/{name}" for name in dict.fromkeys(_list_run_names(grid, catalog))]
+    return next((folder for folder in folders if Store(folder).exists()), folders[0])
 
-    A user's methods in `baselines/` join the folder of the other methods, whose videos are therefore reused.
-    """
+
+def _list_run_names(grid: Grid, catalog: Catalog) -> Iterator[str]:
+    """Yield the current name of a run, and then its earlier names. Each step undoes the changes of one more release."""
+    # A user's methods in `baselines/` join the folder of the other methods, whose videos are therefore reused.
     registered = [name for name in grid.methods if not catalog.methods[name].is_discovered]
     methods = {
         name: drop_added_defaults(catalog.methods[name].cls, grid.methods[name]) for name in registered or grid.methods
     }
     start = drop_added_defaults(first_chunk_class(catalog, grid.profile), grid.first_chunk)
-    names = [run_name(grid, methods, start)]
+    yield run_name(grid, methods, start)
+
     methods, start = before_retraining(methods), before_retraining(start)
-    names.append(run_name(grid, methods, start))
+    yield run_name(grid, methods, start)
+
     for corrections in ALL_CORRECTIONS:
         methods = {name: revert_corrections(name, settings, [corrections]) for name, settings in methods.items()}
-        names.append(run_name(grid, methods, start))
+        yield run_name(grid, methods, start)
+
     converted = {name: first_release_settings(name, settings) for name, settings in methods.items()}
-    earlier_methods = {name: settings for name, settings in converted.items() if settings is not None}
-    earlier_start = first_release_settings(FIRST_CHUNK, start)
-    if earlier_start is not None and len(earlier_methods) == len(methods):
-        names.append(run_name(grid, earlier_methods, earlier_start))
-    folders = [f"results/{name}" for name in dict.fromkeys(names)]
-    return next((folder for folder in folders if Store(folder).exists()), folders[0])
+    first_methods = {name: settings for name, settings in converted.items() if settings is not None}
+    first_start = first_release_settings(FIRST_CHUNK, start)
+    if first_start is not None and len(first_methods) == len(methods):
+        yield run_name(grid, first_methods, first_start)
 
 
 def with_earlier_videos(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid, tuple[str, ...]]:
     """Return a grid that reuses the videos of earlier releases, and notes on which videos are kept or replaced."""
     if grid.redo == "all" or not store.exists():
         return grid, ()
-    grid, notes = _keep_videos_of_earlier_weights(grid, catalog, store)
-    cells: list[Cell] = []
-    first_release_titles: list[str] = []
-    kept_statuses = ("ok",) if grid.redo == "failed" else ("ok", "failed")
+    grid, weights_notes = _keep_videos_of_earlier_weights(grid, catalog, store)
+    grid, settings_notes = _keep_videos_of_earlier_settings(grid, catalog, store)
+    return grid, (*weights_notes, *settings_notes, *explain_regenerated_videos(grid, catalog, store))
+
+
+def _keep_videos_of_earlier_settings(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid, list[str]]:
+    """Return a grid in which each missing video is replaced with its `earlier_cell` if that is stored, and notes."""
+    kept: dict[str, Cell] = {}  # By the current key.
+    notes = []
     for cell in grid.cells:
-        earlier = earlier_cell(grid, catalog, cell) if not store.has_record(cell) else None
+        earlier = None if store.has_record(cell) else earlier_cell(grid, catalog, cell)
+        if earlier is None:
+            continue
         try:
-            record = store.find(earlier) if earlier is not None else None
+            record = store.find(earlier)
         except CorruptFileError as error:
-            record = None
             notes.append(str(error))
-        if earlier is None or record is None:
-            cells.append(cell)
-        elif cell.method in SAME_FRAMES:
-            cells.append(earlier if record.status == "ok" else cell)  # the correction may fix a failure
-        elif record.status in kept_statuses:
-            first_release_titles.append(grid.titles[cell.method])
-            cells.append(earlier)
-        else:
-            cells.append(cell)
-    if first_release_titles:
+            continue
+        # A stored error is not retried unasked, unless a corrected setting may have fixed it.
+        retries_errors = grid.redo == "failed" or cell.method in SAME_FRAMES
+        if record is not None and (record.status == "ok" or (record.status == "failed" and not retries_errors)):
+            kept[cell.key] = earlier
+
+    # The methods in `SAME_FRAMES` would generate the same videos today, so they need no note.
+    titles = [grid.titles[cell.method] for cell in kept.values() if cell.method not in SAME_FRAMES]
+    if titles:
         notes.append(
-            f"{len(first_release_titles)} videos of release {RELEASE} are kept "
-            f"({', '.join(dict.fromkeys(first_release_titles))}). That release had different packaged "
-            "weights and defaults. Pass --redo all to regenerate them"
+            f"{len(titles)} videos of release {RELEASE} are kept ({', '.join(dict.fromkeys(titles))}). That release "
+            "had different packaged weights and defaults. Pass --redo all to regenerate them"
         )
-    grid = replace(grid, cells=tuple(cells))
-    return grid, (*notes, *explain_regenerated_videos(grid, catalog, store))
+    return replace(grid, cells=tuple(kept.get(cell.key, cell) for cell in grid.cells)), notes
 
 
 def _keep_videos_of_earlier_weights(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid, list[str]]:
@@ -225,21 +248,27 @@ def find_related_keys(grid: Grid, catalog: Catalog, store: Store) -> dict[str, l
 
 
 def earlier_cell(grid: Grid, catalog: Catalog, cell: Cell) -> Cell | None:
-    """Return a cell with the key that an earlier release gave it, or None if no release generated the same video."""
+    """Return a cell with the key that an earlier release gave it, or None if no release generated the same video.
+
+    For a method in `SAME_FRAMES`, this is its key before the correction. Otherwise, it is the first release's key.
+    """
     plugin = catalog.methods[cell.method]
-    chunk_section = grid.profile.first_chunk
-    current = cache_key_settings(drop_added_defaults(plugin.cls, grid.methods[cell.method]))
-    current_start = cache_key_settings(drop_added_defaults(first_chunk_class(catalog, grid.profile), grid.first_chunk))
-    settings: Settings | None
-    start: Settings | None
+    settings = cache_key_settings(drop_added_defaults(plugin.cls, grid.methods[cell.method]))
+    start = cache_key_settings(drop_added_defaults(first_chunk_class(catalog, grid.profile), grid.first_chunk))
+    has_own_start_class = CLASS_KEY in grid.profile.first_chunk
+
+    def with_key(settings: Settings, start: Settings) -> Cell:
+        generator = {"settings": settings, "digest": plugin.digest}
+        key, _ = video_keys(grid.profile, start, cell.method, generator, cell.prompt, cell.seed)
+        return replace(cell, key=key)
+
     if cell.method in SAME_FRAMES:
-        settings = revert_corrections(cell.method, current, [SAME_FRAMES[cell.method]])
-        start = {**current_start, CLASS_KEY: chunk_section[CLASS_KEY]} if CLASS_KEY in chunk_section else current_start
-    else:
-        settings = first_release_settings(cell.method, current)
-        start = None if CLASS_KEY in chunk_section else first_release_settings(FIRST_CHUNK, current_start)
-    if settings is None or start is None:
+        if has_own_start_class:
+            start = {**start, CLASS_KEY: grid.profile.first_chunk[CLASS_KEY]}
+        return with_key(revert_corrections(cell.method, settings, [SAME_FRAMES[cell.method]]), start)
+
+    first_settings = first_release_settings(cell.method, settings)
+    first_start = first_release_settings(FIRST_CHUNK, start)
+    if first_settings is None or first_start is None or has_own_start_class:  # The first release had only one class.
         return None
-    generator_settings = {"settings": settings, "digest": plugin.digest}
-    key, _ = video_keys(grid.profile, start, cell.method, generator_settings, cell.prompt, cell.seed)
-    return replace(cell, key=key)
+    return with_key(first_settings, first_start)
