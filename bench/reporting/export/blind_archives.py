@@ -9,7 +9,6 @@ from __future__ import annotations
 import hashlib
 import math
 import zipfile
-from collections import ChainMap
 from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -59,13 +58,14 @@ def write_blind_archives(
     pages = {REVIEW_ARCHIVE: _render_review(prompts, target)}
     contents = {REVIEW_ARCHIVE: [name for file in files.values() for name in (file.file, file.strip)]}
     if groups := _group_rivals(sample.prompts):
-        pages[COMPARISON_ARCHIVE] = _render_comparison(groups, ChainMap(*prompts))
+        videos_by_key = {key: video for videos in prompts for key, video in videos.items()}
+        pages[COMPARISON_ARCHIVE] = _render_comparison(groups, videos_by_key)
         contents[COMPARISON_ARCHIVE] = sorted({files[make_alias(record)].file for group in groups for record in group})
 
     # A page lists the content and the format of its videos, so the same page means the same archive.
     if all(folder.keep_existing(name) and _read_page(folder.path / name) == page for name, page in pages.items()):
         return
-    with TemporaryDirectory(prefix=".blind-", dir=folder.path) as temporary:
+    with TemporaryDirectory() as temporary:
         scratch = Path(temporary)
         (scratch / "videos").mkdir()
         jobs = {}
