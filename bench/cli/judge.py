@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 @click.option(
     "--report",
     "report_folder",
-    type=click.Path(path_type=Path, exists=True, file_okay=False),
+    type=click.Path(path_type=Path),
     metavar="DIR",
     help="The folder of the judged report, if it was written with --out. Default: report/ in a single results folder.",
 )
