@@ -56,16 +56,20 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], report_folder: Path | 
     """
     from bench.analysis.human_eval.judgements import read_judgements
     from bench.analysis.human_eval.review_import import check_review
+    from bench.analysis.leaderboard.report import ReportOptions
     from bench.analysis.records.sources import gather
-    from bench.reporting.folder import FILE_LIST, read_file_list
+    from bench.reporting.folder import FILE_LIST
+    from bench.reporting.saved_options import read_saved_options
     from bench.store.reviews import read_review, restore_answers
     from bench.store.store import find_latest_run, open_store
 
     if report_folder is not None and not (report_folder / FILE_LIST).is_file():
         raise ConfigError(f"--report {report_folder}: has no report. Pass the folder that contains its index.html.")
     stores = [open_store(str(folder)) for folder in out or (find_latest_run(Path("results")),)]
-    saved_in = report_folder or stores[0].path / "report"
-    sources = gather(stores, all_runs=bool(read_file_list(saved_in).get("all_runs")))
+    if report_folder is None and len(stores) == 1:
+        report_folder = stores[0].path / "report"
+    saved = ReportOptions() if report_folder is None else read_saved_options(report_folder)
+    sources = gather(stores, all_runs=saved.all_runs, wanted=saved.methods)
     reviews = {}
     pairwise_files = []
     for file in files:  # Validate all files before storing any.
@@ -78,11 +82,9 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], report_folder: Path | 
     _apply_judgements(pairwise_files, sources, remove=remove)
     _apply_reviews(reviews, sources, remove=remove)
 
-    if report_folder is None and len(stores) == 1:
-        report_folder = stores[0].path / "report"
     print_results = partial(_print_results, has_judgements=bool(pairwise_files), has_reviews=bool(reviews))
     if report_folder is not None:
-        print_output(f"Open {_update_report(sources, report_folder, print_results)}")
+        print_output(f"Open {_update_report(sources, report_folder, saved, print_results)}")
         return
     print_results(sources, None)
     runs = " ".join(quote_argument(str(store)) for store in stores)
@@ -112,13 +114,14 @@ def _apply_reviews(reviews: Mapping[Path, Review], sources: Sources, *, remove: 
         print_output(detect_screen(details=False).wrap(f"{escape_text(str(file))}: {outcome}"))
 
 
-def _update_report(sources: Sources, folder: Path, print_results: Callable[[Sources, ReportOptions], None]) -> Path:
-    """Print the results and write the report in `folder` again, both with that report's options. Return its page."""
+def _update_report(
+    sources: Sources, folder: Path, saved: ReportOptions, print_results: Callable[[Sources, ReportOptions], None]
+) -> Path:
+    """Print the results and write the report in `folder` again, both with its saved options. Return its page."""
     from bench.analysis.leaderboard.report import ReportOptions
     from bench.analysis.records.sources import gather
     from bench.cli.progress import show_spinner
     from bench.reporting import write_report
-    from bench.reporting.saved_options import read_saved_options
 
     def write(options: ReportOptions) -> Path:
         shown = gather(sources.stores, options.methods, all_runs=options.all_runs) if options.methods else sources
@@ -126,8 +129,7 @@ def _update_report(sources: Sources, folder: Path, print_results: Callable[[Sour
         with show_spinner("writing tables, curves and previews"):
             return write_report(sources.stores[0], folder=folder, options=options, sources=shown)
 
-    saved = read_saved_options(folder)
-    defaults = ReportOptions(all_videos=saved.all_videos, review_prompts=saved.review_prompts)
+    defaults = ReportOptions(all_runs=saved.all_runs, all_videos=saved.all_videos, review_prompts=saved.review_prompts)
     try:
         return write(saved)
     except ConfigError as error:  # For example, a selected model has been removed since.
