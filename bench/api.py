@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
     from bench.analysis.regression.gate import VersionComparison
     from bench.analysis.scores import Scores
-    from bench.execution.run import Progress
+    from bench.execution.phases import Progress
     from bench.execution.summary import RunSummary
     from bench.planning.options import ScoreOptions
     from bench.planning.prepare import PreparedWork
@@ -186,7 +186,7 @@ def score(
         BenchError: An argument, a plugin or the results folder is invalid. The subclass tells which.
     """
     from bench.errors import ConfigError
-    from bench.execution.run import Progress
+    from bench.execution.phases import Progress
     from bench.inputs.prompt_schedules import parse_frame_rate, parse_resolution
     from bench.planning.options import ScoreOptions
     from bench.planning.scoring_settings import scoring_folder

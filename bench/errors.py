@@ -148,6 +148,34 @@ class InterruptHandler:
         raise KeyboardInterrupt
 
 
+class TerminationHandler:
+    """A context in which SIGTERM, which job schedulers send, ends a command as Ctrl-C does."""
+
+    def __init__(self) -> None:
+        self.seen = False
+        self._is_installed = False
+
+    def __enter__(self) -> None:
+        """Handle the signal, unless the calling program handles or ignores it."""
+        is_main_thread = threading.current_thread() is threading.main_thread()
+        self._is_installed = is_main_thread and signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
+        if self._is_installed:
+            signal.signal(signal.SIGTERM, self._interrupt)
+
+    def __exit__(self, *_: object) -> None:
+        """Restore the default handler."""
+        if self._is_installed:
+            signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+    def _interrupt(self, number: int, frame: FrameType | None) -> None:
+        if self.seen:  # `timeout` signals the command, and then its whole process group.
+            return
+        self.seen = True
+        if isinstance(handler := signal.getsignal(signal.SIGINT), InterruptHandler):
+            handler.seen = True
+        raise KeyboardInterrupt
+
+
 @contextmanager
 def interruptible() -> Iterator[None]:
     """Ensure that Ctrl-C inside the block raises KeyboardInterrupt, even if a plugin swallows the exception."""

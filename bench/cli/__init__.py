@@ -17,8 +17,9 @@ from bench._system.portability import configure_output_streams, expand_arguments
 from bench.cli import audit, breaks, check, compare, doctor, fetch, judge, report, run, score, validate, verify
 from bench.cli import list as list_
 from bench.cli.help import CommandGroup
-from bench.config.environment import prefer_our_packages, stay_offline, stop_busy_waiting
-from bench.errors import BenchError, ConfigError, require_supported_platform, storage_errors
+from bench.cli.options import COMMAND_LINE
+from bench.config.environment import plain_arguments, prefer_our_packages, stay_offline, stop_busy_waiting
+from bench.errors import BenchError, ConfigError, TerminationHandler, require_supported_platform, storage_errors
 
 COMMANDS_BY_PURPOSE = {
     "Evaluate videos": (run.run, score.score, breaks.breaks),
@@ -74,18 +75,19 @@ def main(arguments: Sequence[str] | None = None) -> None:
     collect_less_often()
     keep_freed_memory()
     words = _strip_comment(sys.argv[1:] if arguments is None else arguments)
+    termination = TerminationHandler()
     try:
         # `score` expands wildcards itself, because a pattern also says which videos form a model.
         words = expand_arguments(words, wildcards=words[:1] != ["score"])
-        with storage_errors():
-            cli.main(args=words, prog_name=_get_program_name(), standalone_mode=False)
+        with storage_errors(), plain_arguments(), termination:
+            cli.main(args=words, prog_name=_get_program_name(), standalone_mode=False, obj=COMMAND_LINE)
     except click.exceptions.Abort as abort:
         if isinstance(abort.__cause__, EOFError):  # Click takes it for Ctrl-D at a prompt, but no command prompts.
             raise abort.__cause__ from None
         command = join_arguments([*_get_program_name().split(), *words])
         kept = "Finished videos are kept. " if words[:1] in (["run"], ["score"]) else ""
         print_stderr(f"\ninterrupted. {kept}To resume, run: {command}")
-        sys.exit(130)
+        sys.exit(143 if termination.seen else 130)
     except click.ClickException as error:
         message = StringIO()
         error.show(message)

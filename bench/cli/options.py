@@ -14,6 +14,9 @@ from bench.errors import ConfigError
 T = TypeVar("T")
 
 PROFILE_HELP = "A name from `list profiles`, or a .toml file."
+COMMAND_LINE = "command line"
+"""The object of Click's context if `main` has started the command, and not a Python program through Click."""
+
 METRICS_HELP = (
     "Names from `list metrics`, or a group: table1, drift, vbench, vbench-long, all. Default: from the profile."
 )

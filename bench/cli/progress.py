@@ -16,8 +16,9 @@ from bench._system.console import escape_lines, escape_text, join_words, log_mes
 from bench._system.portability import quote_argument
 from bench._system.wrapping import wrap_text
 from bench.errors import BenchError
-from bench.execution.run import Progress
+from bench.execution.phases import Progress
 from bench.execution.summary import RunSummary
+from bench.planning.schedule import FIRST_PASS, FIRST_TABLE
 from bench.planning.task import Outcome, Task
 from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_path, shorten_path
 from bench.reporting.terminal.screen import Screen
@@ -29,6 +30,8 @@ STATUS_WIDTH = len(": broken, 100.0 s")
 TABLE_TIME_FRACTION = 0.05
 """The largest fraction of the run time to spend on interim tables. Reading a large run takes seconds."""
 
+SAFE_TO_STOP = "Ctrl-C is safe from now on: `report` shows the finished videos, and the same command resumes."
+
 
 class ProgressDisplay(Progress):
     """A display of finished tasks, speed and remaining time on standard error.
@@ -36,10 +39,12 @@ class ProgressDisplay(Progress):
     Args:
         table: A function that formats the current results table, or returns "" if it has nothing new to say. It is
             called whenever a part of the run is complete and more work remains.
+        first_table: A function that formats Table 1 of the paper's models. It is called once each has a video.
     """
 
-    def __init__(self, table: Callable[[], str] | None = None) -> None:
+    def __init__(self, table: Callable[[], str] | None = None, first_table: Callable[[], str] | None = None) -> None:
         self._table = table
+        self._first_table = first_table
         self._next_table = 0.0
         self._bar: Bar | None = None
 
@@ -92,8 +97,19 @@ class ProgressDisplay(Progress):
         else:
             self._print(f"[{self._count}/{self._total} {self._name}] {line} · {speed} · {time_left}")
         self._parts[outcome.task.part] -= 1
-        if not self._parts[outcome.task.part] and self._count < self._total:
+        if self._parts[outcome.task.part]:
+            return
+        if outcome.task.part == FIRST_TABLE and (self._count < self._total or self._name == FIRST_PASS):
+            self._show_first_table()
+        elif self._count < self._total:
             self._show_table()
+
+    def withdraw(self, tasks: Sequence[Task]) -> None:
+        """Take tasks out of the total."""
+        self._total -= len(tasks)
+        self._parts.subtract(task.part for task in tasks)
+        if self._bar is not None:
+            self._bar.update(self._bar.task_ids[0], total=self._total)
 
     def note(self, sentence: str) -> None:
         """Show a note between the tasks."""
@@ -107,6 +123,13 @@ class ProgressDisplay(Progress):
         with suppress(OSError):
             console = self._bar.console
             console.print(wrap_text(escape_lines(text), console.width), markup=False, highlight=False, soft_wrap=True)
+
+    def _show_first_table(self) -> None:
+        if self._first_table is None:
+            return
+        with suppress(BenchError, OSError):  # The run itself reports problems with its folder.
+            if table := self._first_table():
+                self._print(f"\n{table}\n\n{SAFE_TO_STOP}\n")
 
     def _show_table(self) -> None:
         """Print the interim table, unless that would exceed `TABLE_TIME_FRACTION`."""

@@ -14,6 +14,7 @@ import click
 from bench._system.console import log_message, print_output, split_commas
 from bench.cli.help import Command
 from bench.cli.options import (
+    COMMAND_LINE,
     METRICS_HELP,
     OUTPUT,
     details_option,
@@ -73,6 +74,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
     from bench.planning.changed_files import describe_changed_files
     from bench.planning.options import RunOptions
     from bench.planning.prepare import prepare_run
+    from bench.planning.schedule import PAPER_MODELS
     from bench.reporting.terminal.screen import detect_screen
 
     run_options = RunOptions(seeds=parse_seeds(seeds), metrics=split_commas(metrics), **fold_run_settings(options))
@@ -100,17 +102,28 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
 
         return format_run_summary(work.store, screen, requested)
 
+    def format_first_table() -> str:
+        from bench.reporting.terminal.summary import format_partial_table_1
+
+        return format_partial_table_1(work.store, PAPER_MODELS, screen)
+
     # With one video per model, an interim table would only repeat a part of the final one.
     has_interim = not quiet and len({(cell.prompt.id, cell.seed) for cell in work.part.cells}) > 1
-    display = ProgressDisplay((lambda: create_interim_summary().format_if_new()) if has_interim else None)
+    display = ProgressDisplay(
+        table=(lambda: create_interim_summary().format_if_new()) if has_interim else None,
+        first_table=None if quiet else format_first_table,
+    )
     try:
-        summary = execute(work, display)
+        summary = execute(work, display, is_command_line=click.get_current_context().obj == COMMAND_LINE)
     except KeyboardInterrupt:
         if not quiet and work.store.info_or_none() is not None:
             print_output(f"\n{format_table()}")
         raise
     for line in summary.remarks(_format_redo_command(summary.outdated_methods, work.grid.reference, str(work.store))):
         log_message(line)
+    if summary.set_aside:
+        retry_command = _format_redo_command(summary.set_aside, work.grid.reference, str(work.store), redo="failed")
+        log_message(f"To try the models that were set aside again: {retry_command}")
     bundle = work.grid.profile.whole_table
     if bundle and not run_options.prompts and Path(bundle).is_file():
         log_message(f"For precomputed results on all prompts: python -m bench report {shlex.quote(bundle)} --out page")
@@ -120,7 +133,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
     sys.exit(summary.exit_code)
 
 
-def _format_redo_command(methods: Sequence[str], reference: str, out: str) -> str:
+def _format_redo_command(methods: Sequence[str], reference: str, out: str, redo: str = "all") -> str:
     """Return the current command, changed to regenerate only these methods. `--reference` must be among them."""
     context = click.get_current_context()
     values = {
@@ -129,7 +142,7 @@ def _format_redo_command(methods: Sequence[str], reference: str, out: str) -> st
         if context.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE
     }
     selected = dict.fromkeys(filter(None, (*methods, reference)))
-    values |= {"methods": ",".join(selected), "out": out, "redo": "all"}
+    values |= {"methods": ",".join(selected), "out": out, "redo": redo}
     words = ["python", "-m", "bench", "run"]
     for option in context.command.params:
         given = values.get(str(option.name), ())

@@ -63,6 +63,8 @@ class Plugin(Generic[Info]):
         digest: Part of the cache key: the SHA-256 of a plugin file, or the `class` of a section. Empty for installed
             packages.
         is_discovered: Whether the method is a user's module in `baselines/`. `digest` then covers its Python files.
+        files: Those Python files.
+        code: The content of a method's plugin file.
     """
 
     cls: type[Any]
@@ -70,6 +72,8 @@ class Plugin(Generic[Info]):
     origin: str
     digest: str = ""
     is_discovered: bool = False
+    files: tuple[Path, ...] = ()
+    code: bytes = field(default=b"", repr=False)
 
     @property
     def is_built_in(self) -> bool:
@@ -249,19 +253,30 @@ class Catalog:
 
 
 @withhold_stdin()
-def find_plugins(files: Sequence[str] = ()) -> Catalog:
-    """Return a catalog of the installed methods and metrics, the methods in `baselines/`, and those in `files`."""
+def find_plugins(files: Sequence[str] = (), *, user_methods: bool = True) -> Catalog:
+    """Return a catalog of the installed methods and metrics, the methods in `baselines/`, and those in `files`.
+
+    Importing a method may change the whole process. A process that scores therefore passes `user_methods=False`, which
+    leaves out the methods of other packages and the user's methods in `baselines/`.
+    """
     forget_outdated_modules()
     broken: dict[str, str] = {}
+
+    def find_method_entries(group: str) -> list[EntryPoint]:
+        return [
+            entry for entry in find_entry_points(group) if user_methods or entry.module.startswith(BUILT_IN_PREFIXES)
+        ]
+
     entries: dict[str, EntryPoint] = {}
-    for entry in find_entry_points("bench.methods"):
+    for entry in find_method_entries("bench.methods"):
         # An installed method takes precedence over a built-in one, unless the name is reserved.
         if entry.name not in entries or entry.module.startswith(BUILT_IN_PREFIXES) == (entry.name in RESERVED_NAMES):
             entries[entry.name] = entry
     methods = _load_plugins("method", entries, MethodInfo, broken)
     metrics = _load_plugins("metric", metric_entry_points(), MetricInfo, broken)
-    classes = _load_entry_points("method class", find_entry_points("bench.method_classes"), broken)
-    _add_user_modules(methods, broken)
+    classes = _load_entry_points("method class", find_method_entries("bench.method_classes"), broken)
+    if user_methods:
+        _add_user_modules(methods, broken)
     for file in files:
         found_methods, found_metrics = load_plugin_file(file)
         _add_plugins(methods, found_methods, file)
@@ -303,7 +318,9 @@ def _load_user_module(module: UserModule, known: Mapping[str, Plugin[MethodInfo]
         _require_functions(cls, ["generate"], module.origin)
         if other := known.get(info.name) or found.get(info.name):
             raise PluginError(f"{module.origin}: the name {info.name!r} is taken by {other.origin}; choose another")
-        found[info.name] = Plugin(cls, info, module.origin, module.digest, is_discovered=True)
+        found[info.name] = Plugin(
+            cls, info, module.origin, module.digest, is_discovered=True, files=tuple(module.sources)
+        )
     _check_group_names({**known, **found})
     return found
 
@@ -328,7 +345,9 @@ def load_plugin_file(file: str) -> tuple[list[Plugin[MethodInfo]], list[Plugin[M
             marker.touch()
     described = [(cls, vars(cls).get("info")) for cls in import_plugin_file(file, source, digest)]
     methods = [
-        Plugin(cls, _validate_info(info, file), file, digest) for cls, info in described if isinstance(info, MethodInfo)
+        Plugin(cls, _validate_info(info, file), file, digest, code=source)
+        for cls, info in described
+        if isinstance(info, MethodInfo)
     ]
     metrics = [
         Plugin(

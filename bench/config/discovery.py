@@ -29,6 +29,11 @@ SHARED_MODULES = frozenset(
 )
 """The built-in folders and files of `baselines` that register no method."""
 
+OUTPUT_FOLDERS = frozenset(
+    {"lightning_logs", "log", "logs", "mlruns", "multirun", "output", "outputs", "runs", "wandb", "work_dirs"}
+)
+"""The folders into which loggers and training frameworks write, unless they are packages."""
+
 METHOD_DECORATOR = re.compile(rb"^[ \t]*@[\w.]*method\s*\(", re.MULTILINE)
 
 DECLARED_NAME = re.compile(rb"""method\s*\([^@]*?\bname\s*=\s*["'](\w+)["']""")
@@ -71,8 +76,11 @@ def find_origin(file: str) -> str:
 class UserModule:
     """A user's file or package in `baselines/`.
 
-    Attributes:
+    Args:
         path: The file or folder.
+        files: The Python files that count as its code. By default, all do that are not in one of `OUTPUT_FOLDERS`.
+
+    Attributes:
         name: Its name as a module.
         origin: Its name in messages.
         sources: The content of each Python file.
@@ -81,12 +89,13 @@ class UserModule:
         PluginError: A file cannot be read.
     """
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, files: Sequence[Path] | None = None) -> None:
         self.path = path
         self.name = path.name.removesuffix(".py")
         self.origin = format_origin(path)
         with wrap_errors(PluginError, f"{self.origin}: reading"):
-            self.sources: Mapping[Path, bytes] = {file: file.read_bytes() for file in list_python_files(path)}
+            files = list_code_files(path) if files is None else files
+            self.sources: Mapping[Path, bytes] = {file: file.read_bytes() for file in files}
 
     @property
     def digest(self) -> str:
@@ -109,14 +118,20 @@ class UserModule:
         return other is not self and any(map(statement.search, self.sources.values()))
 
     def list_method_files(self) -> list[Path]:
-        """Return the files that use `@method`.
+        """Return the files that use `@method`, without the copies of them that a logger has put into subfolders.
 
         Raises:
             PluginError: The module cannot be imported under its name.
         """
         if self.sources and (problem := self._explain_invalid_name()):
             raise PluginError(f"{self.origin}: {problem}")
-        return [file for file, source in self.sources.items() if _declares_method(source)]
+        files = [file for file, source in self.sources.items() if _declares_method(source)]
+        return [file for file in files if not any(self._is_copy(file, original) for original in files)]
+
+    def _is_copy(self, file: Path, original: Path) -> bool:
+        is_below = original.parent in file.parent.parents and file.name == original.name
+        names = DECLARED_NAME.findall(self.sources[file])
+        return is_below and bool(names) and names == DECLARED_NAME.findall(self.sources[original])
 
     def import_methods(self, files: Sequence[Path]) -> list[type[Any]]:
         """Import some of the files, and return their decorated classes."""
@@ -166,9 +181,24 @@ def _declares_method(source: bytes) -> bool:
     return False
 
 
+def list_code_files(path: Path) -> list[Path]:
+    """Return the Python files of a user's file or package, without the snapshots of the code that loggers write."""
+    if not path.is_dir():
+        return list_python_files(path)
+    children = [child for child in _list_children(path) if not _is_output_folder(child)]
+    return [file for child in children for file in list_code_files(child)]
+
+
+def _is_output_folder(path: Path) -> bool:
+    return path.name in OUTPUT_FOLDERS and not (path / "__init__.py").exists()
+
+
+def _list_children(folder: Path) -> list[Path]:
+    return [child for child in sorted(folder.glob("[!.]*")) if child.is_file() or not child.is_symlink()]
+
+
 def list_python_files(path: Path) -> list[Path]:
     """Return the Python files at or below a path, without hidden files, dangling links and links to folders."""
     if not path.is_dir():
         return [path] if path.suffix == ".py" else []
-    children = [child for child in sorted(path.glob("[!.]*")) if child.is_file() or not child.is_symlink()]
-    return [file for child in children for file in list_python_files(child)]
+    return [file for child in _list_children(path) for file in list_python_files(child)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib.util
 import os
 import sys
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from importlib.machinery import PathFinder
 from pathlib import Path
@@ -100,6 +100,43 @@ def temporary_env(**values: str) -> Iterator[None]:
         for name in values:
             del os.environ[name]
         os.environ.update(before)
+
+
+@contextmanager
+def plain_arguments() -> Iterator[None]:
+    """Remove the arguments from `sys.argv` inside the block. Research code often parses them when it is imported."""
+    arguments = sys.argv
+    sys.argv = arguments[:1]
+    try:
+        yield
+    finally:
+        sys.argv = arguments
+
+
+@contextmanager
+def own_variables(variables: dict[str, str | None]) -> Iterator[None]:
+    """Apply a plugin's environment variables inside the block, and move its new changes into `variables` afterwards.
+
+    None stands for a variable that the plugin has removed.
+    """
+    before = dict(os.environ)
+    _write_variables(variables)
+    try:
+        yield
+    finally:
+        after = dict(os.environ)
+        changed = {name for name, _ in before.items() ^ after.items()}
+        variables.clear()
+        variables |= {name: after.get(name) for name in changed}
+        _write_variables({name: before.get(name) for name in changed})
+
+
+def _write_variables(variables: Mapping[str, str | None]) -> None:
+    for name, value in variables.items():
+        if value is None:
+            os.environ.pop(name, None)
+        else:
+            os.environ[name] = value
 
 
 def find_shadowing_file(package: str) -> str:

@@ -2,25 +2,30 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
-from functools import cache
-from pathlib import Path
-from typing import Any
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any, NamedTuple
 
 import numpy as np
 
-from bench._system.console import log_message
-from bench.config.catalog import Plugin, find_plugins, strip_description
+from bench._system.console import escape_text, log_message
+from bench._system.global_settings import plugin_step
+from bench.config.catalog import Plugin, find_plugins, find_section, strip_description
 from bench.config.discovery import find_origin
-from bench.config.importing.scopes import use_modules_of
+from bench.config.importing.scopes import list_plugin_folders, use_modules_of
+from bench.config.method_source import locate_method
 from bench.config.profile import Profile, Settings, VideoSettings
 from bench.config.settings import construct, resolve_settings, shared_settings, with_local_weights
-from bench.errors import BenchError, MethodFailure, MetricFailure, PluginError, wrap_errors
-from bench.execution.contracts import NO_REASON, generate_checked_chunks, validate_score
-from bench.execution.isolation import isolated_state, plugin_step
+from bench.errors import BenchError, MethodFailure, MetricFailure, PluginError, interruptible, wrap_errors
+from bench.execution.contracts import NO_REASON, validate_score
+from bench.execution.isolation import isolated_state
+from bench.execution.method_process import MethodProcess, ProcessLost, Setup
+from bench.execution.methods import Attempt, AttemptFailed, Generation, LoadedMethod, MethodRunner
+from bench.identity.comparison import strip_location
 from bench.identity.plugin import Identity
-from generators.api import Frames, InitialChunk, Method, MethodInfo, Request
+from generators.api import Frames, InitialChunk, MethodInfo, Request
 from generators.weights import MissingWeightsError
 from metrics.api import Metric, MetricInfo, Score
 from metrics.runtime.standard_input import withhold_stdin
@@ -32,6 +37,8 @@ NUM_FRAMES = 27
 """The length of the test videos: short, and not a multiple of common chunk sizes."""
 
 CONSTRUCTION_CHECK = "it is a dataclass whose settings have defaults or are set in the profile"
+LAST_METHOD_CHECK = "it leaves the shared first chunk unchanged"
+SIDE_EFFECTS_CHECK = "it changes neither the working directory nor the settings of torch and NumPy"
 
 SELF_EXPLANATORY_ERRORS = (BenchError, MissingWeightsError)
 """Errors whose message already explains what the plugin did wrong."""
@@ -42,12 +49,17 @@ SAMPLE_PROMPT = "a red circle bouncing up and down on grass"
 
 @dataclass(frozen=True)
 class Check:
-    """The result of one check. `check` states the requirement, and `detail` is ": " plus the problem if it failed."""
+    """The result of one check. `check` states the requirement, and `detail` is ": " plus the problem if it failed.
+
+    Attributes:
+        note: Information for the plugin's author that is neither a success nor a failure.
+    """
 
     plugin: str
     check: str
     ok: bool
     detail: str = ""
+    note: str = ""
 
 
 def check_plugins(file: str, profile: Profile, num_frames: int = NUM_FRAMES) -> Iterator[Check]:
@@ -74,12 +86,7 @@ def check_plugins(file: str, profile: Profile, num_frames: int = NUM_FRAMES) -> 
     for method in methods:
         yield from check_method(method, profile, num_frames)
     for metric in metrics:
-        yield from _run_checks(metric, _metric_checks(metric, profile))
-
-
-def check_method(method: Plugin[MethodInfo], profile: Profile, num_frames: int = NUM_FRAMES) -> Iterator[Check]:
-    """Run all checks on one method."""
-    return _run_checks(method, _method_checks(method, profile, num_frames))
+        yield from _check_metric(metric, profile)
 
 
 Requirement = tuple[str, Callable[[], object]]
@@ -87,74 +94,137 @@ Requirement = tuple[str, Callable[[], object]]
 
 
 def _run_checks(plugin: Plugin[Any], checks: Iterable[Requirement]) -> Iterator[Check]:
-    """Yield one result per requirement, then one on whether the plugin changed the state of the process."""
+    """Yield one result per requirement."""
     info = plugin.info
-    for warning in Identity(plugin.cls, {}).check_imports():
-        log_message(f"warning: {info.name}: {warning}")
 
     def check_title() -> None:
         if not info.title.strip():
             raise MethodFailure(f"the title is {info.title!r}")
 
-    side_effects: list[str] = []
     for description, check in (("its title is not empty", check_title), *checks):
         detail = ""
-        folder = Path.cwd()
-        with withhold_stdin(), isolated_state(0, threads=1, warned=side_effects), use_modules_of(plugin.cls):
-            try:
-                with plugin_step() as changed, wrap_errors(MethodFailure, info.name, passing=SELF_EXPLANATORY_ERRORS):
-                    check()
-            except SELF_EXPLANATORY_ERRORS as error:
-                detail = f": {error}"
-            side_effects += [f"it changed {name}" for name in changed]
-            if not folder.samefile("."):
-                side_effects.append("it changed the working directory")
+        try:
+            with withhold_stdin(), wrap_errors(MethodFailure, info.name, passing=SELF_EXPLANATORY_ERRORS):
+                check()
+        except SELF_EXPLANATORY_ERRORS as error:
+            detail = f": {error}"
         yield Check(info.name, description, ok=not detail, detail=detail)
         if detail and description == CONSTRUCTION_CHECK:
             break  # All other checks would fail with the same error.
-    detail = f": {'; '.join(dict.fromkeys(side_effects))}" if side_effects else ""
-    yield Check(info.name, "it does not change global state", ok=not side_effects, detail=detail)
 
 
 # -- methods ---------------------------------------------------------------------------------------------------------
 
 
-def _method_checks(plugin: Plugin[MethodInfo], profile: Profile, num_frames: int) -> list[Requirement]:
-    info = plugin.info
+def check_method(method: Plugin[MethodInfo], profile: Profile, num_frames: int = NUM_FRAMES) -> Iterator[Check]:
+    """Run all checks on one method. The last result names the files that are watched for changes."""
+    trial = _MethodTrial(method, profile, num_frames)
+    requirements = [
+        (CONSTRUCTION_CHECK, trial.resolve_settings),
+        ("it yields uint8 frames of the requested resolution and number", trial.check_frame_count),
+        ("the same request gives the same frames after another request", trial.check_determinism),
+        (LAST_METHOD_CHECK, trial.check_first_chunk),
+    ]
+    for check in _run_checks(method, requirements):
+        yield replace(check, note=trial.describe_watched_files()) if check.check == LAST_METHOD_CHECK else check
 
-    def build_method() -> Method:
-        settings = _resolve_section(plugin.cls, info.name, profile.methods, profile)
-        method: Method = construct(plugin.cls, settings, f"methods.{info.name}")
-        return method
 
-    @cache
-    def baseline_video() -> tuple[Frames, bool]:
-        """Generate a video with a new instance, once for all checks. Also return whether the first chunk is intact."""
-        start = sample_first_chunk(profile.video)
-        before = start.frames.copy()
-        frames = _generate(build_method(), info, profile, num_frames, start=start)
-        return frames, np.array_equal(before, start.frames)
+class _Video(NamedTuple):
+    """The new frames of a test video, and what else its attempt has reported."""
 
-    def check_frame_count() -> None:
-        baseline_video()
-        _generate(build_method(), info, profile, START_FRAMES + 1)
+    frames: Frames
+    generation: Generation
 
-    def check_determinism() -> None:
-        method = build_method()
-        _generate(method, info, profile, START_FRAMES + 1, seed=1)  # This also advances the global generators.
-        if not np.array_equal(baseline_video()[0], _generate(method, info, profile, num_frames)):
+
+class _MethodTrial:
+    """Generates the test videos of a method as `run` does: in a process of its own if it is the user's."""
+
+    def __init__(self, plugin: Plugin[MethodInfo], profile: Profile, num_frames: int) -> None:
+        self._plugin = plugin
+        self._profile = profile
+        self._num_frames = num_frames
+        self._videos: list[_Video] = []
+        self._error: MethodFailure | None = None
+        self._warnings: set[str] = set()
+
+    def resolve_settings(self) -> Settings:
+        plugin = self._plugin
+        settings = _resolve_section(plugin, self._profile)
+        construct(plugin.cls, settings, f"methods.{plugin.info.name}")
+        return settings
+
+    def check_frame_count(self) -> None:
+        self._get_videos()
+
+    def check_determinism(self) -> None:
+        alone, _, after_another = self._get_videos()
+        if not np.array_equal(alone.frames, after_another.frames):
             raise MethodFailure("the second video differs; draw noise from a generator seeded with request.seed")
 
-    def check_first_chunk() -> None:
-        if not baseline_video()[1]:
+    def check_first_chunk(self) -> None:
+        if any(video.generation.has_changed_start for video in self._get_videos()):
             raise MethodFailure("the shared first chunk was changed; copy it before writing into it")
 
-    return [
-        (CONSTRUCTION_CHECK, build_method),
-        ("it yields uint8 frames of the requested resolution and number", check_frame_count),
-        ("the same request gives the same frames, regardless of earlier requests", check_determinism),
-        ("it leaves the shared first chunk unchanged", check_first_chunk),
-    ]
+    def describe_watched_files(self) -> str:
+        """Name the files whose versions the videos record, or return "" if no video was finished."""
+        if not self._videos:
+            return ""
+        names = sorted({strip_location(name) for video in self._videos for name in video.generation.fingerprints})
+        return escape_text(
+            f"files watched for changes, besides the method's own source: {', '.join(names) or 'none'}. "
+            "If a checkpoint is missing here, name it in a setting"
+        )
+
+    def _get_videos(self) -> list[_Video]:
+        """Return a video of a fresh model, then a short one and the first one again from another fresh model."""
+        if not self._videos and self._error is None:
+            try:
+                alone = self._generate([(0, self._num_frames)])
+                self._videos = alone + self._generate([(1, START_FRAMES + 1), (0, self._num_frames)])
+            except MethodFailure as error:
+                self._error = error
+        if self._error is not None:
+            raise self._error
+        return self._videos
+
+    def _generate(self, requests: Sequence[tuple[int, int]]) -> list[_Video]:
+        """Load the method, and generate one video for each seed and length."""
+        name, run = self._plugin.info.name, self._profile.run
+        source = locate_method(self._plugin)
+        method: MethodRunner
+        if source.owner == "user":
+            setup = Setup(
+                name, source, self.resolve_settings(), run.weights_dir, run.threads, tuple(list_plugin_folders())
+            )
+            method = MethodProcess(setup, dict(os.environ), reads_input=True)
+        else:
+            method = LoadedMethod(name, self._plugin.cls, self.resolve_settings(), run.weights_dir)
+        try:
+            with interruptible(), isolated_state(0, run.threads, []):
+                return [self._attempt(method, *request, global_seed) for global_seed, request in enumerate(requests)]
+        finally:
+            method.unload()
+            for warning in set(method.warnings) - self._warnings:
+                log_message(f"warning: {warning}")
+            self._warnings.update(method.warnings)
+
+    def _attempt(self, method: MethodRunner, seed: int, num_frames: int, global_seed: int) -> _Video:
+        video = self._profile.video
+        request = Request(SAMPLE_PROMPT, seed, num_frames, video.height, video.width, video.fps)
+        num_shared = START_FRAMES if self._plugin.info.continues_start else 0
+        chunks: list[Frames] = []
+        while True:
+            chunks.clear()
+            attempt = Attempt(request, global_seed, sample_first_chunk(video), num_shared)
+            try:
+                generation = method.generate(attempt, lambda frames: chunks.append(frames.copy()))
+            except ProcessLost as lost:
+                raise MethodFailure(f"its process was lost: {lost}") from None
+            except AttemptFailed as failure:
+                if failure.status != "retry":
+                    raise MethodFailure(failure.reason) from None
+            else:
+                return _Video(np.concatenate(chunks), generation)
 
 
 def sample_first_chunk(video: VideoSettings) -> InitialChunk:
@@ -166,19 +236,28 @@ def sample_first_chunk(video: VideoSettings) -> InitialChunk:
     return InitialChunk(frames, frames.copy())
 
 
-def _generate(
-    method: Method, info: MethodInfo, profile: Profile, total: int, seed: int = 0, start: InitialChunk | None = None
-) -> Frames:
-    """Return all new frames of one video. Raise MethodFailure if the method violates the interface."""
-    video = profile.video
-    shared = START_FRAMES if info.continues_start else 0
-    request = Request(SAMPLE_PROMPT, seed, total, video.height, video.width, video.fps)
-    return np.concatenate(
-        list(generate_checked_chunks(method, info.name, request, start or sample_first_chunk(video), shared))
-    )
-
-
 # -- metrics ---------------------------------------------------------------------------------------------------------
+
+
+def _check_metric(plugin: Plugin[MetricInfo], profile: Profile) -> Iterator[Check]:
+    """Yield one result per requirement, then one on the state of the process, which a metric shares with others."""
+    for warning in Identity(plugin.cls, {}).check_new_imports():
+        log_message(f"warning: {plugin.info.name}: {warning}")
+    side_effects: list[str] = []
+
+    def run_isolated(check: Callable[[], object]) -> None:
+        changed: dict[str, Any] = {}
+        with isolated_state(0, threads=1, warned=side_effects), use_modules_of(plugin.cls):
+            try:
+                with plugin_step(changed, with_directory=True):
+                    check()
+            finally:
+                side_effects.extend(f"it changed {name}" for name in changed)
+
+    requirements = [(text, partial(run_isolated, check)) for text, check in _metric_checks(plugin, profile)]
+    yield from _run_checks(plugin, requirements)
+    detail = f": {'; '.join(dict.fromkeys(side_effects))}" if side_effects else ""
+    yield Check(plugin.info.name, SIDE_EFFECTS_CHECK, ok=not side_effects, detail=detail)
 
 
 def _metric_checks(plugin: Plugin[MetricInfo], profile: Profile) -> list[Requirement]:
@@ -186,7 +265,7 @@ def _metric_checks(plugin: Plugin[MetricInfo], profile: Profile) -> list[Require
     frames = np.concatenate([sample_first_chunk(profile.video).frames] * 2)
 
     def build_metric() -> Metric:
-        settings = _resolve_section(plugin.cls, info.name, profile.metrics, profile)
+        settings = _resolve_section(plugin, profile)
         local_settings = with_local_weights(info.name, settings, profile.run.weights_dir)
         metric: Metric = construct(plugin.cls, local_settings, f"metrics.{info.name}")
         return metric
@@ -229,5 +308,6 @@ def _metric_checks(plugin: Plugin[MetricInfo], profile: Profile) -> list[Require
 # -- both ------------------------------------------------------------------------------------------------------------
 
 
-def _resolve_section(cls: type[Any], name: str, sections: Any, profile: Profile) -> Settings:
-    return resolve_settings(cls, strip_description(sections.get(name, {})), shared_settings(profile.run), name)
+def _resolve_section(plugin: Plugin[Any], profile: Profile) -> Settings:
+    section = strip_description(find_section(plugin, profile))
+    return resolve_settings(plugin.cls, section, shared_settings(profile.run), plugin.info.name)

@@ -12,7 +12,7 @@ Example:
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from numbers import Real
 
 import numpy as np
@@ -54,6 +54,9 @@ def generate_checked_chunks(
             yield chunk
     except InvalidFramesError as error:  # A `ChunkModel` raises it too.
         raise MethodFailure(str(error)) from None
+    finally:
+        if isinstance(chunks, Generator):  # A rejected method must leave its `with` blocks during its own step.
+            chunks.close()
     if missing:
         problem = f"stopped {missing} frames short" if missing > 0 else f"yielded at least {-missing} frames too many"
         breakdown = f" ({request.num_frames} minus the {shared} of the first chunk)" if shared else ""

@@ -1,7 +1,7 @@
 """Measure the time, memory and FLOPs that a method needs to generate a video.
 
 Only the method's own steps are measured. Writing, scoring and loading weights are excluded from the time. Memory is the
-growth of the process during those steps.
+growth of the process during those steps. In a method's own process, it includes all that the method has imported.
 
 Example:
     >>> import numpy as np
@@ -51,6 +51,10 @@ class MemoryGrowth:
     _kept: int = 0
     _base: int = 0
 
+    def include(self, size: int) -> None:
+        """Attribute memory to the method that it allocated before its first step."""
+        self._kept += max(0, size)
+
     def begin(self, now: int) -> None:
         """Record the memory in use at the start of a step."""
         self._base = now - self._kept
@@ -99,6 +103,14 @@ class MemoryTracker:
                 self.gpu.sample(torch.cuda.max_memory_allocated(self._device))
                 self.gpu.end(torch.cuda.memory_allocated(self._device))
 
+    def include_growth_since(self, resident_bytes: int) -> None:
+        """Attribute to the method all GPU memory of this process, and its resident memory above an earlier value."""
+        self.ram.include(self._resident() - resident_bytes)
+        if self.gpu is not None:
+            import torch
+
+            self.gpu.include(torch.cuda.memory_allocated(self._device))
+
     def _watch(self, done: threading.Event) -> None:
         while not done.wait(SAMPLE_SECONDS):
             self.ram.sample(self._resident())
@@ -108,10 +120,15 @@ class MemoryTracker:
 
 
 class CostMeter:
-    """Measures the cost of each video that a method generates while it stays loaded on a device."""
+    """Measures the cost of each video that a method generates while it stays loaded on a device.
 
-    def __init__(self, device: str = "") -> None:
+    `empty_bytes` is the resident memory of a method's own process before it imported the method.
+    """
+
+    def __init__(self, device: str = "", empty_bytes: int | None = None) -> None:
         self._footprint = MemoryTracker(device)
+        if empty_bytes is not None:
+            self._footprint.include_growth_since(empty_bytes)
         self._loading: list[float] = []  # Weight loading times that are not yet attributed to a video.
         self._has_finished = False
         self.begin()
@@ -152,7 +169,7 @@ class CostMeter:
         self._seconds.append(times.seconds if times else self._step_seconds)
         self._frames.append(len(chunk))
 
-    def finish(self, metric_seconds: float) -> dict[str, float | None]:
+    def finish(self, metric_seconds: float = 0.0) -> dict[str, float | None]:
         """Return the cost of a successful attempt. Unknown values are None.
 
         - generation_seconds: The total time of the method's steps.

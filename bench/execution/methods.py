@@ -1,4 +1,4 @@
-"""Keep a method loaded from one video to the next, and recover when it runs out of memory.
+"""Generate videos with a method that stays loaded in this process, and recover when it runs out of memory.
 
 After an out-of-memory error, the method uses the next stronger `offload` option for the rest of the run. Offloading
 changes the frames at most by rounding, and the records mention it.
@@ -9,84 +9,242 @@ from __future__ import annotations
 import ctypes
 import gc
 import sys
-from contextlib import AbstractContextManager
-from typing import Any
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from typing import Any, Literal, Protocol
 
+import numpy as np
+
+from bench._system.global_settings import plugin_step
+from bench.config.importing.scopes import get_scope
 from bench.config.profile import Settings
 from bench.config.settings import OFFLOAD, construct
-from bench.errors import ConfigError, MethodFailure
+from bench.errors import ConfigError, MethodFailure, format_traceback, wrap_errors
+from bench.execution.contracts import generate_checked_chunks, validate_frames
 from bench.execution.cost import CostMeter
+from bench.execution.isolation import seeded_generators
 from bench.identity.plugin import Identity
+from bench.planning.grid import FIRST_CHUNK
+from bench.planning.readiness import explain_skipped_method
+from bench.store.ffv1 import frames_digest
+from bench.store.records import ChunkTime
+from generators.api import Frames, InitialChunk, Request, UnsupportedRequestError
 from generators.pipelines import OFFLOADS
+from generators.weights import MissingWeightsError
+
+SKIP_ERRORS = (MissingWeightsError, UnsupportedRequestError)
+"""Errors of a method that mark the video as skipped rather than failed."""
 
 
-class LoadedMethod:
-    """A method or the first-chunk model. Its weights stay in memory until `unload` is called.
+@dataclass(frozen=True)
+class Attempt:
+    """The input for one attempt at a video or a first chunk.
+
+    Attributes:
+        global_seed: The seed of the global random generators.
+        start: The first chunk that the method gets, or None to generate a first chunk.
+        num_shared: The number of frames of `start` with which the video begins.
+        counts_flops: Whether to count the FLOPs of the first generated chunk.
+    """
+
+    request: Request
+    global_seed: int
+    start: InitialChunk | None = None
+    num_shared: int = 0
+    counts_flops: bool = False
+
+
+@dataclass(frozen=True)
+class Generation:
+    """The result of a successful attempt, apart from a video's frames.
+
+    Attributes:
+        cost, chunks, lossy, fingerprints: As in a record.
+        first_chunk: The generated first chunk, if the attempt had no `start`.
+        has_changed_start: Whether the method wrote into `start`.
+    """
+
+    cost: Mapping[str, float | None]
+    chunks: tuple[ChunkTime, ...]
+    lossy: bool | None
+    fingerprints: Mapping[str, str]
+    first_chunk: InitialChunk | None = None
+    has_changed_start: bool = False
+
+
+@dataclass(eq=False)
+class AttemptFailed(Exception):
+    """An attempt gave no video. It holds only text, because a plugin's own exception cannot leave its process.
+
+    Attributes:
+        status: "retry" if the cause was removed, and otherwise the status of the record.
+        reason, traceback, refused: As in a record.
+    """
+
+    status: Literal["failed", "skipped", "retry"]
+    reason: str = ""
+    traceback: str = ""
+    refused: bool = False
+
+    def __reduce__(self) -> tuple[type[AttemptFailed], tuple[Any, ...]]:
+        """Pickle the fields, which an exception's own `args` lack if they were passed by name."""
+        return AttemptFailed, (self.status, self.reason, self.traceback, self.refused)
+
+
+class MethodRunner(Protocol):
+    """A method or the first-chunk model, in this process or in its own. It stays loaded until `unload` is called.
 
     Attributes:
         memory: The offloading that was enabled and why, or "" if the method never ran out of memory.
-        identity: The method's local files, as it has loaded them.
+        warnings: Messages about the method's modules. The caller removes those that it has reported.
     """
 
-    def __init__(self, name: str, cls: type[Any], settings: Settings) -> None:
+    memory: str
+    warnings: list[str]
+
+    def generate(self, attempt: Attempt, write: Callable[[Frames], None]) -> Generation:
+        """Pass each new chunk of a video to `write`, or generate a first chunk. Raise AttemptFailed otherwise."""
+
+    def unload(self) -> None:
+        """Free the method's weights."""
+
+
+class LoadedMethod:
+    """A `MethodRunner` in this process. The global settings that the method changes hold only during its own steps.
+
+    Args:
+        weights_dir: The run's folder of pretrained weights, for the advice on missing ones.
+        empty_bytes: In a method's own process, the resident memory before the method was imported.
+    """
+
+    def __init__(
+        self, name: str, cls: type[Any], settings: Settings, weights_dir: str = "", empty_bytes: int | None = None
+    ) -> None:
         self.memory = ""
-        self.identity = Identity(cls, settings)
-        self._name = name
+        self.warnings: list[str] = []
+        self.settings = settings
+        self._identity = Identity(cls, settings)
+        self._name = "first chunk" if name == FIRST_CHUNK else name
         self._cls = cls
-        self._settings = settings
+        self._weights_dir = weights_dir
+        self._empty_bytes = empty_bytes
         # A method with a `device` runs its networks in this process. torch does not compile while FLOPs are counted.
         self._countable = "device" in settings and not settings.get("compile")
         self._instance: Any = None
         self._meter: CostMeter | None = None
         self._has_failed_attempt = False
+        self._is_active = False
+        self._global_settings = self._get_import_settings()
 
-    def activate(self, warnings: list[str]) -> AbstractContextManager[None]:
-        """Return the context in which the method's code runs. Its files are recorded before each construction."""
+    def _get_import_settings(self) -> dict[str, Any]:
+        scope = get_scope(self._cls)
+        return {} if scope is None else dict(scope.settings)
+
+    @contextmanager
+    def activate(self) -> Iterator[None]:
+        """Apply the method's modules and global settings inside the block. Its own process never leaves this block."""
+        if self._is_active:
+            yield
+            return
+        with self._identity.activate(), plugin_step(self._global_settings, with_directory=True):
+            self._is_active = True
+            try:
+                yield
+            finally:
+                self._is_active = False
+
+    def generate(self, attempt: Attempt, write: Callable[[Frames], None]) -> Generation:
+        """Pass each new chunk of a video to `write`, or generate a first chunk. Raise AttemptFailed otherwise."""
         if self._instance is None:
-            warnings += self.identity.start()
-        return self.identity.activate()
+            self.warnings += self._identity.start()
+        try:
+            with seeded_generators(attempt.global_seed):
+                if attempt.start is None:
+                    return self._draw_first_chunk(attempt)
+                return self._generate_video(attempt, attempt.start, write)
+        except MissingWeightsError as missing:
+            reason = explain_skipped_method(missing, self._name, self._weights_dir)
+            failure = AttemptFailed("skipped", reason if attempt.start else f"{self._name}: {missing}")
+        except UnsupportedRequestError as refusal:
+            failure = AttemptFailed("skipped", str(refusal), refused=True)
+        except MethodFailure as error:
+            failure = self._handle_failure(error)
+        finally:
+            self.warnings += [f"{self._name}: {warning}" for warning in self._identity.check_new_imports()]
+        raise failure  # Inside the handler, it would keep the failed attempt's tensors alive.
 
-    def instance(self) -> Any:
+    def _generate_video(self, attempt: Attempt, start: InitialChunk, write: Callable[[Frames], None]) -> Generation:
+        meter = self.meter(counts=attempt.counts_flops)
+        if attempt.num_shared == attempt.request.num_frames:
+            return self._finish(meter)
+        start_digest = frames_digest(start.frames)
+        with self.activate(), wrap_errors(MethodFailure, self._name, SKIP_ERRORS):
+            chunks = generate_checked_chunks(
+                self._get_instance(), self._name, attempt.request, start, attempt.num_shared
+            )
+        while True:
+            with self.activate(), meter.step(), wrap_errors(MethodFailure, self._name, SKIP_ERRORS):
+                chunk = next(chunks, None)
+            if chunk is None:
+                break
+            meter.add(chunk)
+            write(np.asarray(chunk))  # An ndarray subclass could override arithmetic.
+        return replace(self._finish(meter), has_changed_start=frames_digest(start.frames) != start_digest)
+
+    def _draw_first_chunk(self, attempt: Attempt) -> Generation:
+        meter = self.meter()
+        with self.activate(), meter.step(), wrap_errors(MethodFailure, self._name, (MissingWeightsError,)):
+            drawn: InitialChunk = self._get_instance().draw(attempt.request)
+            frames = np.asarray(validate_frames(drawn.frames, attempt.request, self._name))
+            first_chunk = InitialChunk(frames, np.asarray(drawn.base))
+        meter.add(frames)
+        return replace(self._finish(meter), first_chunk=first_chunk)
+
+    def _finish(self, meter: CostMeter) -> Generation:
+        return Generation(meter.finish(), meter.chunks, meter.lossy, self._identity.get_fingerprints())
+
+    def _get_instance(self) -> Any:
         """Return the method object, and construct it on first use. It loads its weights lazily."""
         if self._instance is None:
-            self._instance = construct(self._cls, self._settings, self._name)
+            self._instance = construct(self._cls, self.settings, self._name)
         return self._instance
 
     def meter(self, *, counts: bool = False) -> CostMeter:
         """Return the cost meter, reset for a new attempt. If `counts` is true, count FLOPs where possible."""
-        if self._has_failed_attempt:  # During `prepare_retry`, the traceback still referred to that attempt's networks.
+        if (
+            self._has_failed_attempt
+        ):  # During `_handle_failure`, the traceback still referred to that attempt's networks.
             self._has_failed_attempt = False
             gc.collect()
             release_free_memory()
-        self._meter = self._meter or CostMeter(str(self._settings.get("device", "")))
+        self._meter = self._meter or CostMeter(str(self.settings.get("device", "")), self._empty_bytes)
         self._meter.begin(counts=counts and self._countable)
         return self._meter
 
-    def prepare_retry(self, error: MethodFailure) -> None:
-        """Remove the likely cause of a failed attempt: turn off FLOP counting, or offload more of the weights.
-
-        Raises:
-            MethodFailure: Another attempt would fail in the same way.
-        """
+    def _handle_failure(self, error: MethodFailure) -> AttemptFailed:
+        """Remove the likely cause of a failure if possible: turn off FLOP counting, or offload more of the weights."""
         self._has_failed_attempt = True
         if self._meter is not None and self._meter.counting:
             self._countable = False
-            return
+            return AttemptFailed("retry")
         if not is_out_of_memory(error.__cause__):
-            raise error
+            return AttemptFailed("failed", str(error), format_traceback(error))
         self.unload()
         try:
-            settings = next_offload(self._settings, self._name)
+            settings = next_offload(self.settings, self._name)
             construct(self._cls, settings, self._name)
         except ConfigError as refusal:
-            raise MethodFailure(f"{error}; cannot retry: {refusal}") from error.__cause__
+            return AttemptFailed("failed", f"{error}; cannot retry: {refusal}", format_traceback(error))
         cause = str(error).partition(". ")[0]  # CUDA's message is a whole paragraph.
-        self.memory = f'{OFFLOAD} = "{settings[OFFLOAD]}", because with "{self._settings[OFFLOAD]}" {cause}'
-        self._settings = settings
+        self.memory = f'{OFFLOAD} = "{settings[OFFLOAD]}", because with "{self.settings[OFFLOAD]}" {cause}'
+        self.settings = settings
+        return AttemptFailed("retry")
 
     def unload(self) -> None:
-        """Free the method's weights."""
+        """Free the method's weights, and forget the global settings that it has changed while it was loaded."""
         self._instance = self._meter = None
+        self._global_settings = self._get_import_settings()
         gc.collect()  # Networks have reference cycles, and two large ones must not be in memory at once.
         release_free_memory()
 
@@ -97,6 +255,18 @@ def release_free_memory() -> None:
         ctypes.CDLL(None).malloc_trim(0)
     if "torch" in sys.modules:
         sys.modules["torch"].cuda.empty_cache()  # This is a no-op without a GPU.
+
+
+def has_broken_gpu_context() -> bool:
+    """Return whether this process can no longer use its GPU, as after an illegal memory access or a failed assert."""
+    torch = sys.modules.get("torch")
+    if torch is None or not torch.cuda.is_initialized():
+        return False
+    try:
+        torch.cuda.synchronize()
+    except RuntimeError:
+        return True
+    return False
 
 
 def is_out_of_memory(error: BaseException | None) -> bool:

@@ -60,7 +60,7 @@ def compare_with_reference(
     tasks = _plan_tasks(grid, pairs, TaskPlanner.for_grid(grid, catalog), scorer, store)
     if tasks:
         note(f"comparing with the videos of {pairs.row}: {len(tasks)} to do")
-        if grid.profile.run.executor == "ray":
+        if grid.profile.run.executor == "ray" or grid.placement.avoids_caller:
             with open_executor(grid, store, len(tasks)) as pool:
                 deque(pool.run(tasks, note), maxlen=0)
             store.refresh()

@@ -15,13 +15,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 
+from bench._system.global_settings import plugin_step
 from bench.config.catalog import Catalog
 from bench.config.profile import Settings
 from bench.config.prompt import serialize_prompt, serialize_switches
 from bench.config.settings import construct, reads_frame_rate, score_settings, with_local_weights
 from bench.errors import MetricFailure, format_traceback, wrap_errors
 from bench.execution.contracts import validate_score
-from bench.execution.isolation import changed_state_warnings, plugin_step
 from bench.identity.plugin import Identity
 from bench.planning.grid import content_key
 from bench.store.records import StoredScore
@@ -193,11 +193,11 @@ class IsolatedVideoScorer(VideoScorer):
         for name, returned in self.compute(seams).items():
             with self.step(name):
                 self._scores[name] = self._scores[name].with_score(validate_score(returned, name))
-                self._warnings += [f"{name}: {warning}" for warning in self._identities[name].check_new_imports()]
         if self._features is not None:
             for feature, arrays in self.tables.items():
                 self._caches.get(feature, self._features).keep({feature: arrays}, cached)
         for name, identity in self._identities.items():
+            self._warnings += [f"{name}: {warning}" for warning in identity.check_new_imports()]
             self._scores[name] = replace(self._scores[name], fingerprints=identity.get_fingerprints())
         return self._scores
 
@@ -219,7 +219,7 @@ class IsolatedVideoScorer(VideoScorer):
             self._disable(
                 names, StoredScore(None, status="failed", reason=str(error), traceback=format_traceback(error))
             )
-        self._warnings += changed_state_warnings(names[0], changed)
+        self._warnings += [f"{names[0]} changed {setting}, which was restored" for setting in changed]
 
     def list_failures(self) -> list[str]:
         """Return the error message of each metric that has failed so far."""

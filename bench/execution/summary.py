@@ -52,6 +52,7 @@ class RunSummary:
         unsupported: The number of videos in `skipped` whose method does not support the request. No download helps.
         invalid_input: The number of videos in `failed` whose file or resolution is invalid. No retry helps.
         hidden_note: A note on the stored videos that the report leaves out, with the command that includes them.
+        set_aside: The methods whose remaining videos were not tried, because they kept failing in the same way.
     """
 
     planned: int
@@ -75,6 +76,7 @@ class RunSummary:
     unsupported: int = 0
     invalid_input: int = 0
     hidden_note: str = ""
+    set_aside: tuple[str, ...] = ()
 
     @property
     def exit_code(self) -> int:

@@ -1,63 +1,58 @@
 """Run tasks one at a time: generate a first chunk, generate and score a video, or add scores to a stored video.
 
-Frames are streamed. Each chunk that a method yields is validated, timed, written and passed to every metric, and then
-released, so memory does not grow with the length of the video. A method's errors are stored in the video's record.
+Each chunk that a method yields is validated, timed, written and released. The metrics then read the lossless file, so
+memory does not grow with the length of the video, and a finished video survives an interruption of its scoring. A
+method's errors are stored in the video's record.
 """
 
 from __future__ import annotations
 
+import os
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import cached_property
 from itertools import accumulate
 from pathlib import Path
-from typing import Any
+from typing import TypeVar
 
 import numpy as np
 
 from bench._system.console import log_message
-from bench._system.resources import count_usable_cores
+from bench._system.processes import describe_losses
+from bench._system.resources import available_memory, count_usable_cores
 from bench.config.catalog import find_plugins
-from bench.errors import (
-    CorruptFileError,
-    MethodFailure,
-    MetricFailure,
-    PluginError,
-    StoreError,
-    format_traceback,
-    interruptible,
-    storage_errors,
-    wrap_errors,
-)
-from bench.execution.contracts import generate_checked_chunks, validate_frames
-from bench.execution.cost import CostMeter, describe_machine
+from bench.errors import CorruptFileError, MetricFailure, StoreError, interruptible, storage_errors
+from bench.execution.cost import describe_machine
 from bench.execution.external_scoring import score_external
-from bench.execution.isolation import (
-    changed_state_warnings,
-    isolated_state,
-    plugin_step,
-    seed_from_key,
-    seed_generators,
+from bench.execution.isolation import isolated_state, seed_from_key, seeded_generators
+from bench.execution.method_process import MethodProcess, ProcessLost, Setup
+from bench.execution.methods import (
+    Attempt,
+    AttemptFailed,
+    LoadedMethod,
+    MethodRunner,
+    has_broken_gpu_context,
+    release_free_memory,
 )
-from bench.execution.methods import LoadedMethod, release_free_memory
 from bench.execution.reference_scoring import PairScorer
 from bench.execution.scorer import Scorer
-from bench.planning.grid import FIRST_CHUNK, Grid, empty_record, first_chunk_class
-from bench.planning.readiness import explain_skipped_method
+from bench.planning.grid import FIRST_CHUNK, Grid, empty_record
 from bench.planning.task import Outcome, Task, TaskPlanner
 from bench.store.cell import Cell
 from bench.store.ffv1 import VideoWriter, read_verified_video
 from bench.store.files import file_digest
-from bench.store.records import Record
+from bench.store.records import Record, Status
 from bench.store.store import Store
-from generators.api import Frames, InitialChunk, Request, UnsupportedRequestError
-from generators.weights import MissingWeightsError
+from generators.api import InitialChunk, Request
 from metrics.content import ContentCheck
 from metrics.features.cache import FeatureCache
 
-SKIP_ERRORS = (MissingWeightsError, UnsupportedRequestError)
-"""Errors of a method that mark the video as skipped rather than failed."""
+IDLE_MEMORY_FRACTION = 0.2
+"""The processes of methods that wait for their next video may take this share of the available memory, in total."""
+
+T = TypeVar("T")
 
 
 class Worker:
@@ -66,14 +61,17 @@ class Worker:
     def __init__(self, grid: Grid, store: Store) -> None:
         self.grid = grid
         self.store = store.absolute()  # A plugin may change the working directory.
-        self._catalog = find_plugins(grid.plugins).with_sections(grid.profile.methods)
-        self._methods: dict[str, LoadedMethod] = {}
+        self._environment = dict(os.environ)
+        self._plugin_files = [file for file in grid.plugins if file not in grid.placement.hidden_plugins]
+        self._catalog = find_plugins(self._plugin_files, user_methods=False)
+        self._methods: dict[str, MethodRunner] = {}
+        self._num_videos = Counter[str]()  # The number of videos that each method has attempted.
+        self._lost: list[str] = []  # How each process of the current task's method died.
         self._active_method = ""  # The name of the method that ran last.
         self._scorer = Scorer(self._catalog, grid.profile.run.weights_dir, grid.profile.name)
         self._pair_scorer = PairScorer(grid, self._catalog, self.store)
         self._corruption_notes: list[str] = []  # Messages about corrupt files that the current task regenerated.
         self._warnings = self._scorer.warnings  # Messages about global state that plugins changed.
-        self._seed = 0  # The seed of the global generators for the current task.
         self._cores = count_usable_cores()
 
     def run(self, task: Task) -> Outcome:
@@ -93,15 +91,18 @@ class Worker:
             if is_first_chunk and self.store.has_start(cell.start_key):
                 return Outcome(task, "ok")
             stored = None if is_first_chunk else self.store.find_valid(cell)
+            if task.is_retry and stored is not None and stored.status == "failed":
+                stored = None
             if stored is not None:
                 if (remaining := self._planner.task(cell, stored)) is None:
                     return Outcome.of(task, stored)
                 task = replace(task, kind=remaining.kind, stale=remaining.stale)
             self._corruption_notes.clear()
             self._warnings.clear()
-            self._seed = seed_from_key(cell.start_key if is_first_chunk else cell.key)
+            self._lost.clear()
+            seed = seed_from_key(cell.start_key if is_first_chunk else cell.key)
             start_time = time.perf_counter()
-            with interruptible(), isolated_state(self._seed, self._count_threads(task), self._warnings):
+            with interruptible(), isolated_state(seed, self._count_threads(task), self._warnings):
                 if is_first_chunk:
                     outcome = self._run_first_chunk_task(task)
                 elif stored is not None and task.kind == "scores":
@@ -109,7 +110,21 @@ class Worker:
                 else:
                     outcome = self._save_outcome(task, self._produce_video(cell))
         seconds = time.perf_counter() - start_time
-        return replace(outcome, seconds=seconds, damage=tuple(self._corruption_notes), warnings=tuple(self._warnings))
+        return replace(
+            outcome,
+            seconds=seconds,
+            damage=tuple(self._corruption_notes),
+            warnings=tuple(self._warnings),
+            breaks_worker=outcome.status == "failed" and has_broken_gpu_context(),
+        )
+
+    def close(self, *, now: bool = False) -> None:
+        """End the processes of all methods, immediately if `now` is set and otherwise after they have cleaned up."""
+        for process in self._list_processes().values():
+            if now:
+                process.kill()
+            else:
+                process.unload()
 
     def limit_cores(self, cores: int) -> None:
         """Score with this many cores from now on. The scores of torch's networks may change by rounding."""
@@ -143,7 +158,7 @@ class Worker:
 
     def _save_outcome(self, task: Task, attempt: Record) -> Outcome:
         """Store a record and return the outcome, which reports any earlier video or scores that were kept instead."""
-        record = self.store.save(replace(attempt, lost=(*attempt.lost, *task.lost)))
+        record = self.store.save(replace(attempt, lost=(*attempt.lost, *task.lost, *self._lost)))
         if record.status != attempt.status:
             self._warnings.append(
                 f"{attempt.method} · {attempt.prompt.id}: kept the earlier video, because {attempt.reason}"
@@ -153,9 +168,9 @@ class Worker:
 
     def _check_plugins(self) -> None:
         """Raise StoreError if a plugin file has changed since the cache keys were computed from it."""
-        hashes = self._catalog.hashes(list(self.grid.plugin_hashes))
+        hashes = self._catalog.hashes(self._plugin_files)
         for file, planned in self.grid.plugin_hashes.items():
-            if hashes.get(file) != planned:
+            if file in self._plugin_files and hashes.get(file) != planned:
                 raise StoreError(f"plugin {file} changed while the command ran. Run the command again.")
 
     # -- videos --------------------------------------------------------------------------------------------------------
@@ -168,84 +183,61 @@ class Worker:
         try:
             start, digest = self._load_first_chunk(cell)
             record = replace(record, start=digest)
-            while record.status != "ok":
-                try:
-                    record = self._write_and_score(cell, start, record)
-                except MethodFailure as error:  # The traceback keeps this attempt's tensors alive until the block ends.
-                    self._methods[cell.method].prepare_retry(error)
-        except MissingWeightsError as missing:
-            reason = explain_skipped_method(missing, cell.method, self.grid.profile.run.weights_dir)
-            record = replace(record, status="skipped", reason=reason)
-        except UnsupportedRequestError as refusal:
-            record = replace(record, status="skipped", reason=str(refusal), refused=True)
-        except MethodFailure as error:
-            record = replace(record, reason=str(error), traceback=format_traceback(error))
+            record = self._retry(cell.method, lambda method: self._write_video(method, cell, start, record))
+        except AttemptFailed as failure:
+            status: Status = "skipped" if failure.status == "skipped" else "failed"
+            record = replace(
+                record, status=status, reason=failure.reason, traceback=failure.traceback, refused=failure.refused
+            )
         memory = self._methods[cell.method].memory if cell.method in self._methods else ""
-        return replace(record, memory=memory, machine=self._machine)
+        record = replace(record, memory=memory, machine=self._machine)
+        self._count_video(cell.method)
+        return self._score_new_video(cell, record) if record.status == "ok" else record
 
-    def _write_and_score(self, cell: Cell, start: InitialChunk, record: Record) -> Record:
-        """Write the video chunk by chunk, pass each chunk to the metrics, and return the finished record."""
-        seed_generators(self._seed)
+    def _write_video(self, method: MethodRunner, cell: Cell, start: InitialChunk, record: Record) -> Record:
+        """Write the video chunk by chunk, and return its record without scores."""
         video = self.grid.profile.video
-        info = self._catalog.methods[cell.method].info
-        video_scorer = self._scorer.begin(self.grid.metrics, cell.prompt.scored_text, video.fps)
-        meter = self._activate(cell.method).meter(counts=cell.counts_flops)
+        info = self.grid.sources[cell.method].info
+        assert info is not None
         shared = start.frames[: video.num_frames if info.continues_start else 0]
-        check = ContentCheck(video.fps)
+        attempt = Attempt(self._request(cell), seed_from_key(cell.key), start, len(shared), cell.counts_flops)
         with VideoWriter(self.store.prepare_video_path(cell), video.fps) as writer:
-            for frames in check.watch(self._chunks(cell, start, shared, meter)):
-                writer.write(frames)
-                video_scorer.update(frames)
-        ends = accumulate([len(shared), *(chunk.frames for chunk in meter.chunks)])
-        seams = tuple(end for end in ends if 0 < end < video.num_frames)
-        scores = video_scorer.scores(seams)
+            if len(shared):
+                writer.write(shared)
+            generation = method.generate(attempt, writer.write)
+        ends = accumulate([len(shared), *(chunk.frames for chunk in generation.chunks)])
         return replace(
-            record.with_findings(check.compute()),
+            record,
             status="ok",
             num_frames=video.num_frames,
             height=video.height,
             width=video.width,
             fps=video.fps,
-            seams=seams,
+            seams=tuple(end for end in ends if 0 < end < video.num_frames),
             video_sha256=file_digest(writer.path),
             video_bytes=writer.path.stat().st_size,
-            cost=meter.finish(sum(video_scorer.seconds.values())),
-            scores=scores,
-            chunks=meter.chunks,
-            lossy=meter.lossy,
+            cost=generation.cost,
+            chunks=generation.chunks,
+            lossy=generation.lossy,
             follows_prompts=info.follows_prompts,
-            fingerprints=self._methods[cell.method].identity.get_fingerprints(),
+            fingerprints=generation.fingerprints,
         )
 
-    def _chunks(self, cell: Cell, start: InitialChunk, shared: Frames, meter: CostMeter) -> Iterator[Frames]:
-        """Yield the `shared` frames of the first chunk, then the method's chunks, validated and timed."""
-        name = cell.method
-        request = self._request(cell)
-        if len(shared):
-            yield shared
-        if len(shared) == request.num_frames:
-            return
-        method = self._methods[name]
-        settings: dict[str, Any] = {}  # The torch and NumPy settings that the method's last step left.
-        with method.activate(self._warnings), plugin_step(settings), wrap_errors(MethodFailure, name, SKIP_ERRORS):
-            chunks = generate_checked_chunks(method.instance(), name, request, start, len(shared))
-        while True:
-            with (
-                method.activate(self._warnings),
-                meter.step(),
-                plugin_step(settings),
-                wrap_errors(MethodFailure, name, passing=SKIP_ERRORS),
-            ):
-                chunk = next(chunks, None)
-            if chunk is None:
-                break
-            meter.add(chunk)
-            yield np.asarray(chunk)  # An ndarray subclass could override arithmetic.
-        try:
-            self._warnings += [f"{name}: {warning}" for warning in method.identity.check_new_imports()]
-        except PluginError as conflict:
-            raise MethodFailure(f"{name}: {conflict}") from None
-        self._warnings += changed_state_warnings(name, settings)
+    def _score_new_video(self, cell: Cell, record: Record) -> Record:
+        """Store a video's record, so that the video is not lost if the scoring is, and return it with its scores."""
+        stored = self.store.find_valid(cell)
+        if stored is None or stored.video_sha256 != record.video_sha256:
+            self.store.save(record, keep_video=True)
+        with seeded_generators(seed_from_key(cell.key)):  # As for a stored video, wherever the method has run.
+            video = self._scorer.begin(self.grid.metrics, cell.prompt.scored_text, record.fps)
+            check = ContentCheck(record.fps)
+            for frames in check.watch(read_verified_video(self.store.video_path(record), record.num_frames)):
+                video.update(frames)
+            scores = video.scores(record.seams)
+        if cell.method in self.grid.placement.own_process:
+            release_free_memory()  # The method needs the GPU next.
+        cost = {**record.cost, "metric_seconds": sum(video.seconds.values())}
+        return replace(record.with_findings(check.compute()), scores=scores, cost=cost)
 
     def _request(self, cell: Cell) -> Request:
         video = self.grid.profile.video
@@ -279,36 +271,23 @@ class Worker:
         """Generate and store the first chunk of a task. If that fails, the outcome has the reason."""
         try:
             self._generate_first_chunk(task.cell)
-        except MissingWeightsError as missing:
-            return Outcome(task, "skipped", str(missing))
-        except MethodFailure as error:
-            return Outcome(task, "failed", str(error))
+        except AttemptFailed as failure:
+            return Outcome(task, "skipped" if failure.status == "skipped" else "failed", failure.reason)
         return Outcome(task, "ok")
 
     def _generate_first_chunk(self, cell: Cell) -> None:
-        request = self._request(cell)
-        name = "first chunk"
-        start = None
-        model = self._activate(FIRST_CHUNK)
-        while start is None:
-            seed_generators(self._seed)
-            meter = model.meter()
-            try:
-                with (
-                    model.activate(self._warnings),
-                    meter.step(),
-                    plugin_step(),
-                    wrap_errors(MethodFailure, name, passing=(MissingWeightsError,)),
-                ):
-                    generated: InitialChunk = model.instance().draw(request)
-                    start = InitialChunk(np.asarray(validate_frames(generated.frames, request, name)), generated.base)
-            except MissingWeightsError as missing:
-                raise MissingWeightsError(f"{name}: {missing}") from None
-            except MethodFailure as error:
-                model.prepare_retry(error)
-        meter.add(start.frames)
-        cost = meter.finish(0.0)
-        self.store.save_start(cell.start_key, start, request.fps, cost, model.memory, model.identity.get_fingerprints())
+        attempt = Attempt(self._request(cell), seed_from_key(cell.start_key))
+        generation = self._retry(FIRST_CHUNK, lambda model: model.generate(attempt, lambda frames: None))
+        assert generation.first_chunk is not None
+        memory = self._methods[FIRST_CHUNK].memory
+        self.store.save_start(
+            cell.start_key,
+            generation.first_chunk,
+            attempt.request.fps,
+            generation.cost,
+            memory,
+            generation.fingerprints,
+        )
 
     def _load_first_chunk(self, cell: Cell) -> tuple[InitialChunk, str]:
         """Return the first chunk and its hash, or an empty chunk if the method needs none. Regenerate it if corrupt."""
@@ -324,20 +303,72 @@ class Worker:
 
     # -- loaded state --------------------------------------------------------------------------------------------------
 
-    def _activate(self, name: str) -> LoadedMethod:
-        """Switch to a method or to `FIRST_CHUNK`, and unload the previous one unless all stay loaded together."""
+    def _retry(self, name: str, attempt: Callable[[MethodRunner], T]) -> T:
+        """Call `attempt` with a method until it succeeds, or until another call would fail in the same way.
+
+        Raises:
+            AttemptFailed: The last attempt failed, or the method's process died too often.
+        """
+        method = self._activate(name)
+        while True:
+            try:
+                return attempt(method)
+            except AttemptFailed as failure:
+                if failure.status != "retry":
+                    raise
+            except ProcessLost as lost:
+                self._lost.append(str(lost))
+                if len(self._lost) > self.grid.profile.run.max_retries:
+                    raise AttemptFailed("failed", describe_losses(self._lost)) from None
+                self._warnings.append(f"{name} lost its process, which was started again: {lost}")
+                self.close()  # The idle processes of other methods may hold the memory that was missing.
+            finally:
+                self._warnings += method.warnings
+                method.warnings.clear()
+
+    def _activate(self, name: str) -> MethodRunner:
+        """Switch to a method or to `FIRST_CHUNK`, and unload the previous one unless it may stay."""
         if name != self._active_method:
-            if self._active_method and not self.grid.together:
+            if self._active_method and not self._may_stay_loaded(self._active_method):
                 self._methods[self._active_method].unload()
             release_free_memory()
-            self._active_method = name
-        if name == FIRST_CHUNK:
-            cls, settings = first_chunk_class(self._catalog, self.grid.profile), self.grid.first_chunk
-        else:
-            cls, settings = self._catalog.methods[name].cls, self.grid.methods[name]
         if name not in self._methods:
-            self._methods[name] = LoadedMethod(name, cls, settings)
+            self._methods[name] = self._create_runner(name)
+        self._active_method = name
         return self._methods[name]
+
+    def _may_stay_loaded(self, name: str) -> bool:
+        """Return whether a method may keep its memory while others run, so that it need not be loaded again."""
+        processes = self._list_processes()
+        if name not in processes:
+            return self.grid.together and self.grid.sources[name].owner == "benchmark"
+        if self.grid.profile.run.device != "cpu":
+            return False
+        idle_bytes = sum(process.measure_idle_bytes() for process in processes.values())
+        num_workers = 1 if self.grid.profile.run.executor == "serial" else self.grid.profile.run.workers or self._cores
+        return idle_bytes * num_workers <= IDLE_MEMORY_FRACTION * available_memory()
+
+    def _count_video(self, name: str) -> None:
+        """End a method's process after its last video."""
+        self._num_videos[name] += 1
+        is_finished = self._num_videos[name] == len(self.grid.prompts) * len(self.grid.seeds)
+        if is_finished and name in self._list_processes():
+            self._methods[name].unload()
+
+    def _list_processes(self) -> dict[str, MethodProcess]:
+        return {name: method for name, method in self._methods.items() if isinstance(method, MethodProcess)}
+
+    def _create_runner(self, name: str) -> MethodRunner:
+        run = self.grid.profile.run
+        source = self.grid.sources[name]
+        settings = self.grid.first_chunk if name == FIRST_CHUNK else self.grid.methods[name]
+        if name in self.grid.placement.own_process:
+            threads = run.threads if run.device == "cpu" else min(run.threads, self._cores)
+            setup = Setup(name, source, settings, run.weights_dir, threads, self.grid.placement.plugin_folders)
+            return MethodProcess(setup, self._environment, reads_input=run.executor == "serial")
+        is_imported = source.kind == "file" and name in self._catalog.methods
+        cls = self._catalog.methods[name].cls if is_imported else source.import_class()
+        return LoadedMethod(name, cls, settings, run.weights_dir)
 
     @cached_property
     def _planner(self) -> TaskPlanner:

@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
 from pathlib import PurePosixPath, PureWindowsPath
 
+from bench.config.importing.file_log import CHECKPOINT_EXTENSIONS
 from bench.config.importing.file_versions import has_same_content
 
 Fingerprints = Mapping[str, str]
@@ -26,10 +27,6 @@ LOCATION_SEPARATOR = "/./"
 
 OUTPUT = "output"
 """The placeholder fingerprint of a named file or folder to which the plugin writes. It is never compared."""
-
-CHECKPOINT_EXTENSIONS = frozenset(
-    {".bin", ".ckpt", ".distcp", ".gguf", ".h5", ".msgpack", ".npz", ".onnx", ".pkl", ".pt", ".pth", ".safetensors"}
-)
 
 
 def is_checkpoint(name: str) -> bool:

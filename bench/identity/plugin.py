@@ -13,15 +13,14 @@ from typing import Any
 
 from baselines.adapters.program.command import Command
 from bench._system.console import abbreviate, escape_text
-from bench.config.discovery import format_origin, list_python_files
-from bench.config.importing.conflicts import find_conflicts, list_local_libraries
+from bench.config.discovery import format_origin, list_code_files
+from bench.config.importing.conflicts import find_conflicts
 from bench.config.importing.file_log import FileLog, normalize_path
 from bench.config.importing.file_versions import UNKNOWN, FileVersion, is_unchanged, read_state
-from bench.config.importing.local_imports import find_local_imports, list_strings
+from bench.config.importing.local_imports import find_local_imports, is_local, list_imports, list_strings
 from bench.config.importing.modules import LIBRARIES, RESERVED_PACKAGES, changed_since_start, get_file
-from bench.config.importing.scopes import get_scope
+from bench.config.importing.scopes import get_scope, list_program_modules
 from bench.config.profile import Settings
-from bench.errors import PluginError
 from bench.identity.comparison import (
     LOCATION_SEPARATOR,
     OUTPUT,
@@ -55,7 +54,7 @@ class Identity:
         self._folder_names: dict[str, str] = {}
         self._current: dict[Path, str] = {}  # Fingerprints of the files as they are now.
         self._changes: dict[frozenset[tuple[str, str]], list[str]] = {}
-        self._checked_state: object = (None if scope is None else scope.own_folders, {})
+        self._checked_folders: list[Path] | None = None
 
     def activate(self) -> AbstractContextManager[None]:
         """Return the context in which the plugin imports its own modules, and in which its files are recorded."""
@@ -87,6 +86,13 @@ class Identity:
             return {}  # An option of a built-in metric, such as "crop", matches a folder by chance.
         return {name: normalize_path(path) for name, path in files.items()}
 
+    def list_imported_files(self) -> list[Path]:
+        """Return the local files that the plugin has imported, or that its import statements name."""
+        if self._scope is None:
+            return []
+        named = find_local_imports(self._sources, self._scope.roots, RESERVED_PACKAGES)
+        return [*self._log.used, *map(normalize_path, named.values())]
+
     @cached_property
     def _sources(self) -> list[Path]:
         """The local file that defines the class, if there is one."""
@@ -94,7 +100,7 @@ class Identity:
         return [] if file is None else [file]
 
     def _list_literal_weights(self) -> list[str]:
-        """Return the safetensors files that the source names, except as defaults. Opening them raises no event."""
+        """Return the safetensors files that the source names, except as defaults. Any library may open them."""
         literals = [text for source in self._sources for text in list_strings(source) if text.endswith(".safetensors")]
         defaults = [field.default for field in dataclasses.fields(self._cls)] if literals and self._settings else []
         return [text for text in literals if text not in defaults]
@@ -105,35 +111,33 @@ class Identity:
         if package is None or not package.is_dir():
             return {}
         origin = PurePosixPath(format_origin(package))
-        paths = (package, *list_python_files(package))
+        paths = (package, *list_code_files(package))
         return {str(origin / path.relative_to(package).as_posix()): path for path in paths}
 
-    def check_imports(self) -> list[str]:
+    def check_new_imports(self) -> list[str]:
         """Return a warning for each of the plugin's modules that its import statements may not get.
 
-        Raises:
-            PluginError: The plugin would certainly run other code than its own.
+        The check is repeated only after the plugin has changed its search path.
         """
+        if self._scope is None or self._scope.own_folders == self._checked_folders:
+            return []
+        self._checked_folders = self._scope.own_folders
+        return list(find_conflicts(self._scope, self._sources).values())
+
+    def uses_program_state(self) -> bool:
+        """Return whether the plugin may import a module that the calling program has imported or created."""
         if self._scope is None:
-            return []
-        conflicts = find_conflicts(self._scope, self._sources)
-        for conflict in conflicts:
-            if conflict.is_certain:
-                raise PluginError(conflict.message)
-        self._checked_state = (self._scope.own_folders, list_local_libraries())
-        return [conflict.message for conflict in conflicts]
-
-    def list_own_libraries(self) -> dict[str, Path]:
-        """Return the folder of each library, such as diffusers, of which the plugin imports its own copy."""
-        prepended = [] if self._scope is None else self._scope.prepended
-        files = {library: self.files.get(f"{library}/__init__.py") for library in LIBRARIES} if prepended else {}
-        return {library: file.parent for library, file in files.items() if file and str(file.parents[1]) in prepended}
-
-    def check_new_imports(self) -> list[str]:
-        """Call `check_imports` if the running plugin has changed its search path, or a local library was loaded."""
-        if self._scope is None or (self._scope.own_folders, list_local_libraries()) == self._checked_state:
-            return []
-        return self.check_imports()
+            return False
+        program = list_program_modules()
+        if any(self._scope.modules.get(name) is module for name, module in program.items()):
+            return True
+        code = [file for file in self.files.values() if file.suffix == ".py"]
+        if not set(code).isdisjoint(map(get_file, program.values())):
+            return True
+        imported = {name.partition(".")[0] for file in code for name, level in list_imports(file) if not level}
+        named = {text for file in code for text in list_strings(file)}  # As in `importlib.import_module("state")`.
+        is_created = any(_has_no_source(sys.modules.get(name)) for name in imported)
+        return "__main__" in imported or is_created or not named.isdisjoint(program)
 
     # -- the files that were loaded ------------------------------------------------------------------------------------
 
@@ -160,8 +164,9 @@ class Identity:
         if self._scope is None:
             return []
         modules = [module for module in self._scope.modules.values() if (get_file(module) or Path()).suffix == ".so"]
-        for library, file in list_local_libraries().items():
-            if file not in self._started.values():
+        for library in LIBRARIES:
+            file = get_file(sys.modules.get(library))
+            if file is None or not is_local(file) or file not in self._started.values():
                 continue
             modules += [module for name, module in sys.modules.copy().items() if name.partition(".")[0] == library]
         files = [get_file(module) for module in modules if changed_since_start(module)]
@@ -182,6 +187,11 @@ class Identity:
                 del names[namesake]
                 names[name] = path
         fingerprints = dict(self._folder_names)
+        for name, path in names.items():
+            if path in log.searched and LOCATION_SEPARATOR in name:
+                location, _, relative = name.partition(LOCATION_SEPARATOR)
+                folder = PurePosixPath(relative).parents[path.parents.index(log.searched[path])]
+                fingerprints[f"{location}{LOCATION_SEPARATOR}{folder}"] = log.searched[path].name
         for name in self._folder_names:
             if any(path.is_relative_to(self._started[name]) and is_checkpoint(path.name) for path in log.written):
                 fingerprints[name] = OUTPUT
@@ -192,10 +202,11 @@ class Identity:
     def _name_used_file(self, path: Path) -> str:
         """Return "LOCATION/./NAME" for a file that only the running plugin has revealed."""
         assert self._scope is not None
-        roots = [root for root in self._scope.roots if path.is_relative_to(root)]
+        folder = self._log.searched.get(path, path.parent)  # NAME must contain it.
+        roots = [root for root in self._scope.roots if folder.is_relative_to(root)]
         if not roots:  # The folder's name tells apart the files of several models, but a user's name must not appear.
-            is_in_home = str(path.parent) == os.path.expanduser("~")  # noqa: PTH111 - `Path.home` may raise
-            roots = [path.parent if is_in_home else path.parent.parent]
+            is_in_home = str(folder) == os.path.expanduser("~")  # noqa: PTH111 - `Path.home` may raise
+            roots = [folder if is_in_home else folder.parent]
         root = max(roots, key=lambda root: len(root.parts))
         location = root.relative_to(self._home) if root.is_relative_to(self._home) else root
         return f"{location.as_posix()}{LOCATION_SEPARATOR}{path.relative_to(root).as_posix()}"
@@ -241,7 +252,27 @@ class Identity:
             outputs = [name for name in stored if stored[name] == OUTPUT]
             unrecorded = [name for name in files if is_checkpoint(name) and name not in recorded]
             files = {name: files[name] for name in unrecorded if not any(is_inside(name, output) for output in outputs)}
-        return _list_newer_files(files, result)
+        return _list_newer_files(files, result) + self._list_new_checkpoints(result, stored or {})
+
+    def _list_new_checkpoints(self, result: Path, stored: Fingerprints) -> list[str]:
+        """Return the checkpoints that were written after a result, into a folder that the plugin searched for one."""
+        written = read_state(result)
+        new = []
+        for folder in (name for name in stored if LOCATION_SEPARATOR in name):
+            short_folder = PurePosixPath(strip_location(folder))
+            loaded = [PurePosixPath(name) for name in map(strip_location, stored) if is_inside(name, str(short_folder))]
+            patterns = {
+                "*/" * len(file.relative_to(short_folder).parts[:-1]) + f"*{file.suffix}"
+                for file in loaded
+                if is_checkpoint(file.name)
+            }
+            location = normalize_path(self._home / folder)
+            for path in (path for pattern in sorted(patterns) for path in sorted(location.glob(pattern))):
+                state = read_state(path)
+                name = short_folder / path.relative_to(location).as_posix()
+                if written and state and state.modified_ns > written.modified_ns and name not in loaded:
+                    new.append(f"{name} (new)")
+        return new
 
     def list_package_changes(self, result: Path, stored: Fingerprints) -> list[str]:
         """Return the Python files of the user's package that were edited, added or removed since a result."""
@@ -256,6 +287,11 @@ class Identity:
                 remark = " (new)" if name not in stored else " (removed)" if name not in current else ""
                 changes.append(name + remark)
         return changes
+
+
+def _has_no_source(module: object) -> bool:
+    """Return whether a program has put a module into `sys.modules` by hand."""
+    return module is not None and getattr(module, "__spec__", None) is None and get_file(module) is None
 
 
 def _list_newer_files(files: Mapping[str, Path], result: Path) -> list[str]:

@@ -1,47 +1,40 @@
-"""Describe the finished videos and scores whose code or checkpoint has changed. See `bench.identity`."""
+"""Find and describe the finished videos and scores whose code or checkpoint has changed. See `bench.identity`."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from bench._system.console import abbreviate, count_noun, escape_text
-from bench.config.catalog import Catalog
-from bench.config.importing.conflicts import SEPARATE_COMMANDS
-from bench.errors import PluginError
+from bench.config.catalog import Catalog, Plugin
+from bench.config.discovery import UserModule, list_python_files
+from bench.config.method_source import locate_method
+from bench.config.prompt import Prompt
 from bench.identity.mixtures import describe_mixed_scores, describe_mixed_videos
 from bench.identity.plugin import Identity
-from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
+from bench.planning.grid import (
+    FIRST_CHUNK,
+    Grid,
+    first_chunk_class,
+    identify_generator,
+    resolve_start_settings,
+    video_keys,
+)
+from bench.store.records import Record
 from bench.store.store import Store
+from generators.api import MethodInfo
 
 
-def check_plugin_imports(grid: Grid, catalog: Catalog) -> list[str]:
-    """Return a warning for each plugin file that is not used, and for each module that a plugin may not get.
-
-    Raises:
-        PluginError: A selected plugin would certainly run other code than its own.
-    """
-    generated = dict.fromkeys(cell.method for cell in grid.cells if cell.external is None)
-    selected = [(name, catalog.methods[name].cls, grid.methods[name]) for name in generated]
-    selected += [(name, catalog.metrics[name].cls, settings) for name, settings in grid.metrics.items()]
-    warnings = [
+def describe_unused_plugins(grid: Grid) -> list[str]:
+    """Return a warning for each plugin file that is not used."""
+    return [
         f"{escape_text(file)} is not used, because another plugin file is a copy of it. To compare the two, give their "
         "methods different names."
         for file in grid.plugins
         if file not in grid.plugin_hashes
     ]
-    libraries: dict[str, Path] = {}
-    for name, cls, settings in selected:
-        identity = Identity(cls, settings)
-        for library, folder in identity.list_own_libraries().items():
-            if libraries.setdefault(library, folder) != folder:
-                finding = f"one process cannot import `{library}` from both {libraries[library]} and {folder}"
-                raise PluginError(escape_text(f"{name}: {finding}. {SEPARATE_COMMANDS}"))
-        try:
-            warnings += [f"{name}: {warning}" for warning in identity.check_imports()]
-        except PluginError as error:
-            raise PluginError(f"{name}: {error}") from None
-    return warnings
 
 
 def describe_changed_files(grid: Grid, catalog: Catalog, store: Store) -> dict[str, str]:
@@ -85,6 +78,51 @@ def _check_first_chunks(keys: Sequence[str], grid: Grid, catalog: Catalog, store
         f"{abbreviate(names)} changed after the shared first chunks were generated. They are kept, because every "
         "model continues them. For new first chunks, choose another folder with --out."
     )
+
+
+def ignore_new_folders(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid, Catalog]:
+    """Keep the keys of a package in `baselines/` that has only gained folders which it does not import.
+
+    Loggers copy the code into such folders. `OUTPUT_FOLDERS` has the usual names, and this function covers all others.
+    """
+    for name in (name for name in grid.methods if catalog.methods[name].is_discovered):
+        for earlier, record in _list_earlier_packages(grid, catalog.methods[name], store):
+            _, start = resolve_start_settings(catalog, grid.profile)
+            compute_keys = partial(
+                video_keys, grid.profile, start, name, identify_generator(earlier, grid.methods[name])
+            )
+            if compute_keys(record.prompt, record.seed)[0] != record.key:
+                continue
+            cells = [
+                replace(cell, key=compute_keys(cell.prompt, cell.seed)[0]) if cell.method == name else cell
+                for cell in grid.cells
+            ]
+            version, _ = compute_keys(Prompt("", ""), 0)
+            sources = {**grid.sources, name: locate_method(earlier)}
+            grid = replace(grid, cells=tuple(cells), versions={**grid.versions, name: version}, sources=sources)
+            catalog = replace(catalog, methods={**catalog.methods, name: earlier})
+            break
+    return grid, catalog
+
+
+def _list_earlier_packages(
+    grid: Grid, plugin: Plugin[MethodInfo], store: Store
+) -> Iterator[tuple[Plugin[MethodInfo], Record]]:
+    """Yield a method as it is without its new folders, for each set of files that its stored videos have recorded."""
+    name = plugin.info.name
+    package = Path(grid.sources[name].location)
+    on_disk = {f"{plugin.origin}/{file.relative_to(package).as_posix()}": file for file in list_python_files(package)}
+    finished = [record for record in store.records_without_series() if record.method == name and record.status == "ok"]
+    records = {
+        tuple(on_disk[key] for key in on_disk if key in (record.fingerprints or ())): record for record in finished
+    }
+    for files, record in records.items():
+        added = set(plugin.files) - set(files)
+        known_folders = {folder for file in files for folder in file.parents}
+        if not files or files == plugin.files or any(file.parent in known_folders for file in added):
+            continue
+        if added.isdisjoint(Identity(plugin.cls, grid.methods[name]).list_imported_files()):
+            yield replace(plugin, digest=UserModule(package, files).digest, files=files), record
 
 
 def note_changed_packages(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:

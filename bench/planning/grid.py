@@ -26,6 +26,7 @@ import msgspec
 
 from bench._system.console import escape_text, log_message
 from bench.config.catalog import CLASS_KEY, Catalog, Plugin, find_section, strip_description
+from bench.config.method_source import MethodSource, locate_class, locate_method
 from bench.config.profile import Profile, RunSettings, Settings
 from bench.config.prompt import Prompt, PromptSet
 from bench.config.protocol import get_requirements
@@ -46,6 +47,23 @@ FIRST_CHUNK = "first_chunk"
 
 
 @dataclass(frozen=True)
+class Placement:
+    """The processes in which plugins run. See `bench.execution.placement`. By default, all share their worker's.
+
+    Attributes:
+        own_process: The methods that generate in a process of their own.
+        hidden_plugins: The plugin files that workers do not import, because they need nothing from them.
+        plugin_folders: The folders of all plugins, where a method may find a module that its own folder lacks.
+        avoids_caller: Whether nothing is generated or scored in the calling process, even by the serial executor.
+    """
+
+    own_process: frozenset[str] = frozenset()
+    hidden_plugins: frozenset[str] = frozenset()
+    plugin_folders: tuple[str, ...] = ()
+    avoids_caller: bool = False
+
+
+@dataclass(frozen=True)
 class Grid:
     """The videos of a command (methods x prompts x seeds), with everything that a worker needs to process them.
 
@@ -63,14 +81,15 @@ class Grid:
         named_metrics: The metrics that the command requests by name rather than through a group or the profile.
         reference: The name of the model that the others are compared with, or "".
         redo: Which videos to process again: "failed", "all" or "".
-        together: Whether workers keep all methods loaded and proceed prompt by prompt. The profile must allow it, and
-            no method may come from a plugin file, program or custom section, whose memory use is unknown.
+        together: Whether workers keep the built-in methods loaded and proceed prompt by prompt.
         profile_named: Whether a `score` command names its profile.
         folders: The folder of each model that is named after it.
         renames: The stored models that get another name before the command starts.
         unsupported_sizes: Why a method cannot generate the requested resolution, by method name.
         versions: For each generated method, a hash of all that determines its videos, except their prompts and seeds.
         related_keys: The keys of stored videos that have these versions, but that run.json assigns to no version yet.
+        sources: Where each generating method comes from, including `FIRST_CHUNK`.
+        placement: The processes in which the methods and metrics run.
     """
 
     profile: Profile
@@ -95,6 +114,8 @@ class Grid:
     unsupported_sizes: Mapping[str, str] = field(default_factory=dict)
     versions: Mapping[str, str] = field(default_factory=dict)
     related_keys: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    sources: Mapping[str, MethodSource] = field(default_factory=dict)
+    placement: Placement = field(default_factory=Placement)
 
 
 def content_key(parts: Settings) -> str:
@@ -247,7 +268,10 @@ def plan(
             key, start_key = video_keys(profile, start_identity, name, generator_settings, prompt, seed)
             start_key = start_key if reads_start else ""
             cells.append(Cell(key, name, prompt, seed, start_key, counts_flops=number == 0))
-    user_modules = [catalog.methods[name].origin for name in names if catalog.methods[name].is_discovered]
+    sources = {name: locate_method(catalog.methods[name]) for name in names}
+    sources[FIRST_CHUNK] = locate_class(
+        first_chunk_class(catalog, profile), from_section=CLASS_KEY in profile.first_chunk
+    )
     return Grid(
         profile=profile,
         prompt_set=prompt_set.label,
@@ -258,10 +282,11 @@ def plan(
         metrics=metric_settings(catalog, profile),
         first_chunk=start,
         plugins=tuple(plugins),
-        plugin_hashes=catalog.hashes([*plugins, *user_modules]),
+        plugin_hashes=catalog.hashes(plugins),
         cells=tuple(cells),
         versions=versions,
-        together=profile.together and not any(catalog.methods[name].digest for name in names),
+        together=profile.together,
+        sources=sources,
     )
 
 
@@ -313,9 +338,9 @@ def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
         "metrics": grid.metrics,
     }
     history = []
-    for name, version in grid.versions.items():
-        keys = (*(cell.key for cell in grid.cells if cell.method == name), *grid.related_keys.get(name, ()))
-        history.append(VideoSet(name, version, select_video_settings(settings, name), keys))
+    for method, version in grid.versions.items():
+        keys = (*(cell.key for cell in grid.cells if cell.method == method), *grid.related_keys.get(method, ()))
+        history.append(VideoSet(method, version, select_video_settings(settings, method), keys))
     methods = catalog.methods
     now = datetime.now(UTC)
     return RunInfo(

@@ -28,7 +28,12 @@ from bench.config.profile import Overrides, Profile, is_set_by_user, load_profil
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.reference_paths import select_reference_videos
-from bench.planning.changed_files import check_plugin_imports, describe_unverified_scores, note_changed_packages
+from bench.planning.changed_files import (
+    describe_unused_plugins,
+    describe_unverified_scores,
+    ignore_new_folders,
+    note_changed_packages,
+)
 from bench.planning.devices import (
     SCORE_ON_CPU,
     apply_worker_options,
@@ -122,6 +127,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     )  # The results folder was not known before this point.
     settings, _ = keep_color_conversion(settings, store.info_or_none(), options.profile, options.overrides)
     grid = replace(grid, profile=settings, metrics=metric_settings(catalog, settings))
+    grid, catalog = ignore_new_folders(grid, catalog, store)
     grid, release_notes = with_earlier_videos(grid, catalog, store)
     grid = replace(grid, related_keys=find_related_keys(grid, catalog, store))
     check_device_names(grid, catalog)
@@ -145,7 +151,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     files = _absolute_paths(options.plugins)
     shard = parse_shard(options.shard)
     store = open_store(options.out)
-    catalog = find_plugins(files)
+    catalog = find_plugins(files, user_methods=False)
     settings, profile_notes = _choose_scoring_profile(options, catalog, store, use_fetched=use_fetched)
     settings = without_unusable_device(settings, catalog)
     chose_executor = is_set_by_user("run.executor", options.profile, options.overrides)
@@ -201,7 +207,7 @@ def _choose_scoring_profile(
 
 
 def _check_plugins(grid: Grid, catalog: Catalog, store: Store) -> None:
-    for warning in (*check_plugin_imports(grid, catalog), *describe_unverified_scores(grid, catalog, store)):
+    for warning in (*describe_unused_plugins(grid), *describe_unverified_scores(grid, catalog, store)):
         log_message(f"warning: {warning}")
 
 

@@ -180,7 +180,7 @@ def build_profile_metrics(profile: str, names: Sequence[str]) -> dict[str, Metri
         chosen = load_profile(profile, named)
         if chosen.run.device.startswith("cuda") and not _has_gpu():  # The caller has no option to choose the device.
             chosen = load_profile(profile, {**named, "run.device": "cpu"})
-        catalog = find_plugins()
+        catalog = find_plugins(user_methods=False)
         chosen = select_variant(chosen, catalog, run=None, overrides=())
         for name, settings in metric_settings(catalog, chosen).items():
             try:

@@ -45,6 +45,7 @@ class Task:
         part: The group of tasks that this one belongs to: a prompt and seed across all methods, or a method.
         reread: For "video", the reason why a finished external video is read and scored again.
         reference: For "scores" with fidelity metrics, the video to compare with.
+        is_retry: Whether the task has failed on another worker, so that its stored failure does not count.
     """
 
     kind: Literal["start", "video", "scores"]
@@ -55,6 +56,7 @@ class Task:
     part: str = ""
     reread: str = ""
     reference: Record | None = None
+    is_retry: bool = False
 
 
 @dataclass(frozen=True)
@@ -68,6 +70,7 @@ class Outcome:
         damage: Messages about corrupt files that were regenerated.
         warnings: Messages about global state that plugins changed or left behind.
         unscored: The metrics that failed or were skipped in this attempt, while the record keeps an earlier score.
+        breaks_worker: Whether the task has left its worker unable to use the GPU.
     """
 
     task: Task
@@ -78,6 +81,7 @@ class Outcome:
     damage: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
     unscored: Mapping[str, StoredScore] = field(default_factory=dict)
+    breaks_worker: bool = False
 
     @classmethod
     def of(cls, task: Task, record: Record) -> Outcome:

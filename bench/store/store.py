@@ -265,10 +265,11 @@ class Store:
                 f"{self.path / name}: the video has {video.size} bytes, not {record.video_bytes}; `run` regenerates it"
             )
 
-    def save(self, record: Record) -> Record:
+    def save(self, record: Record, *, keep_video: bool = False) -> Record:
         """Store a record, after its video if it has one, and return the record that is now stored.
 
-        A failed or skipped attempt never replaces a finished video or a finished score.
+        A failed or skipped attempt never replaces a finished video or a finished score. `keep_video` keeps the local
+        copy of a video in object storage, until the record is saved again.
         """
         name = _file_name(record, ".json")
         video = _file_name(record, ".mkv")
@@ -280,7 +281,7 @@ class Store:
             record = with_finished_scores(record, stored)
         write_record(self.path / name, record)
         if record.status == "ok" and not record.source:
-            self._files.upload(video, keep=False)
+            self._files.upload(video, keep=keep_video)
         self._files.upload(name)
         return record
 

@@ -15,7 +15,7 @@ class HostilePlugin(NamedTuple):
 
     `body` is the source code that a method runs before yielding frames, or that a metric runs in `compute`. `status`
     is the expected status of its record or score, and the reason must contain `message`. `warning` is the expected
-    warning, or empty. `kills` is true if it ends its process, which only the `processes` executor survives.
+    warning, or empty. `kills` is true if it ends its process, which must not end the run.
     """
 
     body: str
@@ -42,21 +42,15 @@ METHODS = {
     "recurses": HostilePlugin("(f := lambda: f())()", message="raised RecursionError"),
     "moves": HostilePlugin("os.chdir('/')", "ok"),
     "moves_where_nothing_is": HostilePlugin("d = tempfile.mkdtemp(); os.chdir(d); os.rmdir(d)", "ok"),
-    "sets_the_dtype": HostilePlugin("torch.set_default_dtype(torch.float64)", "ok", warning="torch's default dtype"),
-    "sets_the_device": HostilePlugin("torch.set_default_device('meta')", "ok", warning="torch's default device"),
-    "sets_the_threads": HostilePlugin("torch.set_num_threads(3)", "ok", warning="torch's number of threads"),
-    "records_no_gradients": HostilePlugin("torch.set_grad_enabled(False)", "ok", warning="torch's gradient mode"),
-    "wants_determinism": HostilePlugin("torch.use_deterministic_algorithms(True)", "ok", warning="deterministic"),
-    "makes_numpy_strict": HostilePlugin("np.seterr(all='raise')", "ok", warning="NumPy's error handling"),
-    "seeds_everything": HostilePlugin("random.seed(1); np.random.seed(1); torch.manual_seed(1)", "ok"),
+    "sets_the_device": HostilePlugin("import torch; torch.set_default_device('meta')", "ok"),
+    "makes_numpy_strict": HostilePlugin("np.seterr(all='raise')", "ok"),
+    "seeds_everything": HostilePlugin("random.seed(1); np.random.seed(1)", "ok"),
     "makes_warnings_errors": HostilePlugin("warnings.simplefilter('error')", "ok"),
     "changes_the_environment": HostilePlugin("os.environ['HOME'] = '/none'", "ok"),
     "prints": HostilePlugin("print('PRINTED')", "ok"),
     "writes_to_standard_output": HostilePlugin("os.write(1, b'PRINTED')", "ok"),
     "closes_everything": HostilePlugin("os.closerange(3, 512)", kills=True),
-    "leaves_a_thread": HostilePlugin(
-        "threading.Thread(target=time.sleep, args=(5,)).start()", "ok", warning="left the thread"
-    ),
+    "leaves_a_thread": HostilePlugin("threading.Thread(target=time.sleep, args=(1,)).start()", "ok"),
     "ignores_interrupts": HostilePlugin("signal.signal(signal.SIGINT, signal.SIG_IGN)", "ok"),
     "writes_into_the_start": HostilePlugin("start.frames[:] = 0", "ok"),
     "stops_early": HostilePlugin("return iter(())", message="frames short"),
@@ -80,7 +74,7 @@ METRICS = {
     "gives_none": HostilePlugin("return None", message="returned NoneType; return a metrics.api.Score"),
     "gives_a_dict": HostilePlugin("return {'value': 1.0}", message="returned dict"),
     "gives_text": HostilePlugin("return Score('abc')", message="returned the value str 'abc'"),
-    "gives_a_tensor": HostilePlugin("return Score(torch.ones(()))", message="returned the value Tensor"),
+    "gives_a_tensor": HostilePlugin("import torch; return Score(torch.ones(()))", message="returned the value Tensor"),
     "gives_a_huge_number": HostilePlugin("return Score(10**400)", message="too large"),
     "gives_a_table": HostilePlugin("return Score(1.0, {}, {'v': np.ones((2, 2))})", message="an array of shape [2, 2]"),
     "gives_texts": HostilePlugin("return Score(1.0, {}, {'v': ['a']})", message="series['v'] str 'a'"),
@@ -93,12 +87,14 @@ METRICS = {
     "raises_odd_text": HostilePlugin(r"raise ValueError('\udcff')", message=r"\udcff"),
     "has_no_text": HostilePlugin("raise Mute()", message="<exception str() failed>"),
     "sets_dtype_too": HostilePlugin(
-        "torch.set_default_dtype(torch.float64); return Score(1.0)",
+        "import torch; torch.set_default_dtype(torch.float64); return Score(1.0)",
         "ok",
         warning="sets_dtype_too changed torch's default",
     ),
     "sets_device_too": HostilePlugin(
-        "torch.set_default_device('meta'); return Score(1.0)", "ok", warning="sets_device_too changed torch's"
+        "import torch; torch.set_default_device('meta'); return Score(1.0)",
+        "ok",
+        warning="sets_device_too changed torch's",
     ),
     "moves_too": HostilePlugin("os.chdir('/'); return Score(1.0)", "ok"),
     "prints_too": HostilePlugin("print('PRINTED'); return Score(1.0)", "ok"),
@@ -109,15 +105,12 @@ METRICS = {
 """Code that a metric runs in `compute`. The last three misbehave elsewhere; see `SOURCE`."""
 
 SOURCE = '''
-import ctypes, gc, itertools, os, random, signal, sys, tempfile, threading, time, warnings
+import ctypes, itertools, os, random, signal, sys, tempfile, threading, time, warnings
 from dataclasses import dataclass
 import numpy as np
-import torch
 import bench.errors
 from generators.api import method
 from metrics.api import Score, mean_or_none, metric
-
-gc.freeze()  # Otherwise each change of method scans all objects of PyTorch.
 
 class Mute(Exception):
     def __str__(self):
@@ -136,6 +129,7 @@ class Sum:
     def __init__(self):
         self.grey = []
     def update(self, frames):
+        import torch
         self.grey += [float(torch.tensor(float(f.mean()) / 3)) for f in frames]
     def compute(self, seams=()):
         return Score(sum(self.grey) / len(self.grey), {}, {"grey": self.grey})

@@ -14,12 +14,12 @@ from tests.support.tiny_grid import arguments, call, videos, write_first_chunks,
 pytestmark = pytest.mark.chaos
 
 EXECUTORS = {
-    "serial": ("--executor", "serial"),
+    "serial": ("--executor", "serial", "--set", "run.max_retries=0"),
     "processes": ("--executor", "processes", "--workers", "1", "--set", "run.max_retries=0"),
 }
 
 
-@pytest.mark.parametrize(("executor", "kills"), [("serial", False), ("processes", False), ("processes", True)])
+@pytest.mark.parametrize(("executor", "kills"), [("serial", False), ("serial", True), ("processes", True)])
 def test_hostile_methods(tmp_path: Path, executor: str, kills: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     write_inputs(tmp_path, killing_plugin_source() if kills else plugin_source(), prompts="a red circle\n")

@@ -73,7 +73,7 @@ def test_example_method_and_metric_in_the_guide_pass_all_checks(
 ) -> None:
     text = "".join((ROOT / "docs/extend" / page).read_text(encoding="utf-8") for page in ("method.md", "metric.md"))
     method, metric = re.findall(r"```python\n(.*?)```", text, flags=re.DOTALL)
-    for name, source, checks in (("slide", method, 6), ("brightness", metric, 7)):
+    for name, source, checks in (("slide", method, 5), ("brightness", metric, 7)):
         assert len(source.splitlines()) <= 40
         file = tmp_path / f"{name}.py"
         file.write_text(source)
@@ -100,7 +100,7 @@ def test_example_persistent_program_in_the_guide_passes_all_checks(
     with pytest.raises(SystemExit) as exit_info:
         main(["check", "served.toml", "--size", "32"])
     assert exit_info.value.code == 0, capsys.readouterr().out
-    assert "6 of 6 checks passed" in capsys.readouterr().out
+    assert "5 of 5 checks passed" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
@@ -118,12 +118,7 @@ def test_example_persistent_program_in_the_guide_passes_all_checks(
             "seed",
         ),
         (f"start.frames[0] = 0; {VALID_BODY}", "it leaves the shared", "changed"),
-        (f"import os; os.chdir('/'); {VALID_BODY}", "it does not change global state", "the working directory"),
-        (
-            f"import torch; torch.set_default_dtype(torch.float64); {VALID_BODY}",
-            "it does not change global state",
-            "default dtype",
-        ),
+        ("import os; os._exit(7)", "it yields uint8", "exit code 7"),
         ("import sys; sys.exit(0)", "it yields uint8", "SystemExit"),
     ],
 )
@@ -255,3 +250,10 @@ def test_built_ins_are_registered_through_the_plugin_api() -> None:
     catalog = find_plugins()
     assert {"still", "pan", "naive", "svd"} <= set(catalog.choose_methods("all"))
     assert {"mawe", "scuts", "clip"} <= catalog.metrics.keys()
+
+
+def test_check_accepts_a_method_that_changes_its_own_process(tmp_path: Path) -> None:
+    body = f"import os; os.chdir('/'); np.seterr(all='ignore'); {VALID_BODY}"
+    folder = Path.cwd()
+    assert failed_checks(tmp_path, METHOD_TEMPLATE.format(name="c", body=body)) == {}
+    assert Path.cwd() == folder

@@ -107,6 +107,21 @@ def test_adding_and_editing_a_method_generates_only_its_videos(folder):
     assert generate("still,zoom") == ["zoom", "zoom"]
 
 
+@pytest.mark.parametrize("snapshot", ["wandb/run-1/files/code", "experiments/first/code"])
+def test_a_snapshot_of_the_code_regenerates_nothing(folder, snapshot):
+    package = write_package(folder)
+    store_first_chunks()
+    assert call(*RUN, "--executor", "serial", "--methods", "still,zoom") == 0
+    cells = prepare("still,zoom").grid.cells
+    files = list(package.glob("*.py"))
+    (package / snapshot).mkdir(parents=True)
+    for file in files:
+        shutil.copy(file, package / snapshot)
+    assert prepare("still,zoom").grid.cells == cells
+    (package / "sizes.py").write_text("WIDTH = 128\n")
+    assert prepare("still,zoom").grid.cells != cells
+
+
 @pytest.mark.parametrize("has_init", [True, False])
 def test_an_edit_in_a_package_changes_the_key_and_the_code(folder, has_init):
     package = write_package(folder)
@@ -220,11 +235,10 @@ def test_a_new_file_in_a_package_is_named_before_the_videos_are_replaced(folder,
     if not has_fingerprints:
         for record in Store(store.path).records():
             store.save(replace(record, fingerprints=None))
-    copy = package / "wandb/run-1/train.py"
-    copy.parent.mkdir(parents=True)
+    copy = package / "layers.py"
     copy.touch()
     os.utime(copy, (2**32, 2**32))
-    assert re.search(r"baselines/zoom/wandb/run-1/train.py( \(new\))? changed, so Zoom generates", run("--dry-run"))
+    assert re.search(r"baselines/zoom/layers.py( \(new\))? changed, so Zoom generates", run("--dry-run"))
     copy.unlink()
     assert "Reused 4 of 4 videos." in run()
 
@@ -247,6 +261,7 @@ def test_a_plugin_file_takes_precedence_and_shares_the_key(folder):
 
 def test_a_worker_rejects_a_file_that_was_edited_after_planning(folder):
     (folder / "zoom.py").write_text(EXAMPLE)
+    store_first_chunks()
     work = prepare("zoom")
     (folder / "zoom.py").write_text(EXAMPLE.replace("step, step", "0, 0"))
     with pytest.raises(StoreError, match=r"baselines/zoom.py changed"):

@@ -2,25 +2,27 @@
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 import importlib
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Sequence
 from importlib.metadata import EntryPoint
 from importlib.util import find_spec
 from pathlib import Path
 from types import ModuleType
-from typing import Any
+from typing import Any, TypeVar
 
+from bench._system.global_settings import default_settings, plugin_step
 from bench.config.discovery import UserModule
-from bench.config.environment import OUR_PACKAGES
+from bench.config.environment import OUR_PACKAGES, plain_arguments
 from bench.config.importing.conflicts import find_conflicts
 from bench.config.importing.file_log import normalize_path
 from bench.config.importing.local_imports import list_imports
 from bench.config.importing.modules import is_shared_name
 from bench.config.importing.scopes import ImportScope
 from bench.errors import PluginError, wrap_errors
+
+T = TypeVar("T")
 
 
 def import_plugin_file(file: str, source: bytes, digest: str) -> list[type[Any]]:
@@ -33,10 +35,13 @@ def import_plugin_file(file: str, source: bytes, digest: str) -> list[type[Any]]
     scope.files.add_code(path)
     module = ModuleType(f"bench_plugin_{digest[:16]}")
     module.__file__ = str(path)
-    with _importing(scope, [path], f"plugin {file}"):
+
+    def execute() -> None:
         module.__package__ = _add_package(path.resolve(), scope)
         sys.modules[module.__name__] = module  # dataclasses and pickle look up a class's module there.
         exec(compile(source, str(path), "exec"), vars(module))  # noqa: S102 - cached bytecode can be stale
+
+    _import(execute, scope, [path], f"plugin {file}")
     members = [member for member in vars(module).values() if isinstance(member, type)]
     classes = [cls for cls in dict.fromkeys(members) if cls.__module__ == module.__name__]
     for cls in classes:
@@ -74,10 +79,7 @@ def import_user_module(module: UserModule) -> list[type[Any]]:
     """Import a user's file or package in `baselines/`, and return its methods."""
     scope = ImportScope(module.path, [module.path] if module.path.is_dir() else [], key=module.path)
     files = module.list_method_files()
-    classes: list[type[Any]] = []
-    if files:
-        with _importing(scope, files, module.origin):
-            classes = module.import_methods(files)
+    classes = _import(lambda: module.import_methods(files), scope, files, module.origin) if files else []
     for cls in classes:
         scope.attach(cls)
     return classes
@@ -90,25 +92,37 @@ def import_entry_point(entry: EntryPoint) -> Any:
         with wrap_errors(PluginError, f"{subject}: import"):
             return entry.load()
     scope = ImportScope(None, [], key=entry.value)
-    with _importing(scope, [], subject):
-        cls = entry.load()
+    cls = _import(entry.load, scope, [], subject)
     if isinstance(cls, type) and cls.__module__.partition(".")[0] not in (*OUR_PACKAGES, "builtins"):
         scope.attach(cls)
     return cls
 
 
-@contextlib.contextmanager
-def _importing(scope: ImportScope, sources: Sequence[Path], subject: str) -> Iterator[None]:
-    """Import inside a scope. Raise PluginError for any error, with the remedy if a module of the plugin is hidden."""
+def _import(load: Callable[[], T], scope: ImportScope, sources: Sequence[Path], subject: str) -> T:
+    """Call `load` inside a scope, and keep the global settings that it changes for the plugin alone.
+
+    Raises:
+        PluginError: The import failed. The message has the remedy if a module of the plugin is hidden.
+    """
     importlib.invalidate_caches()
     try:
-        with contextlib.chdir(Path.cwd()), scope.activate(), wrap_errors(PluginError, f"{subject}: import"):
-            yield
+        with (
+            default_settings(),
+            plugin_step(with_directory=True) as changed,
+            scope.activate(),
+            wrap_errors(PluginError, f"{subject}: import"),
+        ):
+            result = load()
     except PluginError as error:
-        for conflict in find_conflicts(scope, sources):
-            if conflict.package == _name_failed_package(error.__cause__):
-                raise PluginError(f"{subject}: {conflict.message}") from error.__cause__
+        if isinstance(error.__cause__, SystemExit) and len(sys.argv) > 1:  # `parse_args` rejected a script's options.
+            with plain_arguments():
+                return _import(load, scope, sources, subject)
+        conflicts = find_conflicts(scope, sources)
+        if message := conflicts.get(_name_failed_package(error.__cause__)):
+            raise PluginError(f"{subject}: {message}") from error.__cause__
         raise
+    scope.settings |= changed
+    return result
 
 
 def _name_failed_package(error: BaseException | None) -> str:

@@ -80,13 +80,17 @@ def _find_start_time() -> float:
 
 
 class LocalModules:
-    """The local modules in `sys.modules`. Each of the thousands of other modules is examined only once."""
+    """The local modules in `sys.modules`. Each of the thousands of other modules is examined only once.
+
+    Attributes:
+        left_by_plugins: The modules that a plugin, and not the calling program, has imported first.
+    """
 
     def __init__(self) -> None:
         self._other_names: set[str] = set()
         self._leading_names: list[str] = []  # The names at the start of `sys.modules`, none of which is local.
         self._known: dict[str, ModuleType] = {}
-        self._left_by_plugins: WeakSet[ModuleType] = WeakSet()
+        self.left_by_plugins: WeakSet[ModuleType] = WeakSet()
 
     def list_loaded(self) -> dict[str, ModuleType]:
         """Return the local modules by name, each after its package."""
@@ -149,8 +153,8 @@ class LocalModules:
         present = self.list_loaded()
         new = {name: module for name, module in present.items() if previous.get(name) is not module}
         clashes = new.keys() & previous.keys()
-        superseded = {name for name in clashes if previous[name] in self._left_by_plugins}
-        self._left_by_plugins.update(module for module in new.values() if isinstance(module, ModuleType))
+        superseded = {name for name in clashes if previous[name] in self.left_by_plugins}
+        self.left_by_plugins.update(module for module in new.values() if isinstance(module, ModuleType))
         self._exchange(present, _omit_packages(previous, superseded) | _omit_packages(present, clashes - superseded))
         return present
 

@@ -1,8 +1,12 @@
 """Give each plugin its own local modules, so that a baseline and its fork can both import `sampler`.
 
-While a plugin runs, `sys.path` has its own entries, and `sys.modules` has no local modules but its own. Installed
-packages are always shared. A loaded module is not run again if it would import the same files as before, and if none
-of the files that were used with it has changed. An edit therefore takes effect in a running notebook.
+One process imports several plugins when it plans a command, and when it scores with the user's metrics. A method
+generates in a process of its own, where its scope is the only one; see `bench.execution.placement`.
+
+While a plugin runs, `sys.path` and the environment have its own entries, and `sys.modules` has no local modules but its
+own. Installed packages are always shared, and so are the modules that the calling program has imported. A loaded
+module is not run again if it would import the same files as before, and if none of the files that were used with it has
+changed. An edit therefore takes effect in a running notebook.
 
 Outside a scope, the calling program has its own modules back. A plugin's modules and folders remain available there
 unless their names are taken, for example for a thread that the plugin has started.
@@ -15,7 +19,7 @@ import sys
 import threading
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
 from importlib.machinery import ExtensionFileLoader, ModuleSpec, PathFinder, SourceFileLoader
 from importlib.util import cache_from_source
@@ -25,25 +29,27 @@ from typing import Any
 from weakref import WeakSet
 
 from bench._system.console import escape_text, log_message
+from bench._system.global_settings import plugin_step
 from bench.config.discovery import list_python_files
-from bench.config.importing.file_log import FileLog, normalize_path
+from bench.config.environment import own_variables
+from bench.config.importing.file_events import raise_missing_events
+from bench.config.importing.file_log import FILE_EVENTS, FileLog, normalize_path
 from bench.config.importing.file_versions import FileVersion, read_state
 from bench.config.importing.local_imports import find_local_imports, is_local
-from bench.config.importing.modules import (
-    RESERVED_PACKAGES,
-    LocalModules,
-    changed_since_start,
-    get_file,
-    is_local_spec,
-    is_shared_name,
-)
+from bench.config.importing.modules import RESERVED_PACKAGES, LocalModules, get_file, is_local_spec, is_shared_name
+from bench.config.importing.program_modules import ProgramModules
 
 SCOPE_ATTRIBUTE = "__import_scope__"
 """The attribute of a plugin's class that holds the scope in which the class was imported."""
 
 SECOND_COPY_NOTE = (
     "Another copy of the module `{}` was imported earlier, by another plugin or before an edit. If it can be imported "
-    "only once, run each plugin in its own command, or restart Python"
+    "only once, import it inside `generate`, which runs in a process of its own, or restart Python"
+)
+
+FRESH_COPY_WARNING = (
+    "warning: the plugin gets a fresh copy of the module `{0}`, without the values that this program has set, because "
+    "the module or one that it imports has changed. To share it, call importlib.reload({0}) and set the values again"
 )
 
 
@@ -53,12 +59,14 @@ class ImportScope:
     Args:
         source: The plugin's file or package, or None for an installed plugin.
         folders: The folders whose modules take precedence over other local modules.
-        key: Identifies the plugin across the commands of one process.
+        key: Identifies the plugin across the commands of one process: its path, or the value of its entry point.
         searches_working_directory: Whether to look there last. Only a user who names a plugin file agrees to that.
 
     Attributes:
         packages: Further top-level packages by name, such as the one that contains the plugin file.
         prepended, appended: The entries that the plugin has added to `sys.path`.
+        variables: The environment variables that the plugin has set, with None for those that it has removed.
+        settings: The global settings that importing the plugin has changed; see `bench._system.global_settings`.
     """
 
     def __init__(
@@ -73,6 +81,9 @@ class ImportScope:
         self.prepended: list[str] = []
         self.appended: list[str] = []
         self.modules: dict[str, ModuleType] = {}
+        # A later import of the plugin does not run again the modules that made these changes.
+        self.variables = _PROCESS.variables.setdefault(key, {})
+        self.settings = _PROCESS.settings.setdefault(key, {})
         self._base_path: list[str] = []
 
     def copy(self, key: Hashable) -> ImportScope:
@@ -84,8 +95,9 @@ class ImportScope:
         scope.prepended = list(self.prepended)
         scope.appended = list(self.appended)
         scope.modules = dict(self.modules)
-        scope.files.used = dict(self.files.used)
-        scope.files.written = set(self.files.written)
+        scope.variables = dict(self.variables)
+        scope.settings = dict(self.settings)
+        scope.files.copy_events(self.files)
         return scope
 
     def register(self) -> None:
@@ -124,7 +136,8 @@ class ImportScope:
             sys.path = [*self.prepended, *self._base_path, *self.appended]
             _PROCESS.enter(self, outer_modules, outer_path)
             try:
-                yield
+                with own_variables(self.variables), raise_missing_events():
+                    yield
             finally:
                 self._read_search_path()
                 _PROCESS.leave()
@@ -183,21 +196,42 @@ def get_scope(cls: type[Any]) -> ImportScope | None:
     return scope
 
 
-def use_modules_of(cls: type[Any]) -> AbstractContextManager[None]:
-    """Return a context for a short call of a method or metric whose result is not stored."""
+@contextmanager
+def use_modules_of(cls: type[Any]) -> Iterator[None]:
+    """Run a short call of a method or metric whose result is not stored. Its changes to the process are undone."""
     scope = get_scope(cls)
-    return nullcontext() if scope is None else scope.copy(cls.__qualname__).activate()
+    with _PROCESS.lock if scope is not None else nullcontext():
+        if scope is None or _PROCESS.scope is not None:
+            yield
+            return
+        with plugin_step(with_directory=True), scope.copy(cls.__qualname__).activate():
+            yield
+
+
+def list_program_modules() -> dict[str, ModuleType]:
+    """Return the local modules that the calling program has imported itself, and may have configured."""
+    with _PROCESS.lock:
+        return _PROCESS.program_modules.select(_PROCESS.local_modules.list_loaded())
 
 
 def forget_outdated_modules() -> None:
-    """Make the next import of a module run it again if a file that was used with it has changed."""
+    """Make the next import of a module run it again if a file that was used with it has changed.
+
+    A module of the calling program runs again only if its own code was edited, because it holds the program's values.
+    """
     with _PROCESS.lock:
+        program = _PROCESS.program_modules
+        program.update(_PROCESS.local_modules.list_loaded(), _PROCESS.local_modules.left_by_plugins)
         imports = [loaded for copies in _PROCESS.imports.values() for loaded in copies]
         logs = {log for loaded in imports for log in loaded.users.values()}
         outdated_logs = {log for log in logs if not log.is_current()}
         for loaded in imports:
             is_edited = not all(version.is_current() for version in loaded.files.values())
-            if is_edited or not outdated_logs.isdisjoint(loaded.users.values()):
+            if loaded.module in program:
+                _PROCESS.outdated.discard(loaded.module)
+                if is_edited:
+                    _PROCESS.imports[loaded.name].remove(loaded)
+            elif is_edited or not outdated_logs.isdisjoint(loaded.users.values()):
                 _PROCESS.outdated.add(loaded.module)
                 _PROCESS.imports[loaded.name].remove(loaded)
 
@@ -210,11 +244,6 @@ def list_plugin_folders() -> list[str]:
 def mark_plugin_folders(folders: Collection[str]) -> None:
     """Mark the entries of `sys.path` that a new process has inherited from the plugins of its parent."""
     _PROCESS.lent_folders |= {entry: entry for entry in sys.path if entry in folders}
-
-
-def find_first_importer(name: str) -> Path | None:
-    """Return the plugin that first imported an installed package in this process, or None if it was no plugin."""
-    return _PROCESS.first_importers.get(name)
 
 
 # -- importing ---------------------------------------------------------------------------------------------------------
@@ -273,10 +302,9 @@ class _Import:
             return False
         if self.before is not None:
             return True
-        # Nothing is known about the source from which the calling program imported a module, except its age.
         needed = {*files, *imported}
         loaded = [module for module in _PROCESS.outer_modules.values() if get_file(module) in needed]
-        return not any(module in _PROCESS.outdated or changed_since_start(module) for module in loaded)
+        return not any(map(_PROCESS.is_outdated, loaded))
 
 
 def _get_regular_parent(name: str) -> ModuleType | None:
@@ -326,6 +354,9 @@ class _SourceLoader(SourceFileLoader):
         known_modules = set(_PROCESS.local_modules.list_loaded()) - {self.name}
         known_files = set(scope.files.used) - {file}
         scope.files.add_code(file)
+        program_copy = _PROCESS.outer_modules.get(self.name)
+        if program_copy in _PROCESS.program_modules and get_file(program_copy) == file:
+            log_message(escape_text(FRESH_COPY_WARNING.format(self.name)))
         try:
             super().exec_module(module)
         except (AssertionError, KeyError, RuntimeError, ValueError) as error:  # Registries raise these for duplicates.
@@ -379,7 +410,9 @@ class _Process:
         outer_modules: The local modules that the active scope hides.
         imports: The loaded copies of each local module.
         outdated: The modules that must not be used again.
-        lent_folders: The entries that plugins have left on `sys.path`. An equal string object is the program's own.
+        variables, settings: The `ImportScope.variables` and `ImportScope.settings` of each plugin, by its key.
+        lent_folders: The entries that plugins have left on `sys.path`. Entries are compared by identity, because the
+            calling program may add the same path itself.
     """
 
     def __init__(self) -> None:
@@ -390,7 +423,9 @@ class _Process:
         self.imports: dict[str, list[_Import]] = {}
         self.outdated: WeakSet[ModuleType] = WeakSet()
         self.extensions: dict[str, ModuleType] = {}
-        self.first_importers: dict[str, Path | None] = {}
+        self.program_modules = ProgramModules()
+        self.variables: dict[Hashable, dict[str, str | None]] = {}
+        self.settings: dict[Hashable, dict[str, Any]] = {}
         self._outer_path: list[str] = []
         self.lent_folders: dict[str, str] = {}
         self._borrowed: set[tuple[Path | None, str]] = set()
@@ -416,7 +451,7 @@ class _Process:
         self.outer_modules = {}
 
     def _audit(self, event: str, arguments: tuple[Any, ...]) -> None:
-        if event not in ("exec", "open") or self._audited_thread != threading.get_ident() or self.scope is None:
+        if event not in FILE_EVENTS or self._audited_thread != threading.get_ident() or self.scope is None:
             return
         self._audited_thread = None  # Hashing a file opens it.
         try:
@@ -462,29 +497,31 @@ class _Process:
                 if loaded.module is module:
                     loaded.add_user(scope)
 
+    def is_outdated(self, module: ModuleType) -> bool:
+        """Return whether a loaded module must not be used again."""
+        if module in self.program_modules:
+            return self.program_modules.is_edited(module)
+        return module in self.outdated
+
     def find_copies(self, name: str, file: Path) -> list[_Import]:
-        """Return the loaded copies of a file, including the one that the calling program has imported."""
+        """Return the loaded copies of a file, starting with the one that the calling program has imported."""
         copies = [loaded for loaded in self.imports.get(name, ()) if loaded.file == file]
         module = self.outer_modules.get(name)
-        if module is None or get_file(module) != file or any(loaded.module is module for loaded in copies):
+        if module is None or get_file(module) != file or self.is_outdated(module):
             return copies
-        if module in self.outdated or changed_since_start(module):
-            return copies
+        if any(loaded.module is module for loaded in copies):
+            return sorted(copies, key=lambda loaded: loaded.module not in self.program_modules)
         package = self.outer_modules.get(name.rpartition(".")[0])
         parent = package if package is not None and get_file(package) else None
         files = {file: FileVersion(file)}
-        return [
-            *copies,
-            _Import(name, file, module, parent, None, None, self.list_program_roots(), {name: module}, files),
-        ]
+        own = _Import(name, file, module, parent, None, None, self.list_program_roots(), {name: module}, files)
+        return [own, *copies]
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
         """Return the spec of a local module, or None to leave the module to Python."""
         scope = self.scope
         if scope is None:
             return None
-        if path is None:
-            self.first_importers.setdefault(name, scope.files.source)
         if is_shared_name(name):
             return None
         if path is None:

@@ -6,16 +6,16 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
 
-from bench._system.console import count_noun
+from bench._system.console import count_noun, log_message
 from bench._system.devices import get_device_index
 from bench._system.resources import available_memory, count_usable_cores
 from bench.config.profile import RunSettings
 from bench.execution.executors.budget import BYTES_PER_PIXEL, GENERATING_WORKER_BYTES, count_fitting_workers
-from bench.execution.executors.gpus import assign_gpus, check_gpu_index, visible_gpus
+from bench.execution.executors.gpus import assign_gpus, check_gpu_index, find_busy_gpus, visible_gpus
 from bench.execution.executors.pool import InProcessWorker, Pool
 from bench.execution.executors.processes import ProcessWorker
-from bench.planning.grid import Grid
-from bench.planning.readiness import GIGABYTE, networks_gb
+from bench.planning.grid import FIRST_CHUNK, Grid
+from bench.planning.readiness import GIGABYTE, estimate_gpu_gb, networks_gb
 from bench.store.store import Store
 
 
@@ -24,23 +24,51 @@ def open_executor(grid: Grid, store: Store, tasks: int) -> AbstractContextManage
     run = grid.profile.run
     if tasks:
         check_gpu_index(run, visible_gpus)
-    if run.executor == "serial" or not tasks:
-        return Pool(grid, store, spawn=lambda: InProcessWorker(grid, store), size=lambda: 1)
-    if run.executor == "ray":
+    if run.executor == "ray" and tasks:
         from bench.execution.executors.ray import open_actor_pool
 
         return open_actor_pool(grid, store, tasks)
-    free_slots = worker_slots(run, visible_gpus, estimate_worker_bytes(grid))[:tasks]
+    is_serial = run.executor == "serial"
+    if not tasks or (is_serial and not grid.placement.avoids_caller):
+        return Pool(grid, store, spawn=lambda: InProcessWorker(grid, store), size=lambda: 1)
+    free_slots = _choose_slots(grid)[:tasks]
     count = len(free_slots)
+    workers_differ = len(set(free_slots)) > 1
     worker_grid = replace(grid, cells=())
 
     def start_worker() -> ProcessWorker:
-        worker = ProcessWorker(worker_grid, store.location, free_slots)
+        worker = ProcessWorker(worker_grid, store.location, free_slots, reads_input=is_serial)
         if worker.only_scores:
             worker.cores = max(1, count_usable_cores() // count)
         return worker
 
-    return Pool(grid, store, spawn=start_worker, size=lambda: count)
+    return Pool(grid, store, spawn=start_worker, size=lambda: count, workers_differ=workers_differ)
+
+
+def _choose_slots(grid: Grid) -> list[str | None]:
+    """Return the `worker_slots` of a grid's worker processes, without the GPUs that other jobs have filled."""
+    run = grid.profile.run
+    gpus = visible_gpus() if run.device == "cuda" and grid.sources else ()
+    busy = find_busy_gpus(gpus, _estimate_gpu_bytes(grid)) if len(gpus) > 1 else {}
+    free = [gpu for gpu in gpus if gpu not in busy]
+    ordered = [*free, *busy]
+    slots: list[str | None]
+    if run.executor == "serial":  # Its method may use several GPUs, so they all stay visible.
+        slots = [None] if ordered[:1] == list(gpus[:1]) else [",".join(ordered)]
+    else:
+        slots = worker_slots(run, lambda: ordered or visible_gpus(), estimate_worker_bytes(grid))
+    usable = [slot for slot in slots if slot is None or busy.keys().isdisjoint(slot.split(","))]
+    for gpu, problem in busy.items():
+        log_message(f"note: GPU {gpu} is not used, because {problem}")
+    return usable or slots
+
+
+def _estimate_gpu_bytes(grid: Grid) -> float:
+    """Return the GPU memory with which every method of a grid can run, as far as it is known."""
+    sections = dict(grid.methods)
+    if any(cell.start_key for cell in grid.cells):
+        sections[FIRST_CHUNK] = grid.first_chunk
+    return GIGABYTE * max(estimate_gpu_gb(name, settings, offload=True) for name, settings in sections.items())
 
 
 def estimate_worker_bytes(grid: Grid) -> int:

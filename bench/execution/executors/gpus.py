@@ -68,6 +68,27 @@ def find_free_gpus(devices: Collection[str]) -> list[Gpu]:
     return sorted((gpu for gpu in gpus if gpu.free_bytes >= MIN_FREE_BYTES), key=lambda gpu: -gpu.free_bytes)
 
 
+def find_busy_gpus(gpus: Sequence[str], needed_bytes: float) -> dict[str, str]:
+    """Return the reason for each of the visible GPUs that has too little free memory to generate.
+
+    If none has `needed_bytes`, those that have at least half as much as the emptiest one are still worth a try.
+    """
+    free_bytes = {gpu.slot: gpu.free_bytes for gpu in find_free_gpus({"cuda"})}
+    if not free_bytes:
+        return {}
+    most = max(free_bytes.values())
+    limit = needed_bytes if most >= needed_bytes else most / 2
+    busy = {}
+    for gpu in gpus:
+        if gpu not in free_bytes:
+            busy[gpu] = f"less than {MIN_FREE_BYTES / 1e9:.1f} GB of its memory are free"
+        elif free_bytes[gpu] < limit:
+            busy[gpu] = (
+                f"{free_bytes[gpu] / 1e9:.1f} GB of its memory are free, and the run needs {needed_bytes / 1e9:.0f} GB"
+            )
+    return busy
+
+
 def assign_gpus(gpus: Sequence[str], per_worker: float, workers: int) -> list[str]:
     """Return each worker's value of `CUDA_VISIBLE_DEVICES`.
 

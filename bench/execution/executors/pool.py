@@ -5,6 +5,8 @@ A task can end without an outcome in three ways:
 - Its worker died. The task is retried on a new worker up to `run.max_retries` times, then recorded as failed.
 - Another command has locked its video. The task moves to the end of the queue, and then waits for the lock.
 - The storage failed. The task is left for the next command, and this command ends with the storage error.
+
+If the workers have different GPUs or machines, a failed task is tried on another one first. See `second_opinion`.
 """
 
 from __future__ import annotations
@@ -14,7 +16,9 @@ from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import replace
 from typing import Any, Protocol, Self
 
+from bench._system.processes import describe_losses
 from bench.errors import BenchError, StoreError, TransientStorageError
+from bench.execution.executors.second_opinion import SecondOpinions
 from bench.execution.worker import Worker
 from bench.planning.grid import Grid, empty_record
 from bench.planning.task import Outcome, Task
@@ -60,7 +64,8 @@ class InProcessWorker:
         return None if task is None else self._worker.run(task)
 
     def end(self, *, now: bool) -> None:
-        """Do nothing, because there is no process to stop."""
+        """End the processes of the worker's methods."""
+        self._worker.close(now=now)
 
 
 class Pool:
@@ -70,6 +75,7 @@ class Pool:
         spawn: Starts another worker.
         size: Returns the current maximum number of workers.
         poll_seconds: How often to call `size` while no task finishes, or None if the size is constant.
+        workers_differ: Whether a task that fails on one worker may succeed on another.
     """
 
     def __init__(
@@ -79,6 +85,8 @@ class Pool:
         spawn: Callable[[], WorkerHandle],
         size: Callable[[], int],
         poll_seconds: float | None = None,
+        *,
+        workers_differ: bool = False,
     ) -> None:
         self._grid = grid
         self._store = store
@@ -88,7 +96,11 @@ class Pool:
         self._loaded: dict[WorkerHandle, set[str]] = {}  # The methods that each worker has run.
         self._idle: list[WorkerHandle] = []
         self._busy: dict[Future[Any], tuple[WorkerHandle, Task | None]] = {}
+        self._waiting: list[Task] = []
         self._failed_starts = 0
+        self._workers_differ = workers_differ
+        self._opinions = SecondOpinions()
+        self._retired: set[WorkerHandle] = set()  # They stay alive, so that no new worker gets their GPU.
 
     def __enter__(self) -> Self:
         """Return the pool."""
@@ -107,17 +119,22 @@ class Pool:
                 Otherwise only the running ones are finished.
             BenchError: Workers cannot start.
         """
-        waiting = list(tasks)
+        self._waiting = list(tasks)
         errors: list[StoreError] = []
-        while unfinished := len(waiting) + sum(task is not None for _, task in self._busy.values()):
-            self._dispatch(waiting, unfinished)
+        while unfinished := self._count_unfinished():
+            self._start_workers(unfinished)
+            self._dispatch(is_stuck=False)
+            if not self._busy:
+                self._dispatch(is_stuck=True)
+            if not self._busy:
+                yield from self._opinions.release()
             for future in wait(self._busy, self._poll_seconds, FIRST_COMPLETED).done:
                 worker, task = self._busy.pop(future)
                 self._idle.append(worker)
                 try:
                     outcome = worker.result(future)
                 except WorkerLost as lost:
-                    yield from self._handle_lost_worker(task, str(lost), waiting, note)
+                    yield from self._handle_lost_worker(task, str(lost), note)
                     continue
                 except StoreError as error:
                     if task is None:
@@ -125,39 +142,69 @@ class Pool:
                     note(f"left for the next run: {error}")
                     errors.append(error)
                     if not isinstance(error, TransientStorageError):
-                        waiting.clear()
+                        self._waiting.clear()
                     continue
                 self._failed_starts = 0
-                if outcome is not None and outcome.status == "locked":
-                    note(f"{_task_label(outcome.task)}: locked by another process; will retry after the others")
-                    waiting.append(replace(outcome.task, waits=True))
-                elif outcome is not None:
-                    yield outcome
+                if outcome is not None:
+                    yield from self._handle_outcome(worker, outcome, note)
         if errors:
             raise errors[0]
 
-    def _dispatch(self, waiting: list[Task], unfinished: int) -> None:
-        """Start more workers if needed, and give a task to each idle worker.
+    def withdraw(self, method: str) -> list[Task]:
+        """Remove the videos of a method from the queue of the current `run`, and return their tasks."""
+        withdrawn = [task for task in self._waiting if task.kind == "video" and task.cell.method == method]
+        self._waiting = [task for task in self._waiting if task.kind != "video" or task.cell.method != method]
+        return withdrawn
 
-        A worker takes the first task whose method it has already loaded or no other worker has. If there is none, it
-        takes the first task in the queue.
-        """
-        for _ in range(min(self.size(), unfinished) - len(self._loaded)):
+    def _count_unfinished(self) -> int:
+        return len(self._waiting) + len(self._opinions) + sum(task is not None for _, task in self._busy.values())
+
+    def _start_workers(self, unfinished: int) -> None:
+        wanted = min(max(1, self.size() - len(self._retired)), unfinished)
+        for _ in range(wanted - len(self._loaded.keys() - self._retired)):
             worker = self._spawn()
             self._loaded[worker] = set()
             self._busy[worker.submit(None)] = worker, None
-        while self._idle and waiting:
-            worker = self._idle.pop(0)
-            loaded_elsewhere = set[str]().union(*self._loaded.values()) - self._loaded[worker]
-            index = next((index for index, task in enumerate(waiting) if task.cell.method not in loaded_elsewhere), 0)
-            task = waiting.pop(index)
-            if task.cell.external is None:  # An external video needs no method, so any worker can take it.
-                self._loaded[worker].add(task.cell.method)
-            self._busy[worker.submit(task)] = worker, task
 
-    def _handle_lost_worker(
-        self, task: Task | None, cause: str, waiting: list[Task], note: Callable[[str], None]
-    ) -> Iterator[Outcome]:
+    def _dispatch(self, *, is_stuck: bool) -> None:
+        """Give a task to each idle worker. `is_stuck` says that all of them wait for a second opinion."""
+        for worker in self._idle.copy():
+            if worker in self._retired:
+                self._idle.remove(worker)
+            elif task := self._opinions.take_retry(worker, is_stuck=is_stuck) or self._take_task(worker):
+                self._idle.remove(worker)
+                if task.kind != "start" and task.cell.external is None:  # Others do not load the cell's method.
+                    self._loaded[worker].add(task.cell.method)
+                self._busy[worker.submit(task)] = worker, task
+
+    def _take_task(self, worker: WorkerHandle) -> Task | None:
+        """Take the first task whose method the worker has loaded or no other worker has, or else the first of all."""
+        if not self._waiting or self._opinions.is_paused(worker):
+            return None
+        loaded_elsewhere = set[str]().union(*self._loaded.values()) - self._loaded[worker]
+        indices = (index for index, task in enumerate(self._waiting) if task.cell.method not in loaded_elsewhere)
+        return self._waiting.pop(next(indices, 0))
+
+    def _handle_outcome(self, worker: WorkerHandle, outcome: Outcome, note: Callable[[str], None]) -> Iterator[Outcome]:
+        """Yield an outcome, unless its task is going to be tried again."""
+        if outcome.breaks_worker and worker in self._idle and not isinstance(worker, InProcessWorker):
+            self._idle.remove(worker)
+            del self._loaded[worker]
+            worker.end(now=True)
+        if outcome.status == "locked":
+            note(f"{_task_label(outcome.task)}: locked by another process; will retry after the others")
+            self._waiting.append(replace(outcome.task, waits=True))
+        elif not (self._workers_differ and self._opinions.holds(worker, outcome)):
+            yield outcome
+        elif self._loaded.keys() - self._retired == {worker} and self.size() - len(self._retired) <= 1:
+            yield from self._opinions.release()  # No other worker could try it.
+        for other in self._loaded.keys() - self._retired:
+            if other in self._opinions.retired:
+                self._retired.add(other)
+                error = self._opinions.retired[other]
+                note(f"a worker gets no more videos, because it fails where others succeed. Its last error: {error}")
+
+    def _handle_lost_worker(self, task: Task | None, cause: str, note: Callable[[str], None]) -> Iterator[Outcome]:
         """Stop a lost worker and queue its task again, or yield a failed outcome if the task is out of retries.
 
         All idle workers are stopped too. They may be on the same failed machine, and each would cost the task a retry.
@@ -165,6 +212,7 @@ class Pool:
         while self._idle:
             idle_worker = self._idle.pop()
             del self._loaded[idle_worker]
+            self._retired.discard(idle_worker)
             idle_worker.end(now=True)
         if task is None:
             self._failed_starts += 1
@@ -172,7 +220,7 @@ class Pool:
                 raise BenchError(f"{MAX_FAILED_STARTS} workers died during startup. The last one: {cause}")
         elif len(task.lost) < self._grid.profile.run.max_retries:
             note(f"{_task_label(task)}: worker {cause}; retrying on another worker")
-            waiting.insert(0, replace(task, lost=(*task.lost, cause)))
+            self._waiting.insert(0, replace(task, lost=(*task.lost, cause)))
         else:
             yield record_lost_task(self._grid, self._store, replace(task, lost=(*task.lost, cause)))
 
@@ -182,8 +230,7 @@ def record_lost_task(grid: Grid, store: Store, task: Task) -> Outcome:
 
     The record lists how each worker died. `Store.save` keeps any video or score that was finished in the meantime.
     """
-    times = f"{len(task.lost)} times" if len(task.lost) > 1 else "once"
-    reason = f"its worker was lost {times}: {'; then '.join(dict.fromkeys(task.lost))}"
+    reason = describe_losses(task.lost)
     if task.kind == "start":
         return Outcome(task, "failed", reason)
     store.refresh()

@@ -11,8 +11,9 @@ import threading
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Future, ProcessPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
-from multiprocessing.connection import wait
+from multiprocessing.connection import Connection, wait
 from multiprocessing.context import SpawnContext, SpawnProcess
+from multiprocessing.util import Finalize
 from types import ModuleType
 from typing import Any
 
@@ -20,18 +21,17 @@ from tqdm import tqdm
 
 from bench._system.devices import VISIBLE_DEVICES_VARIABLE
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
+from bench._system.processes import SHUTDOWN_SECONDS, describe_exit, kill_processes, list_descendants
 from bench.config.environment import BLAS_THREADS_VARIABLE, safe_path_env, temporary_env
 from bench.config.importing.scopes import list_plugin_folders, mark_plugin_folders
 from bench.errors import BenchError
 from bench.execution.executors.budget import Footprint
 from bench.execution.executors.pool import WorkerLost
+from bench.execution.method_process import get_input_descriptor
 from bench.execution.worker import Worker
 from bench.planning.grid import Grid
 from bench.planning.task import Outcome, Task
 from bench.store.store import open_store
-
-SHUTDOWN_SECONDS = 10.0
-"""The time that a process has to exit before it is killed."""
 
 ALLOCATOR_VARIABLES = {"THP_MEM_ALLOC_ENABLE": "1"}
 """Environment variables that make torch allocate large tensors in huge pages, which take fewer page faults."""
@@ -41,7 +41,7 @@ class ProcessWorker:
     """A handle to a worker in its own process.
 
     `free` lists the unused values of `CUDA_VISIBLE_DEVICES` (None means all GPUs). The worker takes the first entry and
-    returns it when it ends.
+    returns it when it ends. With `reads_input`, `input()` and `breakpoint()` work in the worker and in its methods.
 
     Attributes:
         slot: The worker's entry of `free`.
@@ -49,7 +49,7 @@ class ProcessWorker:
         only_scores: Whether all videos are external, so that the worker generates nothing.
     """
 
-    def __init__(self, grid: Grid, location: str, free: list[str | None]) -> None:
+    def __init__(self, grid: Grid, location: str, free: list[str | None], *, reads_input: bool = False) -> None:
         self._free = free
         self.slot = free.pop(0)
         self._context = TrackingSpawnContext()
@@ -57,9 +57,11 @@ class ProcessWorker:
         self.only_scores = not any(grid.methods.values())  # External videos have no settings.
         # See `import_single_threaded_numpy`. Methods may compute with large matrices, and keep their threads.
         self._variables = ALLOCATOR_VARIABLES | ({BLAS_THREADS_VARIABLE: "1"} if self.only_scores else {})
+        descriptor = get_input_descriptor() if reads_input else None
+        stdin = None if descriptor is None else Connection(os.dup(descriptor))  # It can be passed to a new process.
         with safe_path_env():  # This also starts Python's resource tracker process.
             self._pool = ProcessPoolExecutor(
-                1, self._context, _initialize_process, (grid, location, list_plugin_folders())
+                1, self._context, _initialize_process, (grid, location, list_plugin_folders(), stdin)
             )
 
     def submit(self, task: Task | None) -> Future[Any]:
@@ -98,11 +100,19 @@ class ProcessWorker:
 
     def end(self, *, now: bool) -> None:
         """Stop the process, and kill it if it does not exit in time."""
-        kill_timer = threading.Timer(0.0 if now else SHUTDOWN_SECONDS, self._context.latest.kill)
+        # The worker first gives the process of a method as long to exit.
+        kill_timer = threading.Timer(0.0 if now else 2 * SHUTDOWN_SECONDS, self._kill)
         kill_timer.start()
         self._pool.shutdown()
         kill_timer.cancel()
+        kill_timer.join()
         self._free.append(self.slot)
+
+    def _kill(self) -> None:
+        process = self._context.latest
+        descendants = list_descendants(process.pid) if process.pid and not wait([process.sentinel], 0) else []
+        process.kill()
+        kill_processes(descendants)
 
 
 class TrackingSpawnContext(SpawnContext):
@@ -130,27 +140,15 @@ def _without_main() -> Iterator[None]:
         sys.modules["__main__"] = main
 
 
-def describe_exit(exit_code: int | None) -> str:
-    """Describe how a process ended. `multiprocessing` reports death by a signal as a negative exit code.
-
-    Example:
-        >>> describe_exit(-15)
-        'killed by SIGTERM (signal 15)'
-    """
-    if exit_code is None or exit_code >= 0:
-        return f"ended with exit code {exit_code}"
-    name = signal.Signals(-exit_code).name
-    hint = ", probably because memory ran out; try fewer --workers" if name == "SIGKILL" else ""
-    return f"killed by {name} (signal {-exit_code}){hint}"
-
-
 # -- in the process ----------------------------------------------------------------------------------------------------
 
 WORKERS: list[Worker | BenchError] = []
 """The worker of a spawned process, or the error that prevented its creation."""
 
 
-def _initialize_process(grid: Grid, location: str, plugin_folders: Sequence[str]) -> None:
+def _initialize_process(grid: Grid, location: str, plugin_folders: Sequence[str], stdin: Connection | None) -> None:
+    if stdin is not None:
+        sys.stdin = os.fdopen(os.dup(stdin.fileno()))
     mark_plugin_folders(plugin_folders)
     os.environ.pop(BLAS_THREADS_VARIABLE, None)  # NumPy is loaded by now, and other libraries must not read it.
     collect_less_often()
@@ -160,9 +158,12 @@ def _initialize_process(grid: Grid, location: str, plugin_folders: Sequence[str]
     # The default lock of tqdm is a system semaphore. If this process is killed, Python warns that it leaked.
     tqdm.set_lock(threading.RLock())
     try:
-        WORKERS.append(Worker(grid, open_store(location, records=False)))
+        worker = Worker(grid, open_store(location, records=False))
     except BenchError as error:  # An initializer's exception is printed as a traceback and never reaches the parent.
         WORKERS.append(error)
+        return
+    WORKERS.append(worker)
+    Finalize(None, worker.close, exitpriority=0)  # `multiprocessing` runs no `atexit` functions.
 
 
 def _get_worker() -> Worker:

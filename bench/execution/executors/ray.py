@@ -29,6 +29,7 @@ from typing import Any
 from unittest import mock
 
 from bench._system.console import log_message, to_one_line
+from bench._system.processes import SHUTDOWN_SECONDS
 from bench._system.resources import count_usable_cores
 from bench.config.environment import temporary_env
 from bench.config.profile import RunSettings
@@ -75,6 +76,7 @@ def open_actor_pool(grid: Grid, store: Store, tasks: int) -> Iterator[Pool]:
             spawn=lambda: ActorHandle(worker_grid, store, need),
             size=lambda: max(1, min(run.workers or cluster_capacity(need), tasks)),
             poll_seconds=POLL_SECONDS,
+            workers_differ="GPU" in need or run.address != "local",
         ) as pool:
             yield pool
 
@@ -95,6 +97,10 @@ class RayWorker:
     def run(self, task: Task) -> Outcome:
         """Run a task."""
         return self._worker.run(task)
+
+    def close(self) -> None:
+        """End the processes of the worker's methods."""
+        self._worker.close()
 
 
 class ActorHandle:
@@ -134,9 +140,11 @@ class ActorHandle:
         return response
 
     def end(self, *, now: bool) -> None:
-        """Kill the actor, which needs no cleanup."""
+        """Kill the actor. Unless `now` is set, the processes of its methods exit first."""
         import ray
 
+        if not now:
+            ray.wait([self._actor.close.remote()], timeout=2 * SHUTDOWN_SECONDS)
         ray.kill(self._actor, no_restart=True)
 
 

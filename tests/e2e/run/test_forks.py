@@ -1,6 +1,7 @@
 """Every plugin runs its own modules, also next to a fork and after an edit in the same process."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -65,13 +66,14 @@ def test_a_fork_runs_its_own_code_and_an_edit_takes_effect(layout, capsys):
     assert get_means(run("base,fork", *PLUGINS)) == LEVELS
     assert "warning" not in capsys.readouterr().err
     written = Path("fork", file).stat()
+    assert get_means(run("fork", PLUGINS[1], out="alone")) == {"fork": 200}  # Alone, it runs in this process.
     write_sampler(f"fork/{file}", 150)
     os.utime(f"fork/{file}", ns=(written.st_atime_ns, written.st_mtime_ns))  # The bytecode now looks current.
     assert get_means(run("base,fork", *PLUGINS)) == LEVELS
     messages = capsys.readouterr().err
     assert "sampler.py changed after fork generated" in messages
     assert "changed after base" not in messages
-    assert get_means(run("fork", *PLUGINS, redo="all")) == {"base": 100, "fork": 150}
+    assert get_means(run("fork", PLUGINS[1], redo="all")) == {"base": 100, "fork": 150}
     assert "warning" not in capsys.readouterr().err
 
 
@@ -90,10 +92,11 @@ def test_two_methods_of_one_file_use_the_repositories_that_their_settings_name()
     assert get_means(run("base,fork", "both.py")) == LEVELS
 
 
-@pytest.mark.parametrize("statement", ["import wrapper", "from lab import wrapper"])
+@pytest.mark.parametrize("statement", ["import wrapper", "from lab import wrapper", "import by_name as wrapper"])
 def test_a_shared_module_is_bound_to_each_fork(statement):
     write_forks()
     write(dict.fromkeys(("wrapper.py", "lab/wrapper.py"), "from sampler import LEVEL") | {"lab/__init__.py": ""})
+    write({"by_name.py": "LEVEL = __import__('importlib').import_module('sampler').LEVEL"})
     write({f"{name}/plugin.py": define_method(name, "level = wrapper.LEVEL", statement) for name in LEVELS})
     assert get_means(run("base,fork", *PLUGINS)) == LEVELS
 
@@ -110,7 +113,7 @@ def test_a_module_that_cannot_run_twice_is_named_with_the_remedy(monkeypatch):
     monkeypatch.setattr(os, "registered", set(), raising=False)
     source = "import os\nif os.registered: raise ValueError('resolver is taken')\nos.registered.add(1)"
     write({f"{name}/sampler.py": source for name in LEVELS})
-    with pytest.raises(PluginError, match=r"resolver is taken.*module `sampler`.*in its own command"):
+    with pytest.raises(PluginError, match=r"resolver is taken.*module `sampler`.*inside `generate`"):
         run("base,fork", *PLUGINS)
 
 
@@ -145,21 +148,22 @@ def test_repositories_in_the_baselines_folder(monkeypatch):
     assert get_means(run("base,fork")) == {"base": 100, "fork": 150}
 
 
-@pytest.mark.parametrize(
-    ("top", "body"),
-    [
-        ("from metrics import LEVEL", "level = LEVEL"),
-        ("", "import metrics; level = metrics.LEVEL"),
-        ("import model", ""),
-    ],
-    ids=["on import", "inside generate", "in another module"],
-)
-def test_a_module_named_like_ours_is_refused_before_generating(top, body):
-    write({"base/plugin.py": define_method("base", body, top), "base/metrics.py": "LEVEL = 100"})
+HIDDEN = r"base/metrics.py is hidden by the benchmark's own module `metrics`.*Rename"
+
+
+@pytest.mark.parametrize("top", ["from metrics import LEVEL", "import model"])
+def test_a_module_named_like_ours_is_named_if_the_import_fails(top):
+    write({"base/plugin.py": define_method("base", "", top), "base/metrics.py": "LEVEL = 100"})
     write({"base/model.py": "from metrics import LEVEL"})
-    with pytest.raises(PluginError, match=r"base/metrics.py is hidden by the benchmark's own module `metrics`.*Rename"):
+    with pytest.raises(PluginError, match=HIDDEN):
         run("base", PLUGINS[0])
     assert not Path("out").exists()
+
+
+def test_a_module_named_like_ours_is_named_if_a_video_fails(capsys):
+    write({"base/plugin.py": define_method("base", "import metrics; level = metrics.LEVEL"), "base/metrics.py": ""})
+    assert set(run("base", PLUGINS[0])["status"]) == {"failed"}
+    assert re.search(HIDDEN, capsys.readouterr().err)
 
 
 def test_an_unused_module_named_like_ours_does_no_harm(capsys):
@@ -174,17 +178,16 @@ def test_an_installed_package_that_hides_a_fork_is_named(capsys):
     run("base", PLUGINS[0])
     assert "base/click/__init__.py, because installed packages come first" in capsys.readouterr().err
     write({"base/plugin.py": define_method("base", "level = 100", "sys.path.insert(0, str(HERE))\nimport click")})
-    with pytest.raises(PluginError, match=r"`import click` gives .* already imported it. Rename"):
-        run("base", PLUGINS[0])
+    run("base", PLUGINS[0])
+    assert re.search(r"`import click` gives .* already imported it. Rename", capsys.readouterr().err)
 
 
-def test_two_copies_of_a_library_are_refused_before_generating():
-    for name in LEVELS:
-        plugin = define_method(name, "import diffusers", INSERT)
-        write({f"{name}/plugin.py": plugin, f"{name}/src/diffusers/__init__.py": ""})
-    with pytest.raises(PluginError, match=r"`diffusers`.* in its own command|import diffusers.* and command"):
-        run("base,fork", *PLUGINS)
-    assert not Path("out").exists()
+def test_each_fork_gets_its_own_copy_of_a_library(capsys):
+    for name, level in LEVELS.items():
+        plugin = define_method(name, "from diffusers import LEVEL as level", INSERT)
+        write({f"{name}/plugin.py": plugin, f"{name}/src/diffusers/__init__.py": f"LEVEL = {level}"})
+    assert get_means(run("base,fork", *PLUGINS)) == LEVELS
+    assert "warning" not in capsys.readouterr().err
 
 
 def test_a_fork_that_lacks_a_module_is_told_where_it_gets_it(capsys):

@@ -17,6 +17,7 @@ import numpy as np
 import pytest
 import torch
 
+import bench
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import StoreError
@@ -127,12 +128,11 @@ class Product(Brightness):
 """
 
 
-@pytest.mark.parametrize("executor", ["serial", "processes"])
-def test_flops_are_counted_once_per_method_and_tf32_settings_are_safe(here: Path, executor: str) -> None:
+def test_flops_are_counted_once_per_method_and_tf32_settings_are_safe(here: Path) -> None:
     Path("plugin.py").write_text(PLUGIN + NETWORK)
     torch.backends.cuda.matmul.fp32_precision = "tf32"  # set by the calling program
     try:
-        assert command("--metrics", "product,brightness", "--executor", executor, methods="network,walk,compiled") == 0
+        assert command("--metrics", "product,brightness", methods="network,compiled") == 0
     finally:
         torch.backends.cuda.matmul.fp32_precision = "none"
     records = [record for record in Store("out").records() if record.method == "network"]
@@ -142,10 +142,11 @@ def test_flops_are_counted_once_per_method_and_tf32_settings_are_safe(here: Path
     compiled = next(record.cost for record in Store("out").records() if record.method == "compiled")
     assert (compiled["gflops_per_frame"], compiled["cold"]) == (None, 0.0), "its weights were loaded before"
     assert compiled["loading_seconds"]
-    if executor == "serial":  # reverse the order, so that FLOPs are counted on the other video
-        Path("p.txt").write_text("".join(reversed(Path("p.txt").read_text().splitlines(keepends=True))))
-        assert command("--metrics", "brightness", out="again", methods="network,walk,compiled") == 0
-        assert videos("again") == videos("out")
+    # Reverse the order, so that FLOPs are counted on the other video, and generate in this process.
+    Path("p.txt").write_text("".join(reversed(Path("p.txt").read_text().splitlines(keepends=True))))
+    write_first_chunks(here, "again")
+    bench.run("network", "p.txt", "tiny.toml", plugins=["plugin.py"], metrics="brightness", out="again")
+    assert videos("again") == {name: digest for name, digest in videos("out").items() if "/network/" in name}
 
 
 def test_the_same_command_again_does_nothing_and_loads_nothing(here: Path) -> None:

@@ -2,13 +2,16 @@
 
 import hashlib
 import os
+import re
 import shutil
 import sys
 import zipfile
 from dataclasses import replace
 from pathlib import Path
 
+import numpy as np
 import pytest
+from safetensors.numpy import save_file
 
 import bench
 from bench.analysis.ranking.mismatches import find_other_settings
@@ -16,6 +19,7 @@ from bench.analysis.records.sources import gather
 from bench.config.importing import file_versions
 from bench.store.store import Store
 from tests.support.repositories import define_method, define_metric, get_means, run, write
+from tests.support.tiny_grid import call
 
 MODEL = define_method("ours", "level = int(Path(self.checkpoint).read_text())", fields="checkpoint: str = 'last.ckpt'")
 
@@ -133,6 +137,51 @@ def test_a_safetensors_file_that_the_code_names_is_watched():
         train(0, "model.safetensors", size)
         generate(out)
     assert load_means("a", "b") == {"ours": 110, "ours_b": 120}
+
+
+LOADERS = {
+    "safetensors": ("model.safetensors", "load_file(HERE / 'ckpt' / ('model' + '.safetensors'))['level'][0]"),
+    "safe_open": ("model.safetensors", "safe_open(Path('train.yaml').read_text(), 'np').get_tensor('level')[0]"),
+    "newest file": ("step200.pt", "max(HERE.glob('logs/*.pt')).read_text()"),
+    "newest folder": ("step200/model.pt", "Path('../runs', max(os.listdir('../runs')), 'model.pt').read_text()"),
+    "resolved link": ("last.pt", "(HERE / 'ckpt' / 'last.pt').resolve().read_text()"),
+    "outside": ("pytorch_model.bin", "Path('../weights/pytorch_model.bin').read_text()"),
+}
+
+
+def save_checkpoints(level):
+    Path("ckpt").mkdir(exist_ok=True)
+    save_file({"level": np.array([level])}, "ckpt/model.safetensors")
+    write(
+        dict.fromkeys((f"logs/step{level}.pt", f"../runs/step{level}/model.pt", "../weights/pytorch_model.bin"), level)
+    )
+    Path("ckpt/last.pt").unlink(missing_ok=True)
+    Path("ckpt/last.pt").symlink_to(f"../logs/step{level}.pt")
+
+
+@pytest.mark.parametrize("way", LOADERS)
+def test_a_checkpoint_that_only_the_running_code_reveals_is_watched(way, monkeypatch, capsys):
+    file, expression = LOADERS[way]
+    imports = "import os\nfrom pathlib import Path\nfrom safetensors import safe_open\n"
+    imports += "from safetensors.numpy import load_file\nHERE = Path(__file__).parent\n"
+    write({"project/sampler.py": f"{imports}def load(): return int({expression})"})
+    write({"project/model.py": define_method("ours", "import sampler; level = sampler.load()")})
+    write({"project/train.yaml": "ckpt/model.safetensors"})
+    monkeypatch.chdir("project")
+    save_checkpoints(100)
+    assert call("check", "model.py", "--size", "16") == 0
+    assert file.replace("200", "100") in capsys.readouterr().out
+    generate("early")
+    generate("early")
+    assert "warning" not in capsys.readouterr().err
+    save_checkpoints(200)
+    generate("early")
+    assert re.search(f"{file}.* changed after ours generated 2 videos", capsys.readouterr().err)
+    generate("late")
+    assert load_means("early", "late") == {"ours": 100, "ours_late": 200}
+    capsys.readouterr()
+    generate("early", redo="all")
+    assert "warning" not in capsys.readouterr().err
 
 
 def test_other_videos_from_the_same_files_are_not_dropped_in_silence(monkeypatch, capsys):

@@ -17,7 +17,8 @@ HEAVY = ("torch", "open_clip", "transformers", "diffusers", "matplotlib")
 
 LATE = """
 import json, sys
-from bench.execution.isolation import isolated_state, plugin_step
+from bench._system.global_settings import plugin_step
+from bench.execution.isolation import isolated_state
 found = []
 for cell in range(2):
     with isolated_state(seed=3, threads=1, warned=[]):

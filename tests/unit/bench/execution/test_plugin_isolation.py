@@ -15,6 +15,7 @@ import numpy as np
 import pytest
 import torch
 
+from bench._system.global_settings import plugin_step
 from bench.cli import main
 from bench.config.catalog import load_plugin_file
 from bench.errors import (
@@ -27,7 +28,7 @@ from bench.errors import (
     wrap_errors,
 )
 from bench.execution.contracts import validate_score
-from bench.execution.isolation import isolated_state, plugin_step
+from bench.execution.isolation import isolated_state
 from metrics.api import Score
 
 

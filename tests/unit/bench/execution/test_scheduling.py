@@ -4,26 +4,28 @@ from collections import Counter
 from concurrent.futures import Future
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 import torch
 
+from bench._system.processes import describe_exit
 from bench.config.catalog import find_plugins
 from bench.config.profile import RunSettings, load_profile
 from bench.config.prompt import Prompt
 from bench.errors import BenchError, ConfigError, StoreError, TransientStorageError
 from bench.execution.cost import describe_machine
-from bench.execution.executors import describe_workers, worker_slots
+from bench.execution.executors import _choose_slots, describe_workers, worker_slots
 from bench.execution.executors.gpus import VISIBLE_DEVICES_VARIABLE, assign_gpus, check_gpu_index, visible_gpus
 from bench.execution.executors.pool import Pool, WorkerLost, record_lost_task
-from bench.execution.executors.processes import describe_exit
 from bench.execution.worker import Worker
 from bench.planning.grid import Grid, empty_record, plan, run_info
 from bench.planning.task import Outcome, Task
 from bench.store.cell import Cell
 from bench.store.records import Record, write_record
 from bench.store.store import Store, open_store
+from tests.support.fake_gpus import report_gpus
 
 
 @pytest.fixture(autouse=True)
@@ -110,6 +112,57 @@ def test_lost_task_is_reassigned_and_abandoned_after_three_attempts(size: int, t
     assert len(notes) == 4
     assert "a · p: worker killed by SIGKILL (signal 9); retrying on another worker" in notes
     assert len(pool.ended) == pool.started
+
+
+class OnGpu(Mortal):
+    """A worker that fails every video if its GPU is full, and those of the method "broken" in any case."""
+
+    def __init__(self, pool: Fake, is_full: bool) -> None:
+        super().__init__(pool)
+        self.is_full = is_full
+
+    def result(self, future: Future[Any]) -> Outcome | None:
+        task = future.result()
+        if task is None:
+            return None
+        reason = "out of memory" if self.is_full else "missing tensor" if task.cell.method == "broken" else ""
+        return Outcome(task, "failed" if reason else "ok", reason)
+
+
+@pytest.mark.parametrize("full", [[False, True], [True, False], [True, True, False], [False, False], [True, True]])
+def test_a_worker_that_fails_where_others_succeed_loses_no_video(full, tmp_path, grid, monkeypatch) -> None:
+    monkeypatch.setattr("bench.execution.executors.pool.wait", lambda futures, *_: SimpleNamespace(done=list(futures)))
+    tasks = [task(method, f"{method}{i}") for method in ("a", "broken", "b") for i in range(8)]
+    log = Fake(grid, Store(tmp_path), len(full), {})
+    workers = [OnGpu(log, is_full) for is_full in full]
+    notes: list[str] = []
+    with Pool(grid, Store(tmp_path), iter(workers).__next__, lambda: len(full), workers_differ=True) as pool:
+        outcomes = list(pool.run(tasks, notes.append))
+    assert sorted(outcome.task.cell.key for outcome in outcomes) == sorted(task.cell.key for task in tasks)
+    results = {(outcome.task.cell.method, outcome.reason) for outcome in outcomes}
+    if all(full):
+        assert {reason for _, reason in results} == {"out of memory"}
+    else:
+        assert results == {("a", ""), ("broken", "missing tensor"), ("b", "")}
+    assert len(notes) == (0 if all(full) else sum(full))
+    assert all("fails where others succeed. Its last error: out of memory" in note for note in notes)
+
+
+@pytest.mark.parametrize(
+    ("free_gb", "options", "slots"),
+    [
+        ([70, 0.3], ["run.executor=processes"], ["0"]),
+        ([5, 70, 70], ["run.executor=processes"], ["1", "2"]),
+        ([5, 70], ["run.executor=processes", "run.workers=1"], ["1"]),
+        ([5, 70], ["run.executor=serial"], ["1,0"]),
+        ([70, 70], ["run.executor=serial"], [None]),
+        ([9, 8], ["run.executor=processes"], ["0", "1"]),
+    ],
+)
+def test_a_run_avoids_gpus_without_enough_free_memory(free_gb, options, slots, monkeypatch, capsys) -> None:
+    report_gpus(monkeypatch, free_gb)
+    assert _choose_slots(plan(find_plugins(), load_profile("paper", options), methods="svd", prompts="1")) == slots
+    assert ("is not used, because" in capsys.readouterr().err) == (max(free_gb) > 2 * min(free_gb))
 
 
 def test_running_tasks_finish_after_a_permanent_storage_error(tmp_path: Path, grid: Grid) -> None:

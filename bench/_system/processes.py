@@ -1,0 +1,47 @@
+"""Stop child processes together with those that they have started, and describe how a process ended."""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+
+import psutil
+
+SHUTDOWN_SECONDS = 10.0
+"""The time that a process has to exit before it is killed."""
+
+
+def list_descendants(pid: int) -> list[psutil.Process]:
+    """Return the processes that a process has started, directly or not. Once it has died, they cannot be found."""
+    try:
+        return list(psutil.Process(pid).children(recursive=True))
+    except psutil.Error:
+        return []
+
+
+def kill_processes(processes: Iterable[psutil.Process]) -> None:
+    """Kill those of some processes that are still running. A process whose ID was reused is left alone."""
+    for process in processes:
+        with suppress(psutil.Error):
+            process.kill()
+
+
+def describe_exit(exit_code: int | None) -> str:
+    """Describe how a process ended. `multiprocessing` reports death by a signal as a negative exit code.
+
+    Example:
+        >>> describe_exit(-15)
+        'killed by SIGTERM (signal 15)'
+    """
+    if exit_code is None or exit_code >= 0:
+        return f"ended with exit code {exit_code}"
+    name = signal.Signals(-exit_code).name
+    hint = ", probably because memory ran out; try fewer --workers" if name == "SIGKILL" else ""
+    return f"killed by {name} (signal {-exit_code}){hint}"
+
+
+def describe_losses(causes: Sequence[str]) -> str:
+    """Return the reason why a video failed whose processes died of these causes."""
+    times = f"{len(causes)} times" if len(causes) > 1 else "once"
+    return f"its worker was lost {times}: {'; then '.join(dict.fromkeys(causes))}"

@@ -1,0 +1,93 @@
+"""Describe where a method's class comes from, so that another process can import it without any other plugin."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import dataclass, replace
+from importlib.metadata import EntryPoint
+from pathlib import Path
+from typing import Any, Literal
+
+import baselines
+from baselines.adapters.program.command import Command
+from bench.config.catalog import Plugin
+from bench.config.discovery import UserModule
+from bench.config.importing.loading import import_entry_point, import_plugin_file, import_user_module
+from bench.config.importing.scopes import get_scope
+from bench.errors import PluginError, TransientStorageError
+from generators.api import MethodInfo
+
+
+@dataclass(frozen=True)
+class MethodSource:
+    """The code of a method or of the first-chunk model, as it was when the command was planned.
+
+    Attributes:
+        owner: Whose code runs in Python: the benchmark's, or the user's, which includes any diffusers pipeline.
+            "program" stands for the benchmark's adapter around an external program.
+        kind: Whether `location` is an entry point's "MODULE:CLASS", a plugin file, or a module in `baselines/`.
+        info: The method's description, or None for the first-chunk model.
+        digest: The hash of a plugin file or of a module's `files`.
+        code: The content of a plugin file. The user may edit the file while the command runs.
+        files: The Python files of a module in `baselines/`.
+    """
+
+    owner: Literal["benchmark", "user", "program"]
+    kind: Literal["entry point", "file", "module"]
+    location: str
+    info: MethodInfo | None = None
+    digest: str = ""
+    code: bytes = b""
+    files: tuple[Path, ...] = ()
+
+    def import_class(self) -> type[Any]:
+        """Import the class in this process.
+
+        Raises:
+            PluginError: The import failed.
+            TransientStorageError: The code has changed, so its videos would be stored under the wrong keys.
+        """
+        if self.kind == "entry point":
+            cls: type[Any] = import_entry_point(EntryPoint("", self.location, ""))
+            return cls
+        if self.kind == "file":
+            self._require_digest(hashlib.sha256(self.code).hexdigest(), self.location)
+            classes = import_plugin_file(self.location, self.code, self.digest)
+        else:
+            module = UserModule(Path(self.location), self.files)
+            if str(module.path.parent) not in baselines.__path__:  # The calling program has extended the package.
+                baselines.__path__.append(str(module.path.parent))
+            self._require_digest(module.digest, module.origin)
+            classes = import_user_module(module)
+        assert self.info is not None
+        for cls in classes:
+            info = vars(cls).get("info")
+            if isinstance(info, MethodInfo) and info.name == self.info.name:
+                return cls
+        raise PluginError(f"{self.location} defines the method {self.info.name} only in some processes")
+
+    def _require_digest(self, digest: str, origin: str) -> None:
+        if digest != self.digest:
+            raise TransientStorageError(f"plugin {origin} changed while the command ran. Run the command again.")
+
+
+def locate_method(plugin: Plugin[MethodInfo]) -> MethodSource:
+    """Return the source of a method in the catalog."""
+    scope = get_scope(plugin.cls)
+    path = None if scope is None else scope.files.source
+    if path is None:
+        return replace(locate_class(plugin.cls, from_section=bool(plugin.digest)), info=plugin.info)
+    if plugin.is_discovered:
+        return MethodSource("user", "module", str(path), plugin.info, plugin.digest, files=plugin.files)
+    return MethodSource("user", "file", str(path), plugin.info, plugin.digest, code=plugin.code)
+
+
+def locate_class(cls: type[Any], *, from_section: bool) -> MethodSource:
+    """Return the source of an installed class. `from_section` is true if a profile selects it with `class`."""
+    scope = get_scope(cls)
+    if scope is not None:
+        return MethodSource("user", "entry point", str(scope.key))
+    location = f"{cls.__module__}:{cls.__qualname__}"
+    if issubclass(cls, Command):
+        return MethodSource("program", "entry point", location)
+    return MethodSource("user" if from_section else "benchmark", "entry point", location)

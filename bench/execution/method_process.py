@@ -1,0 +1,301 @@
+"""Run a method in a fresh process of its own, which imports no other plugin and keeps the model loaded.
+
+Research code changes its whole process: it patches libraries, enters autocast, changes the directory and sets
+variables. Here all of that holds for all of the method's videos, and for nothing else.
+
+The worker sends a `Setup`, and then one `Attempt` at a time. The process answers each attempt with the chunks of the
+video, followed by a `Reply`. It writes nothing into the results folder, so it may be killed at any moment.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from multiprocessing.connection import Connection, Pipe
+from pathlib import Path
+from types import FrameType
+
+import psutil
+
+from bench._system.garbage_collection import collect_less_often, keep_freed_memory
+from bench._system.processes import SHUTDOWN_SECONDS, describe_exit, kill_processes, list_descendants
+from bench.config.importing.scopes import list_plugin_folders, mark_plugin_folders
+from bench.config.method_source import MethodSource
+from bench.config.profile import Settings
+from bench.errors import InterruptHandler, PluginError, TransientStorageError, format_traceback
+from bench.execution.isolation import isolated_state
+from bench.execution.methods import (
+    Attempt,
+    AttemptFailed,
+    Generation,
+    LoadedMethod,
+    has_broken_gpu_context,
+    release_free_memory,
+)
+from generators.api import Frames
+from metrics.runtime.standard_input import withhold_stdin
+
+BOOTSTRAP = (
+    "import sys; sys.path[:] = sys.argv[3:]; "
+    "import signal; signal.signal(signal.SIGINT, lambda *_: None); "
+    "from bench.execution.method_process import serve; serve(*map(int, sys.argv[1:3]))"
+)
+"""The program of the new process. It ignores Ctrl-C from its first line, and the command then stops it.
+
+`multiprocessing` would fix the start method of the method's own subprocesses, and would close its standard input.
+"""
+
+POLL_SECONDS = 0.5
+"""The interval at which each side checks that the other is alive. A forked child may keep the connection open."""
+
+GPU_DEVICE_FILES = ("/dev/nvidia", "/dev/kfd")
+"""The files that a Linux process maps once it uses an NVIDIA or AMD GPU, through any framework."""
+
+
+class ProcessLost(Exception):
+    """A method's process died. The message says how, for example "killed by SIGKILL (signal 9)"."""
+
+
+@dataclass(frozen=True)
+class Setup:
+    """All that a process needs to load a method.
+
+    Attributes:
+        threads: The number of torch threads.
+        plugin_folders: See `Placement`.
+        memory: The `MethodRunner.memory` of the method's previous process.
+    """
+
+    name: str
+    source: MethodSource
+    settings: Settings
+    weights_dir: str
+    threads: int
+    plugin_folders: tuple[str, ...] = ()
+    memory: str = ""
+
+
+@dataclass(frozen=True)
+class Reply:
+    """The end of an attempt.
+
+    Attributes:
+        settings, memory: The method's current values, which a later process starts with.
+        is_last: Whether the process exits, because it cannot generate any more.
+    """
+
+    result: Generation | AttemptFailed | TransientStorageError
+    warnings: list[str]
+    settings: Settings
+    memory: str
+    is_last: bool
+
+
+class MethodProcess:
+    """A `MethodRunner` that starts its process for the first attempt, and again after it has ended.
+
+    Args:
+        environment: The variables of the process.
+        reads_input: Whether `input()` and `breakpoint()` in the method read this process's standard input.
+    """
+
+    def __init__(self, setup: Setup, environment: Mapping[str, str], *, reads_input: bool) -> None:
+        self.memory = ""
+        self.warnings: list[str] = []
+        self._setup = setup
+        self._environment = environment
+        self._reads_input = reads_input
+        self._process: subprocess.Popen[bytes] | None = None
+        self._descendants: set[psutil.Process] = set()
+
+    def generate(self, attempt: Attempt, write: Callable[[Frames], None]) -> Generation:
+        """Pass each new chunk of a video to `write`, or generate a first chunk.
+
+        Raises:
+            AttemptFailed: The method raised an error.
+            ProcessLost: The process died.
+        """
+        try:
+            process = self._process or self._start()
+            self._send(attempt)
+            while not isinstance(reply := self._receive(process), Reply):
+                write(reply)
+        except BaseException:  # The process is in the middle of a video.
+            self.kill()
+            raise
+        self.memory = reply.memory
+        self.warnings += reply.warnings
+        self._setup = replace(self._setup, settings=reply.settings, memory=reply.memory)
+        if reply.is_last:
+            self.unload()
+        if isinstance(reply.result, Exception):
+            raise reply.result
+        return reply.result
+
+    def measure_idle_bytes(self) -> float:
+        """Return the resident memory of the process and its children, or infinity if one of them occupies a GPU."""
+        if self._process is None:
+            return 0
+        total = 0.0
+        with suppress(psutil.Error, OSError):
+            for process in (psutil.Process(self._process.pid), *list_descendants(self._process.pid)):
+                total += float("inf") if _uses_gpu(process.pid) else process.memory_info().rss
+        return total
+
+    def unload(self) -> None:
+        """Let the process exit, so that its `atexit` functions run. Kill it if that takes too long."""
+        if self._process is None:
+            return
+        self._descendants.update(list_descendants(self._process.pid))
+        try:
+            self._send(None)
+            with suppress(subprocess.TimeoutExpired):
+                self._process.wait(SHUTDOWN_SECONDS)
+        finally:
+            self.kill()
+
+    def kill(self) -> None:
+        """Kill the process and all that it has started."""
+        if self._process is None:
+            return
+        if self._process.poll() is None:
+            self._descendants.update(list_descendants(self._process.pid))
+        kill_processes(self._descendants)
+        self._process.kill()
+        self._process.wait()
+        self._connection.close()
+        self._process = None
+        self._descendants = set()
+
+    def _start(self) -> subprocess.Popen[bytes]:
+        self._connection, other_end = Pipe()
+        plugin_folders = list_plugin_folders()
+        search_path = [entry for entry in sys.path if isinstance(entry, str) and entry not in plugin_folders]
+        stdin = get_input_descriptor() if self._reads_input else None
+        with other_end:
+            self._process = subprocess.Popen(  # noqa: S603
+                [sys.executable, "-c", BOOTSTRAP, str(other_end.fileno()), str(os.getpid()), *search_path],
+                stdin=subprocess.DEVNULL if stdin is None else stdin,
+                env=self._environment,
+                pass_fds=[other_end.fileno()],
+            )
+        self._send(self._setup)
+        return self._process
+
+    def _send(self, message: object) -> None:
+        with suppress(ConnectionError):  # `_receive` reports how the process died.
+            self._connection.send(message)
+
+    def _receive(self, process: subprocess.Popen[bytes]) -> Frames | Reply:
+        with suppress(EOFError, OSError):
+            while not self._connection.poll(POLL_SECONDS) and process.poll() is None:
+                self._descendants.update(list_descendants(process.pid))
+            if self._connection.poll():
+                message: Frames | Reply = self._connection.recv()
+                return message
+        try:
+            cause = describe_exit(process.wait(SHUTDOWN_SECONDS))
+        except subprocess.TimeoutExpired:
+            cause = "closed its connection"
+        raise ProcessLost(cause)
+
+
+def get_input_descriptor() -> int | None:
+    """Return the file descriptor from which `sys.stdin` reads, or None if it has none, as in a notebook."""
+    try:
+        return sys.stdin.fileno()
+    except (AttributeError, OSError, ValueError):
+        return None
+
+
+def _uses_gpu(pid: int) -> bool:
+    maps = Path(f"/proc/{pid}/maps")
+    mapped = maps.read_text(errors="replace") if maps.exists() else ""
+    return any(file in mapped for file in GPU_DEVICE_FILES)
+
+
+# -- in the process ----------------------------------------------------------------------------------------------------
+
+
+class _PassiveHandler(InterruptHandler):
+    """Leaves Ctrl-C to the command. A KeyboardInterrupt in this process is therefore an error of the method."""
+
+    def __call__(self, number: int, frame: FrameType | None) -> None:
+        """Do nothing. Unlike an ignored signal, this is not inherited by the programs that the method starts."""
+
+
+def serve(descriptor: int, parent: int) -> None:
+    """Load one method, and answer attempts until the worker sends None."""
+    from tqdm import tqdm
+
+    os.set_inheritable(descriptor, False)
+    os.dup2(2, 1)  # Stdout is reserved for the command's results, also while this process exits.
+    threading.Thread(target=_end_with_parent, args=(parent,), daemon=True).start()
+    signal.signal(signal.SIGTERM, lambda number, frame: _die(number))
+    signal.signal(signal.SIGINT, _PassiveHandler())
+    collect_less_often()
+    keep_freed_memory()
+    tqdm.set_lock(threading.RLock())  # Its default lock is a system semaphore, which a killed process would leak.
+    connection = Connection(descriptor)
+    with suppress(EOFError, ConnectionError):  # The worker has died.
+        setup: Setup = connection.recv()
+        sys.argv = [setup.source.location]
+        folders = [folder for folder in setup.plugin_folders if folder not in sys.path]
+        sys.path += folders
+        mark_plugin_folders(folders)
+        with withhold_stdin(), isolated_state(0, setup.threads, []):
+            _answer_attempts(connection, setup)
+
+
+def _answer_attempts(connection: Connection, setup: Setup) -> None:
+    empty_bytes = psutil.Process().memory_info().rss
+    attempt = connection.recv()
+    try:
+        cls = setup.source.import_class()
+    except (PluginError, TransientStorageError) as error:
+        result = (
+            AttemptFailed("failed", str(error), format_traceback(error)) if isinstance(error, PluginError) else error
+        )
+        connection.send(Reply(result, [], setup.settings, setup.memory, is_last=True))
+        return
+    method = LoadedMethod(setup.name, cls, setup.settings, setup.weights_dir, empty_bytes)
+    method.memory = setup.memory
+    with method.activate():
+        while attempt is not None:
+            connection.send(_answer(method, attempt, connection.send))
+            attempt = connection.recv()
+
+
+def _answer(method: LoadedMethod, attempt: Attempt, write: Callable[[Frames], None]) -> Reply:
+    result: Generation | AttemptFailed | TransientStorageError
+    try:
+        result = method.generate(attempt, write)
+    except (AttemptFailed, TransientStorageError) as error:
+        result = error
+    warnings, method.warnings = method.warnings, []
+    is_last = has_broken_gpu_context()
+    if not is_last:
+        release_free_memory()  # The metrics need the GPU next.
+    return Reply(result, warnings, method.settings, method.memory, is_last)
+
+
+def _end_with_parent(parent: int) -> None:
+    """Exit as soon as the worker dies, even during a video. An orphan could keep running for hours."""
+    while os.getppid() == parent:
+        time.sleep(POLL_SECONDS)
+    _die(signal.SIGKILL)
+
+
+def _die(number: int) -> None:
+    """End this process by a signal, after killing the processes that it has started."""
+    kill_processes(list_descendants(os.getpid()))
+    if number != signal.SIGKILL:
+        signal.signal(number, signal.SIG_DFL)
+    os.kill(os.getpid(), number)

@@ -1,0 +1,69 @@
+"""Decide which process runs each method, and which one scores.
+
+| Code | Process |
+|---|---|
+| A user's method, including a diffusers pipeline | Its own; see `bench.execution.method_process` |
+| Built-in methods, and the adapter of an external program | The worker's |
+| Metrics | The worker's, which imports only those plugin files that define a selected metric |
+
+The command itself imports every plugin to read its settings, and an import may already patch a library. The serial
+executor then starts its worker in another process, too. There are two exceptions for a Python program, whose values a
+new process would lack: a plugin that uses one of the program's modules, and the only user's method of a call.
+"""
+
+from __future__ import annotations
+
+from bench.config.catalog import Catalog
+from bench.config.importing.scopes import get_scope, list_plugin_folders
+from bench.identity.plugin import Identity
+from bench.planning.grid import FIRST_CHUNK, Grid, Placement
+
+
+def place_plugins(grid: Grid, catalog: Catalog, *, is_command_line: bool) -> Placement:
+    """Return the placement of a grid's methods and metrics."""
+    if not grid.sources:  # All videos are external.
+        return Placement()
+    user_methods = {name for name, source in grid.sources.items() if source.owner == "user"}
+    is_serial = grid.profile.run.executor == "serial"
+    in_caller = _select_for_caller(grid, catalog, user_methods - {FIRST_CHUNK}, is_command_line) if is_serial else set()
+
+    worker_origins = {catalog.metrics[name].origin for name in grid.metrics}
+    worker_origins |= {catalog.methods[name].origin for name in in_caller}
+    has_other_code = bool(_list_imported_origins(catalog) - worker_origins)
+    # The command must outlive a model that the system kills, and only a new process can be given another GPU.
+    needs_supervision = is_command_line and (grid.profile.run.device == "cuda" or _has_large_built_in_model(grid))
+    needs_caller = bool(in_caller) or any(
+        Identity(catalog.metrics[name].cls, settings).uses_program_state() for name, settings in grid.metrics.items()
+    )
+    return Placement(
+        own_process=frozenset(user_methods - in_caller),
+        hidden_plugins=frozenset(grid.plugins) - worker_origins,
+        plugin_folders=tuple(list_plugin_folders()),
+        avoids_caller=not needs_caller and (has_other_code or needs_supervision),
+    )
+
+
+def _select_for_caller(grid: Grid, catalog: Catalog, user_methods: set[str], is_command_line: bool) -> set[str]:
+    """Return the user's methods that the serial executor keeps in the calling process."""
+    if len(user_methods) == 1 and not is_command_line:
+        (name,) = user_methods
+        if _list_imported_origins(catalog) <= {catalog.methods[name].origin}:
+            return user_methods
+    return {
+        name for name in user_methods if Identity(catalog.methods[name].cls, grid.methods[name]).uses_program_state()
+    }
+
+
+def _list_imported_origins(catalog: Catalog) -> set[str]:
+    """Return the files and packages with user's methods that this process has imported for the catalog."""
+    return {plugin.origin for plugin in catalog.methods.values() if get_scope(plugin.cls) is not None}
+
+
+def _has_large_built_in_model(grid: Grid) -> bool:
+    """Return whether a built-in model loads pretrained weights."""
+    sections = {} if grid.together else {FIRST_CHUNK: grid.first_chunk, **grid.methods}
+    return any(
+        settings.get("weights") and not str(settings["weights"]).startswith("mini:")
+        for name, settings in sections.items()
+        if grid.sources[name].owner == "benchmark"
+    )

@@ -1,0 +1,68 @@
+"""Order the tasks of a run, so that the first table and the first fault both show early.
+
+The first pass gives every model one video, starting with the nine models of StreamingT2V's Table 1. The run then
+continues model by model. Models that all stay loaded continue prompt by prompt instead, so their rows grow together.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from bench.planning.grid import Grid
+from bench.planning.task import Task
+
+PAPER_MODELS = (
+    *("sparsectrl", "i2vgen_xl", "dynamicrafter_xl", "seine", "svd"),
+    *("freenoise", "opensora", "opensora_plan", "streaming_t2v"),
+)
+"""The methods of StreamingT2V's Table 1, in its order."""
+
+FIRST_TABLE = "the paper's models"
+"""The `Task.part` of the first videos of `PAPER_MODELS`, if a run has all of these."""
+
+FIRST_PASS = "first pass"  # noqa: S105 - not a password
+"""The `Task.part` of the first videos of other models."""
+
+
+class Schedule(NamedTuple):
+    """The tasks of a run, in order: the first video of each model that has none, and then all others."""
+
+    first_pass: list[Task]
+    rest: list[Task]
+
+
+def schedule_tasks(tasks: Sequence[Task], grid: Grid, working_methods: Collection[str]) -> Schedule:
+    """Order and group the tasks of a grid. `working_methods` are those that have a finished video."""
+    first_tasks: dict[str, Task] = {}
+    for task in tasks:
+        if task.kind == "video" and task.cell.external is None and task.cell.method not in working_methods:
+            first_tasks.setdefault(task.cell.method, task)
+    first_keys = {task.cell.key for task in first_tasks.values()}
+
+    has_whole_table = set(PAPER_MODELS) <= grid.methods.keys()
+    paper_part = FIRST_TABLE if has_whole_table else FIRST_PASS
+    first_pass = [replace(first_tasks[name], part=paper_part) for name in PAPER_MODELS if name in first_tasks]
+    first_pass += [replace(task, part=FIRST_PASS) for name, task in first_tasks.items() if name not in PAPER_MODELS]
+    return Schedule(first_pass, _group_tasks([task for task in tasks if task.cell.key not in first_keys], grid))
+
+
+def _group_tasks(tasks: Sequence[Task], grid: Grid) -> list[Task]:
+    """Group tasks by method, followed by those of the methods that stay loaded, grouped by prompt and seed.
+
+    Groups follow the order of the whole grid, so that a resumed run first completes the interrupted group.
+    """
+    resident = {name for name, source in grid.sources.items() if grid.together and source.owner == "benchmark"}
+    parts = {
+        cell.key: f"{cell.prompt.id}, {cell.seed}" if cell.method in resident else cell.method
+        for cell in sorted(grid.cells, key=lambda cell: cell.method in resident)
+    }
+    position = {part: number for number, part in enumerate(dict.fromkeys(parts.values()))}
+    grouped = [replace(task, part=parts[task.cell.key]) for task in tasks]
+    return sorted(grouped, key=lambda task: (position[task.part], task.cell.method not in PAPER_MODELS))
+
+
+def has_large_models(grid: Grid) -> bool:
+    """Return whether a video may take minutes. The first pass is then a phase of its own, and faults end a model."""
+    return bool(grid.sources) and (not grid.together or grid.profile.run.device != "cpu")

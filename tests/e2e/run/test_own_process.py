@@ -1,0 +1,198 @@
+"""A user's method generates in a process of its own, so nothing that it changes reaches another method or a metric."""
+
+import os
+import random
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import psutil
+import pytest
+
+from bench.store.store import Store
+from tests.support.repositories import define_method, define_metric, get_means, run, write
+from tests.support.tiny_grid import call, environment
+
+pytestmark = pytest.mark.slow
+
+RUN = ["run", "--plugin", "scoring/level.py", "--metrics", "level", "--frames", "2", "--out", "out", "--quiet"]
+RUN += ["--set", "video.height=16", "--set", "video.width=16"]
+
+
+@pytest.fixture(autouse=True)
+def _project(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", [*sys.path])
+    write({"scoring/level.py": define_metric()})
+
+
+def start_command(*words, **options):
+    options = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE, **options}
+    return subprocess.Popen([sys.executable, "-m", "bench", *RUN, *words], env=environment(), text=True, **options)
+
+
+def list_plugins(names):
+    return [word for name in names for word in ("--plugin", f"{name}/method.py")]
+
+
+# -- the property ------------------------------------------------------------------------------------------------------
+
+CHANGES = {
+    "library": ("import colorsys; colorsys.ONE_THIRD = 0", "colorsys.ONE_THIRD == 0"),
+    "variable": ("os.environ['USE_FAST_ATTENTION'] = '1'", "'USE_FAST_ATTENTION' in os.environ"),
+    "directory": ("os.chdir(HERE)", "Path('method.py').exists()"),
+    "numpy": ("np.seterr(under='raise')", "np.geterr()['under'] == 'raise'"),
+    "builtins": ("builtins.FLAG = True", "hasattr(builtins, 'FLAG')"),
+}
+"""A statement that changes something global, and an expression that notices it."""
+
+OBSERVE = "sum(bit << n for n, bit in enumerate([" + ", ".join(test for _, test in CHANGES.values()) + "]))"
+TOP = "import builtins, colorsys, os\n"
+
+
+def write_changing_methods(rng):
+    """Write one method per change, which it makes on import or while it loads. Return their levels when run alone."""
+    levels = {}
+    for number, (name, (change, _)) in enumerate(CHANGES.items()):
+        on_import = rng.random() < 0.5
+        load = f"def load():\n    {'pass' if on_import else change}\nload = __import__('functools').cache(load)\n"
+        top = TOP + (f"{change}\n" if on_import else "") + load
+        write({f"{name}/method.py": define_method(name, f"load(); level = 100 + {OBSERVE}", top)})
+        levels[name] = 100 + 2**number
+    write({"scoring/level.py": define_metric(f"levels += 1000 * {OBSERVE}", TOP)})
+    return levels
+
+
+PROGRAM = """
+import sys
+from tests.support.repositories import run
+names = sys.argv[1:]
+run(",".join(names), *(f"{name}/method.py" for name in names), prompts=2)
+"""
+
+
+@pytest.mark.parametrize(("seed", "executor"), list(enumerate(["serial", "processes", "python"])))
+def test_every_video_and_score_is_that_of_the_method_alone(seed, executor):
+    rng = random.Random(seed)
+    levels = write_changing_methods(rng)
+    names = rng.sample(list(levels), len(levels))
+    if executor == "python":
+        subprocess.run([sys.executable, "-c", PROGRAM, *names], env=environment(), check=True)
+    else:
+        options = ["--executor", executor, "--prompts", "2", "--methods", ",".join(names)]
+        workers = ["--workers", "2"] if executor == "processes" else []
+        command = start_command(*options, *workers, *list_plugins(names))
+        _, errors = command.communicate()
+        assert command.returncode == 0, errors
+    found = sorted((record.method, record.scores["level"].value) for record in Store("out").records())
+    assert found == sorted([*levels.items()] * 2)
+
+
+def test_the_only_method_of_a_call_keeps_its_settings_and_the_metrics_do_not_get_them():
+    import torch
+
+    load = "import functools\n@functools.cache\ndef load():\n    torch.autocast('cpu').__enter__(); os.chdir(HERE)\n"
+    top = "import os, torch\ntorch.set_grad_enabled(False)\n" + load
+    seen = "torch.is_autocast_enabled('cpu') + 2 * (not torch.is_grad_enabled()) + 4 * Path('method.py').exists()"
+    write(
+        {
+            "mine/method.py": define_method(
+                "mine", f"load(); level = 100 + {seen} + (os.getpid() != {os.getpid()}) * 8", top
+            )
+        }
+    )
+    write({"scoring/level.py": define_metric(f"levels += 1000 * ({seen})", "import torch\n")})
+    folder = Path.cwd()
+    try:
+        assert get_means(run("mine", "mine/method.py", prompts=2)) == {"mine": 107}
+        assert (torch.is_grad_enabled(), torch.is_autocast_enabled("cpu"), Path.cwd()) == (True, False, folder)
+    finally:
+        torch.autocast_decrement_nesting()
+
+
+# -- the process -------------------------------------------------------------------------------------------------------
+
+
+def test_each_method_is_loaded_once_sees_no_arguments_and_pays_for_its_own_memory():
+    top = "import argparse, os\nargparse.ArgumentParser().parse_args()\nWEIGHTS = np.ones(60_000_000, np.uint8)\n"
+    body = "print(os.getpid(), file=open('log.out', 'a')); level = 100"
+    write({f"{name}/method.py": define_method(name, body, top) for name in ("first", "second")})
+    assert (
+        call(
+            *RUN,
+            "--executor",
+            "serial",
+            "--prompts",
+            "3",
+            "--methods",
+            "first,second",
+            *list_plugins(["first", "second"]),
+        )
+        == 0
+    )
+    first, second, *later = Path("log.out").read_text().split()
+    assert later == [first, first, second, second]  # Each has made one video before any has made its second.
+    assert len({first, second, str(os.getpid())}) == 3
+    assert not any(psutil.pid_exists(int(pid)) for pid in (first, second))
+    assert all(60 <= record.cost["peak_rss_mb"] < 100 for record in Store("out").records())
+
+
+def test_idle_methods_give_up_their_process_if_memory_is_short(monkeypatch):
+    monkeypatch.setattr("bench.execution.worker.available_memory", lambda: 0)
+    body = "print(os.getpid(), len(psutil.Process(os.getppid()).children()), file=open('log.out', 'a')); level = 100"
+    methods = [define_method(name, body, "import os, psutil\n") for name in ("first", "second")]
+    write({"scoring/level.py": "".join([define_metric(), *methods])})
+    others = len(psutil.Process().children())
+    run("first,second", prompts=2)
+    pids, counts = zip(*(line.split() for line in Path("log.out").read_text().splitlines()), strict=True)
+    assert (len(set(pids)), set(counts)) == (4, {str(others + 1)})
+
+
+def test_a_killed_method_fails_its_own_video_with_the_serial_executor(capsys):
+    body = "level = 100 if request.seed else os.kill(os.getpid(), 9)"
+    write({"scoring/level.py": define_metric() + define_method("mine", body, "import os\n")})
+    options = ["--executor", "serial", "--prompts", "1", "--seeds", "0,1", "--set", "run.max_retries=1"]
+    assert call(*RUN, *options, "--methods", "mine") == 1
+    killed, finished = Store("out").records()
+    assert killed.reason.startswith("its worker was lost 2 times: killed by SIGKILL")
+    assert finished.scores["level"].value == 100
+
+
+def test_a_video_survives_the_loss_of_the_worker_that_scores_it():
+    dies_once = "Path('died').exists() or (Path('died').touch(), __import__('os')._exit(1))"
+    write({"scoring/level.py": define_metric(dies_once)})
+    write({"mine/method.py": define_method("mine", "print(file=open('log.out', 'a')); level = 100")})
+    assert get_means(run("mine", "mine/method.py", executor="processes")) == {"mine": 100}
+    assert Path("log.out").read_text() == "\n"
+
+
+def test_breakpoint_works_with_the_serial_executor():
+    write({"mine/method.py": define_method("mine", "level = 100; breakpoint()")})
+    options = ["--executor", "serial", "--prompts", "1", "--methods", "mine"]
+    command = start_command(*options, *list_plugins(["mine"]), stdin=subprocess.PIPE)
+    _, errors = command.communicate("level = 150\ncontinue\n")
+    assert "(Pdb)" in errors
+    assert [record.scores["level"].value for record in Store("out").records()] == [150]
+
+
+@pytest.mark.parametrize(
+    ("executor", "number", "whole_group"),
+    [("serial", signal.SIGINT, True), ("serial", signal.SIGTERM, False), ("processes", signal.SIGTERM, True)],
+)
+def test_an_interrupt_leaves_no_process_and_says_how_to_resume(executor, number, whole_group):
+    body = "subprocess.Popen(['sleep', '600'], start_new_session=True); Path('started').touch(); time.sleep(600)"
+    write({"mine/method.py": define_method("mine", body, "import subprocess, time\n")})
+    options = ["--executor", executor, "--prompts", "1", "--methods", "mine"]
+    command = start_command(*options, *list_plugins(["mine"]), start_new_session=True)
+    while not Path("started").exists():
+        assert command.poll() is None, command.communicate()
+        time.sleep(0.05)
+    (os.killpg if whole_group else os.kill)(command.pid, number)
+    _, errors = command.communicate(timeout=120)  # It returns once all that have inherited the pipes have ended.
+    assert command.returncode == 128 + number
+    assert "To resume, run: python -m bench run" in errors
+    assert "leaked" not in errors
+    assert "Traceback" not in errors
+    assert not list(Store("out").records())
