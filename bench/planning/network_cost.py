@@ -38,6 +38,9 @@ from metrics.vbench.resizing import ResizedFeature, resized_height
 RAFT_COSTS = {"raft_large": (380, 95), "raft_small": (70, 33)}
 """Per megapixel of a frame pair: the cost of RAFT's encoders, and of each refinement iteration."""
 
+CPU_RAFT_SPEEDUP = 1.7
+"""The factor by which `metrics.flow.cpu_raft` lowers the cost of the large RAFT, in float32 on a CPU."""
+
 DIS_COST, AMT_COST, LPIPS_COST = 18, 440, 60
 """Per megapixel: the cost of DIS flow for a frame pair, of AMT-S for a predicted frame, and of LPIPS for two frames."""
 
@@ -199,7 +202,7 @@ def _estimate_flow(feature: FlowStatistics, shape: VideoShape) -> NetworkCost:
     megapixels = (feature.size**2 or shape.pixels) / 1e6
     if feature.flow == "dis":
         return NetworkCost(pairs * megapixels * DIS_COST, uses_torch=False, is_pretrained=False)
-    encoders, update = RAFT_COSTS.get(feature.flow, RAFT_COSTS["raft_large"])  # RAFT stands for ptlflow's models.
+    encoders, update = _estimate_raft(feature.flow, feature.device, feature.flow_precision)
     if isinstance(feature, SampledFlow):  # Both frames of each pair are encoded: three encoder runs instead of two.
         per_pair = feature.flow_size**2 / 1e6 * (1.5 * encoders + feature.flow_updates * update)
         memory = estimate_flow_memory(feature.flow_size**2)
@@ -214,9 +217,17 @@ def _estimate_vbench_flow(metric: VBenchFlow, shape: VideoShape) -> NetworkCost:
         pairs = 2 * min(pairs, metric.seconds * shape.fps) / sampling_step(shape.fps)
     elif isinstance(metric, DynamicDegree):
         pairs /= sampling_step(shape.fps)
-    encoders, update = RAFT_COSTS["raft_large"]
+    encoders, update = _estimate_raft("raft_large", metric.device, metric.flow_precision)
     gflop = pairs * shape.pixels / 1e6 * (encoders + VBENCH_UPDATES * update)
     return NetworkCost(gflop, metric.device, gpu_bytes=estimate_flow_memory(shape.pixels))
+
+
+def _estimate_raft(flow: str, device: str, precision: str) -> tuple[float, float]:
+    """Return an estimator's entry of `RAFT_COSTS` for a device. The large RAFT stands for ptlflow's models."""
+    encoders, update = RAFT_COSTS.get(flow, RAFT_COSTS["raft_large"])
+    if (flow, device, precision) == ("raft_large", "cpu", "float32"):
+        return encoders / CPU_RAFT_SPEEDUP, update / CPU_RAFT_SPEEDUP
+    return encoders, update
 
 
 def estimate_flow_memory(pixels: float, max_pairs: int = FLOW_BATCH_PAIRS) -> int:

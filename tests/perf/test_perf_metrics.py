@@ -18,7 +18,7 @@ from metrics.flow.warping import pair_numbers
 from tests.parity.goldens import official_mawe
 from tests.perf.arithmetic import count_flops
 
-REQUIRED_SPEEDUP = {256: 1.3, 720: 1.45}
+REQUIRED_SPEEDUP = {256: 1.3, 720: 2.0}
 
 
 @pytest.fixture(autouse=True)
@@ -108,6 +108,22 @@ def test_streaming_raft_gives_the_same_flow_faster(benchmark, model, side, pairs
     assert (ours - reference_results).abs().max() <= 1e-4
     assert compute_mawe(frames, ours) == pytest.approx(compute_mawe(frames, reference_results), rel=1e-5)
     assert speedup >= REQUIRED_SPEEDUP[side], (reference_seconds, seconds)
+
+
+@pytest.mark.by_hand
+@pytest.mark.benchmark(group="flow of one frame pair at 720 x 720", timer=time.process_time)
+@pytest.mark.parametrize("program", ["ours", "torchvision loop"])
+def test_flow_of_one_pair(benchmark, model, program):
+    """List both programs in one table. Each round gets a new pair, because a repeated pair would reuse its flow."""
+    frames = make_pan(4, 720)
+    pairs = (frames[i : i + 2] for i in range(3))
+    stream = RaftFlow(model).stream()
+    assert not list(stream.push(frames[:1]))
+    programs = {
+        "ours": lambda: next(stream.push(next(pairs)[1:])).flow,
+        "torchvision loop": lambda: reference_flow(model, next(pairs)),
+    }
+    assert benchmark.pedantic(programs[program], rounds=2, warmup_rounds=1).shape == (1, 2, 720, 720)
 
 
 @pytest.mark.skipif(not torch.cuda.is_available(), reason="no GPU on this machine")

@@ -128,8 +128,8 @@ def test_a_network_makes_few_small_videos_worth_a_worker_per_core(monkeypatch, c
     main(["score", "clips", "--dry-run", "--metrics", "mawe_fast", "--flow-weights", "raft.pth"])
     output = capsys.readouterr()
     assert "by up to 2 processes" in output.out
-    assert "expected: 0:37 on 2 workers" in output.out  # 44 frame pairs of 97 GFLOP, and loading
-    assert "scoring will take about 35 seconds if this machine is otherwise idle, mainly for mawe_fast" in output.err
+    assert "expected: 0:26 on 2 workers" in output.out  # 44 frame pairs of 57 GFLOP, and loading
+    assert "scoring will take about 25 seconds if this machine is otherwise idle, mainly for mawe_fast" in output.err
 
 
 def test_a_slow_metric_without_a_network_gets_workers_too(monkeypatch, capsys):

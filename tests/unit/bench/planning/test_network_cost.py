@@ -4,6 +4,7 @@ import pytest
 
 from bench.planning.network_cost import list_network_costs
 from bench.planning.video_shapes import VideoShape
+from metrics.motion.mawe import Mawe
 from metrics.vbench.long import SubjectConsistencyLong
 from metrics.vbench.quality import AestheticQuality
 from metrics.vbench.smoothness import MotionSmoothness
@@ -27,6 +28,10 @@ def predict_gflop(metric):
 )
 def test_cost_follows_the_frames_that_the_network_receives(cls, settings, factor):
     assert predict_gflop(cls(**settings)) / predict_gflop(cls()) == pytest.approx(factor)
+
+
+def test_only_float32_on_a_cpu_has_the_cheaper_raft():
+    assert predict_gflop(Mawe()) < predict_gflop(Mawe(device="cuda")) == predict_gflop(Mawe(flow_precision="bfloat16"))
 
 
 def test_the_network_between_clips_runs_on_one_frame_per_clip():
