@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable
 
 import numpy as np
 import pandas as pd
+from numpy.typing import NDArray
 
 from bench.analysis.dataframes.scores import build_scores_table
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, summarize_scores
@@ -104,7 +105,8 @@ def summarize_table_1_windows(results: Results, names: Collection[str]) -> pd.Da
 
 def _get_frame_rates(scores: pd.DataFrame, results: Results) -> Array:
     rates = np.array([record.fps for record in results.records], dtype=np.float64)
-    return rates.take(scores["video"])
+    videos: NDArray[np.intp] = scores["video"].to_numpy()
+    return rates[videos]
 
 
 def _find_middles(sliding: pd.DataFrame, results: Results) -> Array:

@@ -38,7 +38,7 @@ def label_lines(axes: Axes, lines: Sequence[Line2D], highlight: Line2D | None) -
     """Write each line's marker and label to the right of the plot. The limits of the axes must be final."""
     to_fraction = axes.transData + axes.transAxes.inverted()
     ends = to_fraction.transform([np.asarray(line.get_xydata())[-1] for line in lines]).clip(0, 1)
-    width, height = axes.bbox.size / axes.figure.dpi
+    width, height = axes.bbox.width / axes.figure.dpi, axes.bbox.height / axes.figure.dpi
     labels = [str(line.get_label()) for line in lines]
     sizes = [len(label.splitlines()) * ROW_HEIGHT / height for label in labels]
     positions = spread_labels(ends[:, 1].tolist(), sizes)
