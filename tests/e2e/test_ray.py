@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import random
 import signal
 import socket
 import subprocess
@@ -29,6 +30,8 @@ from bench.planning.prepare import PreparedWork
 from bench.store.files import file_digest
 from bench.store.store import Store
 from generators.api import InitialChunk
+from tests.support.repositories import write_changing_methods
+from tests.support.tiny_grid import BRIGHTNESS, environment
 
 pytest.importorskip("ray", reason="the extra `ray` is not installed")
 
@@ -72,9 +75,10 @@ class Walk:
 
     def generate(self, request, start):
         if self.dies_of and self.dies_of in request.prompt:
-            os._exit(9)
+            os.kill(os.getppid(), 9)  # the actor
+            time.sleep(60)
         if request.seed >= self.waits_from:
-            Path(self.folder, f"at-{os.getpid()}").touch()
+            Path(self.folder, f"at-{os.getppid()}").touch()
             deadline = time.monotonic() + 240
             while not Path(self.folder, "go").exists() and time.monotonic() < deadline:
                 time.sleep(0.05)
@@ -273,9 +277,18 @@ def test_video_that_kills_its_worker_three_times_is_reported(here: Path, cluster
 
 def test_a_worker_that_cannot_start_reports_the_cause(here, cluster, monkeypatch):
     monkeypatch.setattr("bench.execution.executors.pool.MAX_FAILED_STARTS", 1)
-    Path("plugin.py").write_text(f"{PLUGIN}\nif os.getpid() != {os.getpid()}:\n    import only_on_the_driver\n")
+    Path("plugin.py").write_text(f"{PLUGIN}{BRIGHTNESS}\nif os.getpid() != {os.getpid()}: import only_on_the_driver")
     with pytest.raises(BenchError, match=r"could not start: .*plugin.py.*No module named 'only_on_the_driver'"):
-        ran("out", f"run.address={cluster.address}", "run.workers=1")
+        ran("out", f"run.address={cluster.address}", "run.workers=1", "run.metrics=['brightness']")
+
+
+def test_every_video_and_score_is_that_of_the_method_alone(here, cluster):
+    levels = write_changing_methods(random.Random(3))
+    options = {"executor": "ray", "set": {"run.address": cluster.address, "run.workers": 1}}
+    arguments = [",".join(levels), *(f"{name}/method.py" for name in levels)]
+    program = f"from tests.support.repositories import run; run(*{arguments}, **{options})"
+    subprocess.run([sys.executable, "-c", program], env={**environment(), "RAY_AUTH_MODE": "disabled"}, check=True)
+    assert {record.method: record.scores["level"].value for record in Store("out").records()} == levels
 
 
 def test_an_autoscaling_cluster_is_asked_for_a_node(here, cluster, monkeypatch, capsys):

@@ -74,3 +74,29 @@ def run(methods: str, *plugins: str, metrics: str = "level", prompts: int = 1, *
         write({"scoring/level.py": define_metric()})
     options = {"out": "out", "executor": "serial", **options, "set": SETTINGS | options.get("set", {})}
     return bench.run(methods, prompts, frames=2, metrics=metrics, plugins=[*plugins, "scoring/level.py"], **options)
+
+
+CHANGES = {
+    "library": ("import colorsys; colorsys.ONE_THIRD = 0", "colorsys.ONE_THIRD == 0"),
+    "variable": ("os.environ['USE_FAST_ATTENTION'] = '1'", "'USE_FAST_ATTENTION' in os.environ"),
+    "directory": ("os.chdir(HERE)", "Path('method.py').exists()"),
+    "numpy": ("np.seterr(under='raise')", "np.geterr()['under'] == 'raise'"),
+    "builtins": ("builtins.FLAG = True", "hasattr(builtins, 'FLAG')"),
+}
+"""A statement that changes something global, and an expression that notices it."""
+
+OBSERVE = "sum(bit << n for n, bit in enumerate([" + ", ".join(test for _, test in CHANGES.values()) + "]))"
+TOP = "import builtins, colorsys, os\n"
+
+
+def write_changing_methods(rng):
+    """Write one method per change, which it makes on import or while it loads. Return their levels when run alone."""
+    levels = {}
+    for number, (name, (change, _)) in enumerate(CHANGES.items()):
+        on_import = rng.random() < 0.5
+        load = f"def load():\n    {'pass' if on_import else change}\nload = __import__('functools').cache(load)\n"
+        top = TOP + (f"{change}\n" if on_import else "") + load
+        write({f"{name}/method.py": define_method(name, f"load(); level = 100 + {OBSERVE}", top)})
+        levels[name] = 100 + 2**number
+    write({"scoring/level.py": define_metric(f"levels += 1000 * {OBSERVE}", TOP)})
+    return levels

@@ -12,7 +12,7 @@ import psutil
 import pytest
 
 from bench.store.store import Store
-from tests.support.repositories import define_method, define_metric, get_means, run, write
+from tests.support.repositories import define_method, define_metric, get_means, run, write, write_changing_methods
 from tests.support.tiny_grid import call, environment
 
 pytestmark = pytest.mark.slow
@@ -38,32 +38,6 @@ def list_plugins(names):
 
 
 # -- the property ------------------------------------------------------------------------------------------------------
-
-CHANGES = {
-    "library": ("import colorsys; colorsys.ONE_THIRD = 0", "colorsys.ONE_THIRD == 0"),
-    "variable": ("os.environ['USE_FAST_ATTENTION'] = '1'", "'USE_FAST_ATTENTION' in os.environ"),
-    "directory": ("os.chdir(HERE)", "Path('method.py').exists()"),
-    "numpy": ("np.seterr(under='raise')", "np.geterr()['under'] == 'raise'"),
-    "builtins": ("builtins.FLAG = True", "hasattr(builtins, 'FLAG')"),
-}
-"""A statement that changes something global, and an expression that notices it."""
-
-OBSERVE = "sum(bit << n for n, bit in enumerate([" + ", ".join(test for _, test in CHANGES.values()) + "]))"
-TOP = "import builtins, colorsys, os\n"
-
-
-def write_changing_methods(rng):
-    """Write one method per change, which it makes on import or while it loads. Return their levels when run alone."""
-    levels = {}
-    for number, (name, (change, _)) in enumerate(CHANGES.items()):
-        on_import = rng.random() < 0.5
-        load = f"def load():\n    {'pass' if on_import else change}\nload = __import__('functools').cache(load)\n"
-        top = TOP + (f"{change}\n" if on_import else "") + load
-        write({f"{name}/method.py": define_method(name, f"load(); level = 100 + {OBSERVE}", top)})
-        levels[name] = 100 + 2**number
-    write({"scoring/level.py": define_metric(f"levels += 1000 * {OBSERVE}", TOP)})
-    return levels
-
 
 PROGRAM = """
 import sys
