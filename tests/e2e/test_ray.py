@@ -331,7 +331,7 @@ def test_terminating_a_worker_is_not_recorded_as_a_method_failure(here: Path, cl
     assert {record.status for record in Store("out").records()} == {"ok"}
 
 
-@pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGKILL, -9)])
+@pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143), (signal.SIGKILL, -9)])
 def test_workers_end_with_the_driver_and_the_run_resumes(
     here: Path, cluster: Any, number: signal.Signals, code: int
 ) -> None:

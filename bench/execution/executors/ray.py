@@ -20,7 +20,7 @@ import secrets
 import signal
 import socket
 from collections.abc import Iterator, Mapping
-from concurrent.futures import Future
+from concurrent.futures import Future, wait
 from contextlib import ExitStack, contextmanager, redirect_stdout
 from dataclasses import replace
 from itertools import takewhile
@@ -144,7 +144,7 @@ class ActorHandle:
         import ray
 
         if not now:
-            ray.wait([self._actor.close.remote()], timeout=2 * SHUTDOWN_SECONDS)
+            wait([self._actor.close.remote().future()], timeout=2 * SHUTDOWN_SECONDS)
         ray.kill(self._actor, no_restart=True)
 
 
@@ -272,12 +272,15 @@ def connect(address: str, workers: int, need: Mapping[str, float]) -> Iterator[N
                 "num_cpus": max(count_usable_cores(), workers * int(need["CPU"])),
                 "resources": {"TPU": 0},  # On a machine with TPUs, detecting them queries Google's metadata server.
             }
+        on_termination = signal.getsignal(signal.SIGTERM)
         try:
             ray.init(address=address, log_to_driver=False, logging_level=logging.ERROR, **local_options)
         except Exception as cause:  # On an overloaded machine, Ray raises a plain Exception.
             first_line = (str(cause).strip().splitlines() or [type(cause).__name__])[0]
             raise ConfigError(f"--address {address}: cannot connect to a Ray cluster ({first_line})") from cause
         stack.callback(ray.shutdown)
+        if callable(on_termination) and signal.getsignal(signal.SIGTERM) != on_termination:
+            signal.signal(signal.SIGTERM, on_termination)  # Ray's handler would exit without saying how to resume.
         yield
 
 
