@@ -25,6 +25,8 @@ def place_plugins(grid: Grid, catalog: Catalog, *, is_command_line: bool) -> Pla
         return Placement()
     user_methods = {name for name, source in grid.sources.items() if source.owner == "user"}
     is_serial = grid.profile.run.executor == "serial"
+    if is_serial and not is_command_line:
+        user_methods.discard(FIRST_CHUNK)  # It shares the worker, like the built-in model that it replaces.
     in_caller = _select_for_caller(grid, catalog, user_methods - {FIRST_CHUNK}, is_command_line) if is_serial else set()
 
     worker_origins = {catalog.metrics[name].origin for name in grid.metrics}
