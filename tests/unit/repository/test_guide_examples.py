@@ -104,7 +104,7 @@ def shown_output(page: str) -> list[str]:
 def test_readme_quick_start_and_troubleshooting() -> None:
     write_models("videos/ours", "videos/baseline")
     write_videos("video.mp4")
-    assert "6 of 6 checks passed" in follow("README.md")
+    assert "5 of 5 checks passed" in follow("README.md")
     assert Path("results/scores/report/scores.tex").is_file()
     follow("docs/getting-started/quick-start.md", skip="bench report")
     assert "all intact" in follow("docs/guides/troubleshooting.md")
