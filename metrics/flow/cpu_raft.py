@@ -9,7 +9,8 @@ Source: Teed and Deng, RAFT (arXiv:2003.12039), section 3 and appendices A and B
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
@@ -29,6 +30,13 @@ WINOGRAD_KERNELS = ((3, 3), (1, 5), (5, 1))
 
 MIN_WINOGRAD_CHANNELS = 64
 """With fewer input or output channels, Winograd's transforms cost more than the multiplications that they save."""
+
+
+@contextmanager
+def _float32_inference() -> Iterator[None]:
+    """Turn off gradients and autocast. Both are settings of the calling thread."""
+    with torch.inference_mode(), torch.autocast("cpu", enabled=False):
+        yield
 
 
 class CpuRaft:
@@ -52,14 +60,12 @@ class CpuRaft:
             self._mask_layers = _convert_layers(predictor.convrelu, [predictor.conv])
             self._mask_scale = predictor.multiplier
 
-    @torch.inference_mode()
-    @torch.autocast("cpu", enabled=False)
+    @_float32_inference()
     def encode(self, frames: Tensor) -> Tensor:
         """Return the features [N, H/8, W/8, C] of frames, uint8 [N, 3, H, W]."""
         return self._feature_encoder(_to_images(frames))
 
-    @torch.inference_mode()
-    @torch.autocast("cpu", enabled=False)
+    @_float32_inference()
     def flow(self, frames: Tensor, features: Tensor, next_features: Tensor) -> Tensor:
         """Return the flow, float32 [N, 2, H, W], from each of the frames, uint8 [N, 3, H, W], to its next frame."""
         encoded = self._context_encoder(_to_images(frames))

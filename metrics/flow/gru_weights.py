@@ -38,10 +38,11 @@ def split_gru_weights(model: RAFT) -> list[GruWeights]:
     """Return the weights of a RAFT's one or two GRUs."""
     block = model.update_block
     hidden, motion = block.hidden_state_size, block.motion_encoder.out_channels
+    grus = [block.recurrent_block.convgru1]
+    if isinstance(block.recurrent_block.convgru2, nn.Module):
+        grus.append(block.recurrent_block.convgru2)
     result = []
-    for gru in (block.recurrent_block.convgru1, block.recurrent_block.convgru2):
-        if not isinstance(gru, nn.Module):
-            continue
+    for gru in grus:
         convolutions = (gru.convz, gru.convr, gru.convq)
         weights = torch.cat([convolution.weight.detach() for convolution in convolutions])
         bias = torch.cat([convolution.bias.detach() for convolution in convolutions])

@@ -164,7 +164,8 @@ def _multiply_second_axis(matrix: Tensor, values: Tensor) -> Tensor:
     """Apply a transform [p, q] to values [a, q, ...], and return [a, p, ...]."""
     if matrix.numel() == 1:  # the identity of F(1, 1)
         return values
-    return torch.bmm(matrix.expand(len(values), -1, -1), values.flatten(2)).unflatten(2, values.shape[2:])
+    product = torch.bmm(matrix.expand(len(values), -1, -1), values.flatten(2))
+    return product.view(len(values), len(matrix), *values.shape[2:])
 
 
 def _store_tiles(tiles: Tensor, bias: Tensor, output: Tensor) -> None:
