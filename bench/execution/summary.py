@@ -199,7 +199,9 @@ def summarize_run(
 
 def add_folder_notes(summary: RunSummary, store: Store) -> RunSummary:
     """Add to the summary of a `run` which stored videos are now hidden, and which models mix two toy weights."""
-    info = store.info()
+    info = store.info_or_none()
+    if info is None:  # The next command replaces a corrupt run.json, and says so.
+        return summary
     listed = list(store.records_without_series())
     hidden = find_hidden_videos(store, info, listed)
     return replace(
