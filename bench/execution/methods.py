@@ -229,7 +229,8 @@ class LoadedMethod:
             self._countable = False
             return AttemptFailed("retry")
         if not is_out_of_memory(error.__cause__):
-            return AttemptFailed("failed", str(error), format_traceback(error))
+            reason = ". ".join(filter(None, (str(error), self._identity.explain_error(error.__cause__))))
+            return AttemptFailed("failed", reason, format_traceback(error))
         self.unload()
         try:
             settings = next_offload(self.settings, self._name)

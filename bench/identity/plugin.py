@@ -14,7 +14,7 @@ from typing import Any
 from baselines.adapters.program.command import Command
 from bench._system.console import abbreviate, escape_text
 from bench.config.discovery import format_origin, list_code_files
-from bench.config.importing.conflicts import find_conflicts
+from bench.config.importing.conflicts import explain_failed_import, find_conflicts
 from bench.config.importing.file_log import FileLog, normalize_path
 from bench.config.importing.file_versions import UNKNOWN, FileVersion, is_unchanged, read_state
 from bench.config.importing.local_imports import find_local_imports, is_local, list_imports, list_strings
@@ -123,6 +123,10 @@ class Identity:
             return []
         self._checked_folders = self._scope.own_folders
         return list(find_conflicts(self._scope, self._sources).values())
+
+    def explain_error(self, error: BaseException | None) -> str:
+        """Return the cause of an error of the plugin if that is a module of the same name as another, or else ""."""
+        return "" if self._scope is None else explain_failed_import(self._scope, self._sources, error)
 
     def uses_program_state(self) -> bool:
         """Return whether the plugin may import a module that the calling program has imported or created."""

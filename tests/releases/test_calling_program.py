@@ -1,10 +1,12 @@
 """Programs for 0.8.0 that share a module with their plugin, or whose repository has a module named like ours."""
 
 import importlib
+import re
 import sys
 
 import pytest
 
+from bench.errors import PluginError
 from tests.support.repositories import define_method, define_metric, get_means, run, write
 
 
@@ -92,3 +94,13 @@ def test_a_plugin_that_parses_arguments_ignores_those_of_the_program(monkeypatch
     write({"mine.py": define_method("mine", "level = 90", "import argparse\nargparse.ArgumentParser().parse_args()")})
     assert generate("out") == {"mine": 90}
     assert sys.argv[1:] == ["--steps", "3"]
+
+
+def test_an_import_that_fails_because_the_plugins_folder_comes_first_names_both_files():
+    both_files = r"gives \S*repo/state.py, and not \S*/state.py"
+    write({"repo/state.py": "", "repo/mine.py": define_method("mine", "from state import GAIN as level")})
+    (reason,) = set(run("mine", "repo/mine.py")["reason"])
+    assert re.search(both_files, reason)
+    write({"repo/mine.py": define_method("mine", "level = GAIN", "from state import GAIN")})
+    with pytest.raises(PluginError, match=both_files):
+        run("mine", "repo/mine.py")

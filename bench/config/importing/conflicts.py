@@ -8,6 +8,7 @@ import warnings
 from collections.abc import Iterable, Iterator
 from importlib.util import find_spec
 from pathlib import Path
+from types import ModuleType
 
 from bench._system.console import escape_text
 from bench.config.environment import OUR_PACKAGES
@@ -34,6 +35,25 @@ def find_conflicts(scope: ImportScope, sources: Iterable[Path]) -> dict[str, str
                 if package not in conflicts and (message := _describe_conflict(name, hidden, root, scope)):
                     conflicts[package] = escape_text(message)
     return conflicts
+
+
+def explain_failed_import(scope: ImportScope, sources: Iterable[Path], error: BaseException | None) -> str:
+    """Return which module of the same name the plugin may have meant, if it got one that lacks something, or ""."""
+    if isinstance(error, ImportError):
+        package = (error.name or "").partition(".")[0]
+    elif isinstance(error, AttributeError) and isinstance(error.obj, ModuleType):
+        package = error.obj.__name__.partition(".")[0]
+    else:
+        return ""
+    if conflict := find_conflicts(scope, sources).get(package):
+        return conflict
+    files = [file for root in scope.roots for _, file in list_module_files(root, [package])] if package else []
+    if len(files) < 2 or not any(map(files[0].is_relative_to, scope.own_folders)):
+        return ""
+    return escape_text(
+        f"`import {package}` gives {files[0]}, and not {files[1]}, because a plugin's own folder comes first. "
+        "Rename one of them"
+    )
 
 
 def _list_own_imports(importer: Path, scope: ImportScope) -> Iterator[tuple[str, Path, Path]]:

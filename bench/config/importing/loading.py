@@ -15,7 +15,7 @@ from typing import Any, TypeVar
 from bench._system.global_settings import default_settings, plugin_step
 from bench.config.discovery import UserModule
 from bench.config.environment import OUR_PACKAGES, plain_arguments
-from bench.config.importing.conflicts import find_conflicts
+from bench.config.importing.conflicts import explain_failed_import
 from bench.config.importing.file_log import normalize_path
 from bench.config.importing.local_imports import list_imports
 from bench.config.importing.modules import is_shared_name
@@ -117,18 +117,8 @@ def _import(load: Callable[[], T], scope: ImportScope, sources: Sequence[Path], 
         if isinstance(error.__cause__, SystemExit) and len(sys.argv) > 1:  # `parse_args` rejected a script's options.
             with plain_arguments():
                 return _import(load, scope, sources, subject)
-        conflicts = find_conflicts(scope, sources)
-        if message := conflicts.get(_name_failed_package(error.__cause__)):
-            raise PluginError(f"{subject}: {message}") from error.__cause__
+        if explanation := explain_failed_import(scope, sources, error.__cause__):
+            raise PluginError(f"{error}. {explanation}") from error.__cause__
         raise
     scope.settings |= changed
     return result
-
-
-def _name_failed_package(error: BaseException | None) -> str:
-    """Return the top-level package that lacks what an import or an attribute access has asked for, or ""."""
-    if isinstance(error, ImportError):
-        return (error.name or "").partition(".")[0]
-    if isinstance(error, AttributeError) and isinstance(error.obj, ModuleType):
-        return error.obj.__name__.partition(".")[0]
-    return ""
