@@ -9,7 +9,7 @@ from dataclasses import replace
 from bench.errors import StoreError
 from bench.execution.executors.pool import Pool
 from bench.execution.repeated_failures import MAX_EQUAL_FAILURES, RepeatedFailures
-from bench.planning.grid import Grid, empty_record
+from bench.planning.grid import FIRST_CHUNK, Grid, empty_record
 from bench.planning.schedule import FIRST_PASS, Schedule, has_large_models
 from bench.planning.task import Outcome, Task
 from bench.store.records import Record, Status
@@ -49,14 +49,20 @@ class Phases:
         self._store = store
         self._pool = pool
         self._progress = progress
-        self._failures = RepeatedFailures(working_methods)
+        start_keys = {cell.start_key for cell in grid.cells if cell.start_key}
+        has_first_chunk = any(map(store.has_start, start_keys))
+        self._failures = RepeatedFailures([*working_methods, FIRST_CHUNK] if has_first_chunk else working_methods)
         self._failed_starts: dict[str, Outcome] = {}
         self._outcomes: list[Outcome] = []
 
     @property
     def set_aside(self) -> list[str]:
-        """The methods whose remaining videos were not tried, because they kept failing."""
-        return list(self._failures.set_aside)
+        """The methods whose remaining videos were not tried, because they or their first chunks kept failing."""
+        names = list(self._failures.set_aside)
+        if FIRST_CHUNK in names:
+            names.remove(FIRST_CHUNK)
+            names += [cell.method for cell in self._grid.cells if cell.start_key]
+        return list(dict.fromkeys(names))
 
     def run(self, schedule: Schedule) -> list[Outcome]:
         """Run all tasks and return their outcomes, without the records, which would take much memory."""
@@ -64,12 +70,21 @@ class Phases:
             self._run_videos("videos", [*schedule.first_pass, *schedule.rest])
             return self._outcomes
         self._run_videos(FIRST_PASS if schedule.rest else "videos", schedule.first_pass)
-        self._store.refresh()
-        records = filter(None, (self._store.find_valid(task.cell) for task in schedule.first_pass))
-        self._progress.first_pass_done(list(records))
-        self._give_up([task for task in schedule.rest if task.cell.method in self.set_aside])
-        self._run_videos("videos", [task for task in schedule.rest if task.cell.method not in self.set_aside])
+        self._progress.first_pass_done(self._find_first_records(schedule.first_pass))
+        self._give_up([task for task in schedule.rest if task.generator in self._failures.set_aside])
+        self._run_videos("videos", [task for task in schedule.rest if task.generator not in self._failures.set_aside])
         return self._outcomes
+
+    def _find_first_records(self, first_pass: Sequence[Task]) -> list[Record]:
+        """Return one record per method, also of those that were skipped or have a video from an earlier command."""
+        self._store.refresh()
+        attempted = {task.cell.method: self._store.find_valid(task.cell) for task in first_pass}
+        others: dict[str, Record] = {}
+        for cell in self._grid.cells:
+            has_video = cell.method in others and others[cell.method].status == "ok"
+            if cell.method not in attempted and not has_video and (record := self._store.find_without_series(cell)):
+                others[cell.method] = record
+        return [*filter(None, attempted.values()), *others.values()]
 
     def _run_videos(self, name: str, tasks: Sequence[Task]) -> None:
         """Generate the missing first chunks of some tasks, then run those tasks that have theirs."""
@@ -84,7 +99,10 @@ class Phases:
                 ready.append(task)
             else:
                 status: Status = "skipped" if start.status == "skipped" else "failed"
-                self._store.save(empty_record(self._grid, task.cell, status, start.reason))
+                reason = start.reason if start.reason.startswith(FIRST_CHUNK) else f"first chunk: {start.reason}"
+                self._store.save(
+                    replace(empty_record(self._grid, task.cell, status, reason), traceback=start.traceback)
+                )
         self._run_phase(name, ready)
 
     def _run_phase(self, name: str, tasks: Sequence[Task]) -> None:
@@ -98,7 +116,7 @@ class Phases:
                 if finished.task.kind == "start" and finished.status != "ok":
                     self._failed_starts[finished.task.cell.start_key] = finished
                 if has_large_models(self._grid) and self._failures.add(finished):
-                    self._set_aside(finished.task.cell.method)
+                    self._set_aside(finished.task.generator)
         try:
             self._store.log(log)
         except StoreError as error:  # The log is optional, because the records also hold the errors.
@@ -114,14 +132,15 @@ class Phases:
         self._progress.withdraw(withdrawn)
 
     def _give_up(self, tasks: Sequence[Task]) -> None:
-        """Record the videos of a method that is set aside as failed, so that `--redo failed` tries them."""
+        """Record the tasks of a method that is set aside as failed, so that `--redo failed` tries them."""
         for task in tasks:
-            error = self._failures.set_aside[task.cell.method]
+            reason = f"not tried after this error: {self._failures.set_aside[task.generator]}"
+            if task.kind == "start":
+                self._failed_starts[task.cell.start_key] = Outcome(task, "failed", reason)
+                continue
             with self._store.lock(task.cell) as acquired:
                 if acquired:
-                    self._store.save(
-                        empty_record(self._grid, task.cell, "failed", f"not tried after this error: {error}")
-                    )
+                    self._store.save(empty_record(self._grid, task.cell, "failed", reason))
 
 
 def _log_entries(record: Record) -> list[str]:

@@ -13,11 +13,11 @@ MAX_EQUAL_FAILURES = 3
 
 def generalize_error(outcome: Outcome) -> str:
     """Return the reason of a failure without the method's name, and without numbers such as the free memory."""
-    return re.sub(r"[\d.]+", "", outcome.reason.removeprefix(outcome.task.cell.method))
+    return re.sub(r"[\d.]+", "", outcome.reason.removeprefix(outcome.task.generator))
 
 
 class RepeatedFailures:
-    """Counts the failures of the methods that are not among the `working_methods`.
+    """Counts the failures of the methods that are not among the `working_methods`. `FIRST_CHUNK` counts as a method.
 
     Attributes:
         set_aside: The error of each method that has failed too often.
@@ -30,8 +30,8 @@ class RepeatedFailures:
 
     def add(self, outcome: Outcome) -> bool:
         """Count an outcome, and return whether its method is set aside because of it."""
-        method = outcome.task.cell.method
-        if outcome.task.kind != "video" or method in self._working_methods or method in self.set_aside:
+        method = outcome.task.generator
+        if not method or method in self._working_methods or method in self.set_aside:
             return False
         if outcome.status == "ok":
             self._working_methods.add(method)

@@ -272,7 +272,8 @@ class Worker:
         try:
             self._generate_first_chunk(task.cell)
         except AttemptFailed as failure:
-            return Outcome(task, "skipped" if failure.status == "skipped" else "failed", failure.reason)
+            status: Status = "skipped" if failure.status == "skipped" else "failed"
+            return Outcome(task, status, failure.reason, traceback=failure.traceback)
         return Outcome(task, "ok")
 
     def _generate_first_chunk(self, cell: Cell) -> None:

@@ -58,6 +58,11 @@ class Task:
     reference: Record | None = None
     is_retry: bool = False
 
+    @property
+    def generator(self) -> str:
+        """The name of the model that the task runs: its method, `FIRST_CHUNK`, or "" if it only scores."""
+        return {"start": FIRST_CHUNK, "video": self.cell.method, "scores": ""}[self.kind]
+
 
 @dataclass(frozen=True)
 class Outcome:
@@ -71,6 +76,7 @@ class Outcome:
         warnings: Messages about global state that plugins changed or left behind.
         unscored: The metrics that failed or were skipped in this attempt, while the record keeps an earlier score.
         breaks_worker: Whether the task has left its worker unable to use the GPU.
+        traceback: The formatted traceback of a first chunk that failed. A video's traceback is in its record.
     """
 
     task: Task
@@ -82,6 +88,7 @@ class Outcome:
     warnings: tuple[str, ...] = ()
     unscored: Mapping[str, StoredScore] = field(default_factory=dict)
     breaks_worker: bool = False
+    traceback: str = ""
 
     @classmethod
     def of(cls, task: Task, record: Record) -> Outcome:

@@ -151,9 +151,9 @@ class Pool:
             raise errors[0]
 
     def withdraw(self, method: str) -> list[Task]:
-        """Remove the videos of a method from the queue of the current `run`, and return their tasks."""
-        withdrawn = [task for task in self._waiting if task.kind == "video" and task.cell.method == method]
-        self._waiting = [task for task in self._waiting if task.kind != "video" or task.cell.method != method]
+        """Remove the tasks of a method or of `FIRST_CHUNK` from the queue of the current `run`, and return them."""
+        withdrawn = [task for task in self._waiting if task.generator == method]
+        self._waiting = [task for task in self._waiting if task.generator != method]
         return withdrawn
 
     def _count_unfinished(self) -> int:
