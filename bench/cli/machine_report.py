@@ -12,12 +12,15 @@ from bench.config.catalog import Catalog
 from bench.config.profile import Overrides, Profile
 from bench.config.provenance import PACKAGES, collect_provenance, installed_version
 from bench.errors import BenchError
+from bench.execution.executors import describe_worker_ram, estimate_worker_bytes
 from bench.planning.downloads import find_downloads
 from bench.planning.grid import FIRST_CHUNK, Grid, metric_settings, plan
 from bench.planning.metric_weights import predict_missing_models
 from bench.planning.readiness import (
+    GIGABYTE,
     Machine,
     disk_gb,
+    estimate_ram_gb,
     list_obstacles,
     methods_without_torch,
     simulated_gpu_memory,
@@ -96,6 +99,8 @@ def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str])
         memory = simulated_gpu_memory(name, grid.methods[name])
         if memory and not any(f"; it needs {memory.describe()}" in reason for reason in reasons):
             yield f"  it needs {memory.describe()}"
+        if estimate_ram_gb(name, grid.methods[name]):
+            yield f"  it needs {describe_worker_ram(grid, [name])}"
         yield f"  its videos need at most {disk_gb(name, grid):.3g} GB of disk space"
 
 
@@ -112,7 +117,7 @@ def _summarize_obstacles(name: str, catalog: Catalog, profile: Profile, machine:
     try:
         grid = plan(catalog, profile, methods=name)
         catalog = catalog.with_sections(profile.methods)
-        reasons = _list_obstacles(name, grid, catalog, machine) or ["can run"]
+        reasons = _list_obstacles(name, grid, catalog, machine) or [_describe_ready_method(name, grid)]
     except BenchError as error:
         return str(error)
     if len(reasons) == 1:
@@ -123,6 +128,12 @@ def _summarize_obstacles(name: str, catalog: Catalog, profile: Profile, machine:
     if downloads.entries and not downloads.unavailable:
         summary = f"lacks {downloads.size_gb:.1f} GB of weights"
     return f"{summary}; `{command} {name}` lists all {len(reasons)} obstacles"
+
+
+def _describe_ready_method(name: str, grid: Grid) -> str:
+    if not estimate_ram_gb(name, grid.methods[name]):
+        return "can run"
+    return f"can run with about {estimate_worker_bytes(grid) / GIGABYTE:.0f} GB of RAM"
 
 
 def _describe_gpu() -> str:

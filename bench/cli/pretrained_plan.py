@@ -1,17 +1,20 @@
-"""Build the output of `run --dry-run` for pretrained models: prompts, one download, disk space, GPU memory and time.
+"""Build the output of `run --dry-run` for pretrained models: prompts, one download, disk space, memory and time.
 
 The plan describes the run as it will be after the download, so videos that only lack weights count as pending.
 """
 
 from __future__ import annotations
 
+import math
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from bench._system.console import count_noun, join_words
+from bench.config.catalog import Catalog
 from bench.config.profile import load_profile
 from bench.config.protocol import get_requirements
+from bench.execution.executors import describe_worker_ram
 from bench.inputs.known_lists import fingerprint_prompt_list
 from bench.inputs.prompt_lists import list_packaged_sets
 from bench.planning.downloads import Downloads, find_downloads
@@ -19,7 +22,7 @@ from bench.planning.grid import FIRST_CHUNK, Grid
 from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import NO_TORCH, Machine, estimate_gpu_gb, simulated_gpu_memory, video_gb
 from bench.planning.task import PendingWork, TaskPlanner
-from bench.planning.time_estimate import TimeEstimate
+from bench.planning.time_estimate import TimeEstimate, estimate_scoring_seconds
 from bench.reporting.terminal.screen import detect_screen
 from bench.store.cell import Cell
 from generators.weights import fetch_command
@@ -39,6 +42,12 @@ GPU_MINUTES = {
     "svd": 10,
 }
 """Estimated, not measured: the minutes per video with the `paper` profile, without offloading on an 80 GB GPU."""
+
+FIRST_CHUNK_MINUTES = 1
+"""Estimated likewise: the time to generate and refine one first chunk."""
+
+LOADING_MINUTES = 1
+"""Estimated likewise: the time to read the weights of one model from disk."""
 
 
 def needs_pretrained_plan(grid: Grid, pending: PendingWork) -> bool:
@@ -65,9 +74,10 @@ class PretrainedPlan:
         self._downloads = find_downloads(self._grid, work.catalog, methods, needs_start)
         self._needs_start = needs_start
         self.new = Counter(cell.method for cell in unfinished if cell.method not in self._downloads.unavailable)
+        self._unfinished = [cell for cell in unfinished if cell.method in self.new]
         self._rescored = Counter(task.cell.method for task in pending.tasks if task.kind == "scores")
         self._measured_hours = {name: seconds / 3600 for name, seconds in estimate.seconds.items() if seconds}
-        self._assumed_hours = _assume_hours(self._grid, self.new)
+        self._assumed_hours = _assume_hours(self._grid, work.catalog, self.new)
         self._hours = self._assumed_hours | self._measured_hours
 
     def format_table(self) -> str:
@@ -93,7 +103,9 @@ class PretrainedPlan:
         yield f"disk: {self._describe_disk(machine)}"
         if run.device.startswith("cuda"):
             yield f"GPU memory: {self._describe_memory()}{_describe_gpus(machine)}"
+        yield f"memory: {describe_worker_ram(self._grid, self.new)}"
         yield f"time: {self._describe_time()}"
+        yield from self._describe_first_pass()
 
     def _gpu_gb(self, name: str, *, offload: bool) -> float:
         """Return the GPU memory for a model and for the first chunks that it still needs; 0 if that is unknown."""
@@ -127,10 +139,44 @@ class PretrainedPlan:
         basis = "from the finished videos"
         if self._assumed_hours.keys() - self._measured_hours.keys():
             basis = "estimated for the paper's settings on an 80 GB GPU"
-        text = f"about {sum(self._hours.values()):.1f} hours on one worker, {basis}"
-        if unknown := [name for name in self.new if name not in self._hours]:
-            text += f"; not counting {join_words(unknown)}"
-        return text
+        hours = sum(self._hours.values()) + self._assume_overhead_hours(self._unfinished)
+        text = f"about {_format_hours(hours)} on one worker, {basis}"
+        if self._assumed_hours:
+            text += ", with loading, first chunks and scoring"
+        return text + self._describe_uncounted(self.new)
+
+    def _describe_first_pass(self) -> Iterator[str]:
+        """Yield when each model has one video, unless that is unknown or the end of the run."""
+        planned = Counter(cell.method for cell in self._grid.cells)
+        first_cells: dict[str, Cell] = {}
+        for cell in self._unfinished:
+            if self.new[cell.method] == planned[cell.method]:
+                first_cells.setdefault(cell.method, cell)
+        hours = sum(self._hours.get(name, 0.0) / self.new[name] for name in first_cells)
+        if hours and len(first_cells) < self.new.total():
+            hours += self._assume_overhead_hours(list(first_cells.values()))
+            yield (
+                f"first pass: every model has one video after an estimated {_format_hours(hours)} on one worker"
+                f"{self._describe_uncounted(first_cells)}"
+            )
+
+    def _assume_overhead_hours(self, cells: Sequence[Cell]) -> float:
+        """Return the assumed time to load the models of some cells, and to generate their missing first chunks."""
+        if not self._assumed_hours:
+            return 0.0
+        models = {cell.method for cell in cells} & self._assumed_hours.keys()
+        starts = {cell.start_key for cell in cells if cell.start_key}
+        num_missing = sum(not self._store.has_start(key) for key in starts)
+        num_loaded = len(models) + bool(num_missing)
+        return (num_loaded * LOADING_MINUTES + num_missing * FIRST_CHUNK_MINUTES) / 60
+
+    def _describe_uncounted(self, names: Iterable[str]) -> str:
+        unknown = [name for name in names if name not in self._hours]
+        return f"; not counting {join_words(unknown)}" if unknown else ""
+
+
+def _format_hours(hours: float) -> str:
+    return f"{hours:.1f} hours" if hours >= 1 else count_noun(max(1, round(60 * hours)), "minute")
 
 
 def _describe_downloads(downloads: Downloads) -> Iterator[str]:
@@ -158,16 +204,31 @@ def _list_unfinished_cells(work: PreparedWork) -> list[Cell]:
     return [task.cell for task in tasks if task is not None and task.kind == "video"]
 
 
-def _assume_hours(grid: Grid, counts: Mapping[str, int]) -> dict[str, float]:
-    """Return the hours for some videos of each pretrained model in `GPU_MINUTES`, in proportion to their length."""
-    if not grid.profile.run.device.startswith("cuda"):
+def _assume_hours(grid: Grid, catalog: Catalog, counts: Mapping[str, int]) -> dict[str, float]:
+    """Return the hours to generate and score some videos of each pretrained model in `GPU_MINUTES`."""
+    names = [name for name in counts if simulated_gpu_memory(name, grid.methods[name])]
+    if not names or not grid.profile.run.device.startswith("cuda"):
         return {}
-    relative_length = grid.profile.video.num_frames / load_profile("paper").video.num_frames
-    return {
-        name: count * relative_length * GPU_MINUTES[SAME_NETWORKS.get(name, name)] / 60
-        for name, count in counts.items()
-        if simulated_gpu_memory(name, grid.methods[name])
-    }
+    scoring_minutes = estimate_scoring_seconds(grid, catalog) / 60
+    paper_frames = load_profile("paper").video.num_frames
+    hours = {}
+    for name in names:
+        relative_length = _count_chunks(grid, name, grid.profile.video.num_frames) / _count_chunks(
+            grid, name, paper_frames
+        )
+        minutes = relative_length * GPU_MINUTES[SAME_NETWORKS.get(name, name)] + scoring_minutes
+        hours[name] = counts[name] * minutes / 60
+    return hours
+
+
+def _count_chunks(grid: Grid, name: str, num_frames: int) -> int:
+    """Return how many chunks a model generates for a video. For a model without chunks, each frame counts as one."""
+    settings = grid.methods[name]
+    new_frames: int = settings.get("num_frames", 0) - settings.get("conditioning_frames", 1)
+    if new_frames <= 0:
+        return num_frames
+    shared_frames: int = grid.first_chunk.get("num_frames", 0)
+    return max(1, math.ceil((num_frames - shared_frames) / new_frames))
 
 
 def _describe_prompts(grid: Grid) -> str:

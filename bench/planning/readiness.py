@@ -20,6 +20,7 @@ from bench.planning.damaged_weights import describe_damaged_weights, list_method
 from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
 from generators.weights import (
     MissingWeightsError,
+    Weights,
     companion_weights,
     download_instructions,
     fetch_command,
@@ -266,22 +267,41 @@ def networks_gb(settings: Settings) -> float | None:
     Without offloading, all networks count. With `offload = "model"` only the largest counts, and with "sequential" none
     does. Frames and latents are not included, so the result is a lower bound on the memory needed.
     """
-    precisions = settings.get("part_dtypes", {})
-    default_dtype = settings.get("dtype", "float32")
-    weight_locations = list_weight_locations({"": settings}).values()
-    entries = [
-        entry
-        for location in weight_locations
-        for entry in (find_entry(location), *companion_weights(location))
-        if entry is not None
-    ]
-    parameters = {part: billions for entry in entries for part, billions in entry.parameters.items()}
-    sizes = [
-        billions * BYTES_PER_PARAMETER[precisions.get(part, default_dtype)] for part, billions in parameters.items()
-    ]
+    sizes = _list_network_sizes(_list_entries(settings), settings)
     if not sizes:
         return None
     return {"none": sum(sizes), "model": max(sizes), "sequential": 0.0}[settings.get(OFFLOAD, "none")]
+
+
+def estimate_ram_gb(name: str, settings: Settings) -> float:
+    """Return the RAM in GB that the weights of a method take, or 0 if their size is unknown.
+
+    All networks count, on any device: they load on the CPU first, and offloading keeps them there. A checkpoint whose
+    parameters have not been counted is assumed to take as much RAM as disk space.
+    """
+    entries = required_weights(name) if simulated_gpu_memory(name, settings) else _list_entries(settings)
+    uncounted = {entry.repository: entry.converted_gb or entry.size_gb for entry in entries if not entry.parameters}
+    return sum(_list_network_sizes(entries, settings)) + sum(uncounted.values())
+
+
+def _list_entries(settings: Settings) -> list[Weights]:
+    """Return the entries of the weights table that some settings name, and their companions."""
+    return [
+        entry
+        for location in list_weight_locations({"": settings}).values()
+        for entry in (find_entry(location), *companion_weights(location))
+        if entry is not None
+    ]
+
+
+def _list_network_sizes(entries: Sequence[Weights], settings: Settings) -> list[float]:
+    """Return the size in GB of each network whose parameters have been counted."""
+    precisions = settings.get("part_dtypes", {})
+    default_dtype = settings.get("dtype", "float32")
+    parameters = {part: billions for entry in entries for part, billions in entry.parameters.items()}
+    return [
+        billions * BYTES_PER_PARAMETER[precisions.get(part, default_dtype)] for part, billions in parameters.items()
+    ]
 
 
 def simulated_gpu_memory(name: str, settings: Settings) -> GpuMemory | None:

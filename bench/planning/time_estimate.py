@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from statistics import fmean
@@ -160,6 +161,20 @@ def estimate_time(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Ta
         else:
             estimate.unmeasured_models.add(method)
     return estimate
+
+
+def estimate_scoring_seconds(grid: Grid, catalog: Catalog) -> float:
+    """Predict the time to score one generated video with the built-in metrics, once their weights are downloaded."""
+    metrics = {}
+    for name, settings in grid.metrics.items():
+        if catalog.metrics[name].is_built_in and not _has_unknown_network(settings):
+            with suppress(ConfigError):  # Scoring reports this error for the metric.
+                metrics[name] = construct(catalog.metrics[name].cls, settings, name)
+    video = grid.profile.video
+    shape = VideoShape(video.num_frames, video.fps, video.width, video.height, video.width * video.height)
+    estimate = TimeEstimate()
+    _add_scoring_time(estimate, "", metrics, shape, num_videos=1)
+    return estimate.total_seconds
 
 
 def describe_estimate(estimate: TimeEstimate, seconds: float) -> str:

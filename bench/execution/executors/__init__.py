@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
 
@@ -10,12 +10,17 @@ from bench._system.console import count_noun, log_message
 from bench._system.devices import get_device_index
 from bench._system.resources import available_memory, count_usable_cores
 from bench.config.profile import RunSettings
-from bench.execution.executors.budget import BYTES_PER_PIXEL, GENERATING_WORKER_BYTES, count_fitting_workers
+from bench.execution.executors.budget import (
+    BYTES_PER_PIXEL,
+    GENERATING_GPU_WORKER_BYTES,
+    GENERATING_WORKER_BYTES,
+    count_fitting_workers,
+)
 from bench.execution.executors.gpus import assign_gpus, check_gpu_index, find_busy_gpus, visible_gpus
 from bench.execution.executors.pool import InProcessWorker, Pool
 from bench.execution.executors.processes import ProcessWorker
 from bench.planning.grid import FIRST_CHUNK, Grid
-from bench.planning.readiness import GIGABYTE, estimate_gpu_gb, networks_gb
+from bench.planning.readiness import GIGABYTE, estimate_gpu_gb, estimate_ram_gb
 from bench.store.store import Store
 
 
@@ -57,6 +62,10 @@ def _choose_slots(grid: Grid) -> list[str | None]:
         slots = [None] if ordered[:1] == list(gpus[:1]) else [",".join(ordered)]
     else:
         slots = worker_slots(run, lambda: ordered or visible_gpus(), estimate_worker_bytes(grid))
+        if gpus and len(slots) < len(_list_requested_slots(run, lambda: ordered)):
+            log_message(
+                f"note: RAM limits the run to {count_noun(len(slots), 'worker')}. It needs {describe_worker_ram(grid)}"
+            )
     usable = [slot for slot in slots if slot is None or busy.keys().isdisjoint(slot.split(","))]
     for gpu, problem in busy.items():
         log_message(f"note: GPU {gpu} is not used, because {problem}")
@@ -71,13 +80,39 @@ def _estimate_gpu_bytes(grid: Grid) -> float:
     return GIGABYTE * max(estimate_gpu_gb(name, settings, offload=True) for name, settings in sections.items())
 
 
-def estimate_worker_bytes(grid: Grid) -> int:
-    """Return the host memory that a worker needs to generate the videos of a grid, as far as it is known."""
-    sections = (grid.first_chunk, *grid.methods.values())
-    weights_gb = [networks_gb(settings) or 0.0 for settings in sections if settings.get("device") == "cpu"]
-    loaded_gb = sum(weights_gb) if grid.together else max(weights_gb, default=0.0)
+def estimate_worker_bytes(grid: Grid, methods: Collection[str] | None = None) -> int:
+    """Return the RAM that a worker needs to generate the videos of some methods, by default of all.
+
+    A user's method and an external program run in a second process, which counts toward their worker.
+    """
+    sections = {name: settings for name, settings in grid.methods.items() if methods is None or name in methods}
+    if any(cell.start_key for cell in grid.cells if cell.method in sections):
+        sections[FIRST_CHUNK] = grid.first_chunk
+    process_bytes = GENERATING_WORKER_BYTES if grid.profile.run.device == "cpu" else GENERATING_GPU_WORKER_BYTES
+    resident_bytes = 0.0
+    largest_bytes = 0.0  # The methods that do not stay loaded take turns.
+    for name in sections.keys() & grid.sources.keys():
+        weights_bytes = GIGABYTE * estimate_ram_gb(name, sections[name])
+        if grid.sources[name].owner != "benchmark":
+            largest_bytes = max(largest_bytes, process_bytes + weights_bytes)
+        elif grid.together:
+            resident_bytes += weights_bytes
+        else:
+            largest_bytes = max(largest_bytes, weights_bytes)
     video = grid.profile.video
-    return GENERATING_WORKER_BYTES + BYTES_PER_PIXEL * video.height * video.width + int(loaded_gb * GIGABYTE)
+    return process_bytes + BYTES_PER_PIXEL * video.height * video.width + int(resident_bytes + largest_bytes)
+
+
+def describe_worker_ram(grid: Grid, methods: Collection[str] | None = None) -> str:
+    """Describe the result of `estimate_worker_bytes`, and compare it with this machine unless a cluster is used."""
+    needed = estimate_worker_bytes(grid, methods)
+    text = f"about {needed / GIGABYTE:.0f} GB of RAM per worker (estimated)"
+    if grid.profile.run.executor == "ray":
+        return text
+    available = available_memory()
+    if available < needed:
+        return f"{text}, but only {available / GIGABYTE:.0f} GB are available, so the system may kill the worker"
+    return f"{text}; {available / GIGABYTE:.0f} GB are available"
 
 
 def worker_slots(

@@ -14,6 +14,9 @@ ACTIVATION_BYTES = 1_500_000_000
 GENERATING_WORKER_BYTES = 1_200_000_000
 """The peak memory of a worker that runs the toy models. Larger models add their weights."""
 
+GENERATING_GPU_WORKER_BYTES = 3_000_000_000
+"""The same with a GPU, whose libraries take additional memory on the host. This figure is an estimate."""
+
 CUDA_CONTEXT_BYTES = 600_000_000
 """GPU memory reserved for each process that uses a GPU, before it loads anything."""
 

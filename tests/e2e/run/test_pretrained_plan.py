@@ -43,7 +43,9 @@ def test_one_fetch_command_covers_table_1(bench):
     assert "skipping streaming_opensora: nobody has released" in plan
     assert "(100 GB are free; --out selects another disk)" in plan
     assert "about 20 GB with automatic offloading" in plan
-    assert "about 135.8 hours" in plan
+    assert "about 29 GB of RAM per worker" in plan
+    assert re.search(r"time: about 14\d\.\d hours .* with loading, first chunks and scoring", plan)
+    assert re.search(r"first pass: every model has one video after an estimated [23]\.\d hours", plan)
     assert not Path("results").exists()
 
 
@@ -51,7 +53,32 @@ def test_the_plan_follows_the_selection(bench):
     plan = bench("run --profile table1 --dry-run --methods svd --prompts 24 --frames 120 --shard 1/2 --metrics scuts")
     assert "`python -m bench fetch first_chunk svd`" in plan
     assert "12 videos to generate" in plan
-    assert "about 1.0 hours" in plan
+    assert "about 1.2 hours" in plan
+
+
+def test_a_short_video_takes_at_least_one_chunk_and_has_no_first_pass(bench):
+    plan = bench("run --profile table1 --dry-run --methods opensora_plan --prompts 1 --frames 24 --metrics scuts")
+    assert "time: about 13 minutes" in plan  # One of three chunks, the first chunk, and loading both models.
+    assert "first pass" not in plan
+
+
+@pytest.mark.parametrize(
+    ("selection", "ram_gb", "needed_gb", "workers"),
+    [
+        ("--profile modern --methods wan22_i2v_a14b", 32, 75, "1 process"),
+        ("--profile modern --methods wan22_i2v_a14b", 200, 75, "2 processes"),
+        ("--profile table1 --methods opensora", 32, 29, "1 process"),
+        ("--profile table1 --methods opensora", 512, 29, "8 processes"),
+    ],
+)
+def test_the_workers_of_eight_gpus_fit_the_ram(bench, monkeypatch, selection, ram_gb, needed_gb, workers):
+    monkeypatch.setattr("bench.execution.executors.visible_gpus", lambda: tuple("01234567"))
+    monkeypatch.setattr("bench.execution.executors.available_memory", lambda: ram_gb * 10**9)
+    plan = bench(f"run {selection} --dry-run --executor processes")
+    assert f"by {workers} on this machine" in plan
+    for output in (plan, bench(f"doctor {selection.replace('--methods ', '')}")):
+        assert f"about {needed_gb} GB of RAM per worker" in output
+        assert ("may kill the worker" in output) == (ram_gb < needed_gb)
 
 
 def write_weights():
@@ -82,7 +109,7 @@ def test_the_plan_remains_after_the_download(bench):
     write_weights()
     plan = bench("run --profile table1 --dry-run --methods svd --metrics scuts --weights-dir weights")
     assert "fetch" not in plan
-    assert "about 8.3 hours" in plan
+    assert "about 9.2 hours" in plan
 
 
 def test_the_prompts_of_the_protocol_are_recognized(bench):
