@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from bench.execution.summary import RunSummary
     from bench.planning.options import ScoreOptions
     from bench.planning.prepare import PreparedWork
+    from bench.store.records import Record
     from bench.store.store import Store
     from metrics import Metric, VideoScores
 
@@ -110,7 +111,7 @@ def run(
         reference=reference,
     )
     work = prepare_run(options)
-    return _log_and_load(work.store, execute(work))
+    return _log_and_load(work.store, execute(work, _create_first_pass_logger(work)))
 
 
 @_api_call()
@@ -275,6 +276,7 @@ def report(
     filmstrip: str = "",
     review_prompts: int = 0,
     all_runs: bool = False,
+    compact: bool = False,
 ) -> Path | str:
     """Write an HTML report with tables and curves, and return its path or its address in object storage.
 
@@ -288,6 +290,7 @@ def report(
         scale: "vbench" normalizes the results table as VBench's totals do.
         sort: The metric to sort the models by.
         bundle: A .zip file to pack the results into, without the videos.
+        compact: Omit the page, figures and previews from the bundle, but not the contact sheets.
         imports: See `score`. These scores are used for this report only.
         export: "vbench" also writes the scores in VBench's format.
         xlsx: Whether to also write the main tables as a workbook.
@@ -317,6 +320,7 @@ def report(
         scale=scale,
         sort=sort,
         bundle=None if bundle is None else Path(bundle),
+        compact=compact,
         imports=_to_strings(imports),
         export=export,
         xlsx=xlsx,
@@ -463,6 +467,20 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     for warning in save_chunk_times(timings, work.part.cells, work.store):
         log_message(f"warning: {warning}")
     return work, summary
+
+
+def _create_first_pass_logger(work: PreparedWork) -> Progress:
+    """Return a progress listener that logs only the summary of the first pass."""
+    from bench.execution.phases import Progress
+
+    class FirstPassLogger(Progress):
+        def first_pass_done(self, records: Sequence[Record]) -> None:
+            from bench.reporting.first_pass import log_first_pass
+            from bench.reporting.terminal.screen import PIPE
+
+            log_first_pass(records, work.grid, work.store, PIPE)
+
+    return FirstPassLogger()
 
 
 def _log_and_load(store: Store, summary: RunSummary) -> Scores:

@@ -22,7 +22,7 @@ from bench.planning.schedule import FIRST_PASS, FIRST_TABLE
 from bench.planning.task import Outcome, Task
 from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_path, shorten_path
 from bench.reporting.terminal.screen import Screen
-from bench.store.records import describe_status
+from bench.store.records import Record, describe_status
 from bench.store.store import Store
 
 STATUS_WIDTH = len(": broken, 100.0 s")
@@ -40,9 +40,16 @@ class ProgressDisplay(Progress):
         table: A function that formats the current results table, or returns "" if it has nothing new to say. It is
             called whenever a part of the run is complete and more work remains.
         first_table: A function that formats Table 1 of the paper's models. It is called once each has a video.
+        first_pass: A function that reports on the first video of each large model.
     """
 
-    def __init__(self, table: Callable[[], str] | None = None, first_table: Callable[[], str] | None = None) -> None:
+    def __init__(
+        self,
+        table: Callable[[], str] | None = None,
+        first_table: Callable[[], str] | None = None,
+        first_pass: Callable[[Sequence[Record]], None] | None = None,
+    ) -> None:
+        self._first_pass = first_pass
         self._table = table
         self._first_table = first_table
         self._next_table = 0.0
@@ -110,6 +117,11 @@ class ProgressDisplay(Progress):
         self._parts.subtract(task.part for task in tasks)
         if self._bar is not None:
             self._bar.update(self._bar.task_ids[0], total=self._total)
+
+    def first_pass_done(self, records: Sequence[Record]) -> None:
+        """Report on the first video of each model. No bar is showing between two phases."""
+        if self._first_pass is not None:
+            self._first_pass(records)
 
     def note(self, sentence: str) -> None:
         """Show a note between the tasks."""

@@ -101,6 +101,12 @@ from bench.cli.options import (
 )
 @grouped_option(
     OUTPUT,
+    "--compact",
+    is_flag=True,
+    help="Omit the page, figures and previews from the bundle, but not the contact sheets.",
+)
+@grouped_option(
+    OUTPUT,
     "--export",
     type=click.Choice(["vbench"]),
     callback=none_to_empty,

@@ -27,6 +27,7 @@ from bench.cli.options import (
 
 if TYPE_CHECKING:
     from bench.reporting.terminal.summary import InterimSummary
+    from bench.store.records import Record
 
 
 @click.command(
@@ -107,11 +108,17 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
 
         return format_partial_table_1(work.store, PAPER_MODELS, screen)
 
+    def show_first_pass(records: Sequence[Record]) -> None:
+        from bench.reporting.first_pass import log_first_pass
+
+        log_first_pass(records, work.grid, work.store, None if quiet else detect_screen(stderr=True))
+
     # With one video per model, an interim table would only repeat a part of the final one.
     has_interim = not quiet and len({(cell.prompt.id, cell.seed) for cell in work.part.cells}) > 1
     display = ProgressDisplay(
         table=(lambda: create_interim_summary().format_if_new()) if has_interim else None,
         first_table=None if quiet else format_first_table,
+        first_pass=show_first_pass,
     )
     try:
         summary = execute(work, display, is_command_line=click.get_current_context().obj == COMMAND_LINE)

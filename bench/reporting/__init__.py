@@ -57,6 +57,8 @@ def write_report(
     if options.xlsx:
         require_openpyxl()
     folder = folder or stores[0].path / "report"
+    if options.compact and options.bundle is None:
+        raise ConfigError("--compact applies to a bundle. Add --bundle FILE.zip")
     if options.bundle is not None:
         check_output(options.bundle, "--bundle", ".zip", made=folder)
     try:

@@ -15,7 +15,7 @@ from bench._system.console import log_message
 from bench.analysis.leaderboard.report import ReportOptions
 from bench.reporting.folder import FILE_LIST, read_file_list
 
-FILE_OPTIONS = ("bundle", "imports", "plugins")
+FILE_OPTIONS = ("bundle", "compact", "imports", "plugins")
 
 
 def encode_options(options: ReportOptions) -> dict[str, object]:

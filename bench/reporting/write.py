@@ -110,7 +110,8 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     folder.write_text("index.html", render(build_video_links(sources, path)))
     folder.remove_stale_files(encode_options(options))
     if options.bundle is not None:
-        bundle.write_bundle(sources, folder, render(video_links={}), options.bundle)
+        page = None if options.compact else render(video_links={})
+        bundle.write_bundle(sources, folder, page, options.bundle)
     return path / "index.html"
 
 

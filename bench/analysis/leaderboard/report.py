@@ -99,6 +99,7 @@ class ReportOptions:
     seconds: float | None = None
     review_prompts: int = 0
     all_runs: bool = False
+    compact: bool = False
 
 
 @dataclass(frozen=True, eq=False)

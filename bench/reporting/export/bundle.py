@@ -4,6 +4,8 @@ A bundle is a results folder without the full-size videos. It holds the page, fi
 records and people's answers. `bundle.json` lists the SHA-256 of every file. The page works wherever the bundle is
 unpacked, and `report` reads a bundle like a folder. Paths of external videos and plugins are reduced to file names.
 
+A compact bundle keeps only the text files and contact sheets of the report, so that it can be attached to a message.
+
 Example:
     >>> write_bundle(sources, folder, page, Path("mini.zip"))   # doctest: +SKIP
 """
@@ -11,16 +13,20 @@ Example:
 from __future__ import annotations
 
 import hashlib
+import io
 import json
 import zipfile
 from collections.abc import Mapping
 from pathlib import Path
 
+from PIL import Image
+
 from bench.analysis.human_eval.judgements import read_saved_exports
 from bench.analysis.records.reviews import read_stored_reviews
 from bench.analysis.records.sources import Sources
 from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
-from bench.reporting.export.redact_paths import create_redactor
+from bench.reporting.export.redact_paths import PathRedactor, create_redactor
+from bench.reporting.figures.contact_sheets import is_contact_sheet
 from bench.reporting.folder import ReportFolder
 from bench.store.bundles import BUNDLE_FORMAT
 from bench.store.files import atomic_write, nan_to_none
@@ -38,23 +44,20 @@ FIXED_TIMESTAMP = (1980, 1, 1, 0, 0, 0)
 """Modification time of every ZIP entry, so that the same report gives the same bytes."""
 
 
-def write_bundle(sources: Sources, report: ReportFolder, page: str, target: Path) -> None:
+def write_bundle(sources: Sources, report: ReportFolder, page: str | None, target: Path) -> None:
     """Write a bundle.
 
     Args:
         sources: The runs in the report. Several results folders are merged into one.
         report: The report's folder. Only the files that this report wrote are included, except the blind archives.
-        page: The HTML page, rendered without links to the full-size videos.
+        page: The HTML page, rendered without links to the full-size videos, or None for a compact bundle.
         target: The ZIP file to write.
 
     Raises:
         StoreError: The ZIP file cannot be written.
     """
     redactor = create_redactor(sources)
-    files = {"report/index.html": redactor.redact_text(page).encode()}
-    for name in sorted(report.written - {"index.html", REVIEW_ARCHIVE, COMPARISON_ARCHIVE}):
-        files[f"report/{name}"] = redactor.redact_file(name, (report.path / name).read_bytes())
-    files["index.html"] = REDIRECT_PAGE.encode()
+    files = _collect_summary(report, redactor) if page is None else _collect_report(report, page, redactor)
     files["run.json"] = encode_json(redactor.redact_run_info(sources.info))
     for record in sources.records:
         files[f"cells/{record.method}/{record.key}.json"] = encode_json(redactor.redact_record(record))
@@ -63,6 +66,28 @@ def write_bundle(sources: Sources, report: ReportFolder, page: str, target: Path
     for review in read_stored_reviews(sources):
         files[review.file_name] = review.to_json().encode()
     write_zip(files, sources.info.name, target)
+
+
+def _collect_report(report: ReportFolder, page: str, redactor: PathRedactor) -> dict[str, bytes]:
+    files = {"report/index.html": redactor.redact_text(page).encode()}
+    for name in sorted(report.written - {"index.html", REVIEW_ARCHIVE, COMPARISON_ARCHIVE}):
+        files[f"report/{name}"] = redactor.redact_file(name, (report.path / name).read_bytes())
+    files["index.html"] = REDIRECT_PAGE.encode()
+    return files
+
+
+def _collect_summary(report: ReportFolder, redactor: PathRedactor) -> dict[str, bytes]:
+    """Return the report's text and Markdown files, and its contact sheets as JPEG images."""
+    files = {}
+    for name in sorted(report.written):
+        if name.endswith((".txt", ".md")):
+            files[f"report/{name}"] = redactor.redact_file(name, (report.path / name).read_bytes())
+        elif is_contact_sheet(name):
+            encoded = io.BytesIO()
+            with Image.open(report.path / name) as sheet:
+                sheet.save(encoded, format="JPEG", quality=90)
+            files[f"report/{name.removesuffix('.png')}.jpg"] = encoded.getvalue()
+    return files
 
 
 def write_zip(files: Mapping[str, bytes], run: str, target: Path, compression: int = zipfile.ZIP_DEFLATED) -> None:

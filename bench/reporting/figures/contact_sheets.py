@@ -17,6 +17,9 @@ from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import STRIP_HEIGHT, Preview, Previews
 from bench.store.records import Record
 
+MODEL_SHEET_PREFIX = "contact-"
+COMBINED_SHEET = "together.png"
+
 SHEET_VIDEOS = 5
 """Number of videos on a model's contact sheet."""
 
@@ -44,12 +47,17 @@ def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> Non
                 continue
             strips = [(_choose_caption(record), previews.by_key[record.key]) for record in records[:SHEET_VIDEOS]]
             safe_name = quote(row.method, safe="")[:100]
-            _draw_sheet(strips, f"contact-{safe_name}.png", folder)
+            _draw_sheet(strips, f"{MODEL_SHEET_PREFIX}{safe_name}.png", folder)
             for record in records:
                 if (record.prompt_key, record.seed) == shared_prompt_and_seed:
                     combined.append((row.title, previews.by_key[record.key]))
         if len(combined) > 1:
-            _draw_sheet(combined, "together.png", folder)
+            _draw_sheet(combined, COMBINED_SHEET, folder)
+
+
+def is_contact_sheet(name: str) -> bool:
+    """Return whether a file of a report is one of those that `draw_sheets` writes."""
+    return name == COMBINED_SHEET or name.startswith(MODEL_SHEET_PREFIX)
 
 
 def _choose_caption(record: Record) -> str:
@@ -66,16 +74,22 @@ def _wrap(caption: str) -> list[str]:
 
 
 def _draw_sheet(rows: Sequence[tuple[str, Preview]], name: str, folder: ReportFolder) -> None:
-    """Write filmstrips below each other, each beside its caption."""
-    strips = [Image.open(folder.path / preview.strip).convert("RGB") for _, preview in rows]
+    strips = [(caption, Image.open(folder.path / preview.strip).convert("RGB")) for caption, preview in rows]
+    sheet = compose_sheet(strips)
+    with folder.replacing(name) as temporary:
+        sheet.save(temporary, format="PNG", compress_type=zlib.Z_RLE)  # The fastest strategy that suits photos.
+
+
+def compose_sheet(rows: Sequence[tuple[str, Image.Image]]) -> Image.Image:
+    """Return an image with filmstrips below each other, each beside its caption."""
+    strips = [strip for _, strip in rows]
     height = 2 * MARGIN + ROW_PITCH * len(rows)
     width = 2 * MARGIN + TEXT_WIDTH + max(strip.width for strip in strips)
     sheet = Image.new("RGB", (width, height), "white")
     sheet.paste(_draw_captions([caption for caption, _ in rows], height))
     for position, strip in enumerate(strips, start=1):
         sheet.paste(strip, (MARGIN + TEXT_WIDTH, MARGIN + ROW_PITCH * position - STRIP_HEIGHT))
-    with folder.replacing(name) as temporary:
-        sheet.save(temporary, format="PNG", compress_type=zlib.Z_RLE)  # The fastest strategy that suits photos.
+    return sheet
 
 
 def _draw_captions(captions: Sequence[str], height: int) -> Image.Image:

@@ -194,7 +194,7 @@ def _write_preview(sources: Sources, record: Record, preview: Preview, folder: R
             if existing is not None:
                 shutil.copyfile(existing, temporary)
                 for index, frame in pick_frames(temporary, indices).items():
-                    thumbnails[index] = _make_thumbnail(frame, STRIP_HEIGHT)
+                    thumbnails[index] = make_thumbnail(frame, STRIP_HEIGHT)
             else:
                 frames = collect_thumbnails(decode_scored_frames(sources, record), indices, thumbnails, STRIP_HEIGHT)
                 encode_preview(frames, temporary, (preview.height, preview.width), record.fps)
@@ -230,11 +230,12 @@ def collect_thumbnails(
     """Pass frames through, and store a thumbnail of each frame in `indices` in `thumbnails`."""
     for index, frame in enumerate(frames):
         if index in indices:
-            thumbnails[index] = _make_thumbnail(np.asarray(frame.to_ndarray(format="rgb24"), np.uint8), height)
+            thumbnails[index] = make_thumbnail(np.asarray(frame.to_ndarray(format="rgb24"), np.uint8), height)
         yield frame
 
 
-def _make_thumbnail(frame: Frames, height: int) -> Frames:
+def make_thumbnail(frame: Frames, height: int) -> Frames:
+    """Resize a frame to this height, keeping its aspect ratio."""
     image = Image.fromarray(frame)
     width = max(1, round(image.width * height / image.height))
     return np.asarray(image.resize((width, height), Image.Resampling.LANCZOS))
@@ -242,9 +243,14 @@ def _make_thumbnail(frame: Frames, height: int) -> Frames:
 
 def draw_strip(thumbnails: Sequence[Frames], path: Path) -> None:
     """Write frames of one size side by side, as a JPEG image."""
+    join_thumbnails(thumbnails).save(path, format="JPEG", quality=92, subsampling=0)
+
+
+def join_thumbnails(thumbnails: Sequence[Frames]) -> Image.Image:
+    """Return an image with frames of one size side by side."""
     height, width = thumbnails[0].shape[:2]
     pitch = width + STRIP_GAP
     row = Image.new("RGB", (len(thumbnails) * pitch - STRIP_GAP, height), "white")
     for position, thumbnail in enumerate(thumbnails):
         row.paste(Image.fromarray(thumbnail), (position * pitch, 0))
-    row.save(path, format="JPEG", quality=92, subsampling=0)
+    return row
