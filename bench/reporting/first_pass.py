@@ -109,7 +109,7 @@ def _estimate_tensors_gb(record: Record, settings: Settings) -> float | None:
 def _list_errors(record: Record) -> Iterator[str]:
     """Yield why a model has no video, or else what went wrong while its video was generated and scored."""
     if record.status != "ok":
-        yield record.reason
+        yield record.reason.removeprefix(f"{record.method} ")
         return
     if record.memory:
         yield f"it ran with {record.memory}"
