@@ -56,8 +56,8 @@ def check(file: Path, profile: str, overrides: tuple[str, ...], frames: int, siz
         is_repeated = check.detail and any(check.detail == earlier.detail for earlier in checks)
         detail = ": same as above" if is_repeated else check.detail
         print_output(f"{'ok  ' if check.ok else 'FAIL'} {check.plugin}: {check.check}{detail}")
-        if check.note:
-            print_output(f"     {check.plugin}: {check.note}")
+        for line in check.note.splitlines():
+            print_output(f"     {check.plugin}: {line}")
         checks.append(check)
     failures = sum(not check.ok for check in checks)
     print_output(f"{file}: {len(checks) - failures} of {len(checks)} checks passed")

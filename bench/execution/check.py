@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from bench._system.console import escape_text, log_message
+from bench._system.console import abbreviate, escape_text, log_message
 from bench._system.global_settings import plugin_step
 from bench.config.catalog import Plugin, find_plugins, find_section, strip_description
 from bench.config.discovery import find_origin
@@ -23,7 +23,7 @@ from bench.execution.contracts import NO_REASON, validate_score
 from bench.execution.isolation import isolated_state
 from bench.execution.method_process import MethodProcess, ProcessLost, Setup
 from bench.execution.methods import Attempt, AttemptFailed, Generation, LoadedMethod, MethodRunner
-from bench.identity.comparison import strip_location
+from bench.identity.comparison import is_checkpoint, strip_location
 from bench.identity.plugin import Identity
 from generators.api import Frames, InitialChunk, MethodInfo, Request
 from generators.weights import MissingWeightsError
@@ -35,6 +35,9 @@ START_FRAMES = 16
 
 NUM_FRAMES = 27
 """The length of the test videos: short, and not a multiple of common chunk sizes."""
+
+MAX_LISTED_FILES = 12
+"""The number of watched files that are named besides the checkpoints. A repository has hundreds of modules."""
 
 CONSTRUCTION_CHECK = "it is a dataclass whose settings have defaults or are set in the profile"
 LAST_METHOD_CHECK = "it leaves the shared first chunk unchanged"
@@ -170,10 +173,14 @@ class _MethodTrial:
         if not self._videos:
             return ""
         names = sorted({strip_location(name) for video in self._videos for name in video.generation.fingerprints})
-        return escape_text(
-            f"files watched for changes, besides the method's own source: {', '.join(names) or 'none'}. "
-            "If a checkpoint is missing here, name it in a setting"
-        )
+        checkpoints = list(filter(is_checkpoint, names))
+        modules = [name for name in names if name.endswith(".py")]
+        others = [name for name in names if name not in (*checkpoints, *modules)]
+        lines = [
+            f"watched checkpoints: {', '.join(checkpoints) or 'none'}. If one is missing, name it in a setting",
+            f"other watched files: {abbreviate([*others, *modules], MAX_LISTED_FILES)}" if others or modules else "",
+        ]
+        return "\n".join(map(escape_text, filter(None, lines)))
 
     def _get_videos(self) -> list[_Video]:
         """Return a video of a fresh model, then a short one and the first one again from another fresh model."""
