@@ -4,6 +4,8 @@ use_directory_urls: false # so that the built site also opens from disk; only se
 hooks: [docs/hooks.py]
 exclude_docs: |
   /hooks.py
+  /references.py
+  /metric-cards/breaks.md
   __pycache__/
 
 validation:
@@ -54,59 +56,38 @@ plugins:
 
 nav:
   - Home: index.md
-  - Get started:
-      - getting-started/installation.md
-      - getting-started/quick-start.md
-      - getting-started/concepts.md
   - Guides:
+      - installation.md
+      - guides/table-1.md
+      - guides/add-a-method.md
+      - guides/other-models.md
       - guides/score-your-videos.md
-      - guides/match-prompts.md
-      - guides/prompt-switches.md
       - guides/read-the-report.md
-      - guides/published-tables.md
-      - guides/coming-from-vbench.md
       - guides/regression-gate.md
       - guides/monitor-training.md
-      - guides/compare-with-reference.md
       - guides/human-evaluation.md
+      - guides/published-tables.md
       - guides/scaling.md
-      - guides/latency-and-cost.md
-      - guides/troubleshooting.md
-  - Extend:
-      - extend/diffusers-pipeline.md
-      - extend/external-program.md
-      - extend/method.md
-      - extend/metric.md
-      - extend/protocol.md
+      - guides/add-a-metric.md
   - Reference:
       - reference/metrics.md
       - Metric cards: # docs/hooks.py appends the cards
           - Synthetic tests: metric-cards/README.md
           - All responses: metric-cards/responses.md
-          - Breaks: metric-cards/breaks.md
           - Drift: metric-cards/drift.md
           - Optical flow: metric-cards/flow.md
-      - reference/models.md
-      - reference/protocols.md
+      - reference/validation-status.md
+      - reference/statistics.md
+      - reference/input-formats.md
+      - reference/output-files.md
       - reference/profiles.md
       - reference/prompt-sets.md
       - reference/cli.md
       - reference/python-api.md
-      - reference/input-formats.md
-      - reference/output-files.md
       - interface.md
-      - compatibility.md
-  - Background:
-      - background/validation-status.md
-      - background/statistics.md
-      - background/video-decoding.md
-      - background/reliability.md
   - Studies:
-      - studies/five-models.md
-      - studies/table-1.md
-      - studies/streaming-t2v.md
       - studies/toy-benchmark.md
-      - studies/ablations.md
+      - studies/streaming-t2v.md
   - Development:
       - changelog.md
       - contributing.md

@@ -1,20 +1,18 @@
-"""MkDocs hooks: generate the reference pages, rank search results, and adapt links that are written for a git host."""
+"""MkDocs hooks: add the generated pages, rank search results, and adapt links that are written for a git host."""
 
 from __future__ import annotations
 
-import inspect
 import posixpath
 import re
 from pathlib import Path
 
-import click
 import griffe
 from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files
 from mkdocs.structure.pages import Page
+from references import replace_section
 
 from bench._compat.page import render_tables
-from bench.cli import COMMANDS_BY_PURPOSE, cli
 from bench.validation.pages import render_stored_pages
 from metrics._compat.table import NameTable
 from metrics.cards import load_cards
@@ -44,9 +42,9 @@ A git host does not have these pages. The manual therefore links to the source f
 """
 
 SEARCH_BOOSTS = {
-    "background/validation-status.md": 3,
+    "reference/validation-status.md": 3,
     "reference/metrics.md": 3,
-    "compatibility.md": 0.1,
+    "interface.md": 0.1,
     "golden-data.md": 0.3,
 }
 """Factors for the rank of pages in search results. Front matter would do the same, but a git host displays it."""
@@ -57,8 +55,44 @@ MARK = re.compile(r"<!-- generated: (?P<section>[\w ]+) -->")
 CODE_OR_LINK = re.compile(r"^```.*?^```|\[(?P<text>[^\]]*)\]\((?P<path>[^)#:\s]+)(?P<anchor>#[^)\s]*)?\)", re.M | re.S)
 """Matches a relative link, or a whole code block so that the links inside it are skipped."""
 
-CODE_OR_FLAG = re.compile(r"`[^`]*`|(?P<flag>--[a-z][\w-]*)")
-"""Matches a command-line flag, or inline code so that the flags inside it are skipped."""
+PYTHON_REFERENCE = """
+::: bench.run
+
+::: bench.score
+
+::: bench.report
+
+::: bench.compare
+
+::: bench.load
+
+::: bench.analysis.scores.Scores
+    options:
+      members: [summarize, select_models, over_time, plot_over_time, series]
+
+::: bench.Monitor
+
+::: bench.errors.BenchError
+
+::: metrics.score
+
+::: metrics.score_frames
+
+::: metrics.VideoScores
+
+::: metrics.read_frames
+
+::: generators.api
+    options:
+      toc_label: generators.api
+
+::: metrics.api
+    options:
+      toc_label: metrics.api
+
+::: metrics.PerFrame
+"""
+"""The directives of mkdocstrings. On the site, the whole docstrings replace the committed summaries."""
 
 
 class DoctestExamples(griffe.Extension):
@@ -97,8 +131,8 @@ def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Fil
     if page.file.src_uri in SEARCH_BOOSTS:
         page.meta["search"] = {"boost": SEARCH_BOOSTS[page.file.src_uri]}
     markdown = CODE_OR_LINK.sub(lambda match: rewrite_link(match, page.file.src_uri), markdown)
+    markdown = replace_section(markdown, "functions", PYTHON_REFERENCE)
     sections = {
-        "commands": format_commands,
         "definitions": format_definitions,
         "deprecated names": lambda: render_tables(NameTable.load()),
     }
@@ -132,39 +166,4 @@ def format_definitions() -> str:
     for name, card in load_cards().items():
         if name not in CARDS:
             parts += [f"### {name}", card.text, card.formula, f"{card.range} {card.advice}", f"Source: {card.source}"]
-    return "\n\n".join(parts)
-
-
-def quote_flags(text: str) -> str:
-    """Format the flags in a help text as code."""
-    return CODE_OR_FLAG.sub(lambda match: f"`{match[0]}`" if match["flag"] else match[0], text)
-
-
-def format_commands() -> str:
-    """Return a section for each command, grouped as in `--help`."""
-    root = click.Context(cli, info_name="python -m bench")
-    parts = []
-    for purpose, commands in COMMANDS_BY_PURPOSE.items():
-        parts.append(f"## {purpose}")
-        parts += [format_command(click.Context(command, root, command.name)) for command in commands]
-    return "\n\n".join(parts)
-
-
-def format_command(context: click.Context) -> str:
-    """Return the usage, description, options and examples of the context's command."""
-    command = context.command
-    usage = " ".join([context.command_path, *command.collect_usage_pieces(context)])
-    parts = [f"### {command.name}", f"```text\n{usage}\n```", quote_flags(inspect.cleandoc(command.help or ""))]
-
-    rows = []
-    for option in command.params:
-        if isinstance(option, click.Option) and (record := option.get_help_record(context)):
-            flags, description = record
-            description = description.replace("|", r"\|").replace("*", r"\*").replace("{_}", r"{\_}")
-            rows.append(f"| `{flags}` | {quote_flags(description)} |")
-    if rows:
-        parts.append("\n".join(["| Option | Description |", "|---|---|", *rows]))
-
-    examples = "\n".join(f"python -m bench {example}" for example in command.examples)
-    parts.append(f"```bash\n{examples}\n```")
     return "\n\n".join(parts)

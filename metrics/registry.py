@@ -37,7 +37,7 @@ DEFAULT_METRICS = ("mawe", "scuts")
 
 
 METRIC_ENTRY_POINT_GROUP = "bench.metrics"
-"""The entry point group in which other packages register metrics. See docs/extend/metric.md."""
+"""The entry point group in which other packages register metrics. See docs/guides/add-a-metric.md."""
 
 PROFILE_ENTRY_POINT_GROUP = "bench.profiles"
 """The entry point group through which `bench` provides the metric settings of its profiles.

@@ -1,4 +1,4 @@
-"""Render the table of deprecated names for docs/compatibility.md. `docs/hooks.py` inserts it into the built site."""
+"""Render the table of deprecated names for docs/interface.md. `docs/hooks.py` inserts it into the built site."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def _section(title: str, header: tuple[str, str], rows: Iterable[tuple[str, str]
     lines = [f"| {' | '.join(row)} |" for row in sorted(rows)]
     if not lines:
         return ""
-    return "\n".join([f"## {title}", "", f"| {' | '.join(header)} |", "|---|---|", *lines, ""])
+    return "\n".join([f"### {title}", "", f"| {' | '.join(header)} |", "|---|---|", *lines, ""])
 
 
 def _code(reference: str) -> str:

@@ -27,7 +27,7 @@ COMMON_DEVICE = re.compile(r"(cpu|cuda|mps|xpu)(:(0|[1-9][0-9]*))?")
 ARCHITECTURE = re.compile(r"(?P<kind>sm|compute)_(?P<major>\d+)(?P<minor>\d)[a-z]?")
 """An entry of `torch.cuda.get_arch_list()`: machine code ("sm"), or PTX that the driver compiles ("compute")."""
 
-INSTALLATION_PAGE = "docs/getting-started/installation.md"
+INSTALLATION_PAGE = "docs/installation.md"
 
 QUERY_TIMEOUT_SECONDS = 20
 

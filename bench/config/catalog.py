@@ -357,7 +357,7 @@ def load_plugin_file(file: str) -> tuple[list[Plugin[MethodInfo]], list[Plugin[M
         if isinstance(info, MetricInfo)
     ]
     if not methods and not metrics:
-        raise PluginError(f"plugin {file}: has no class with @method or @metric; see docs/extend/method.md")
+        raise PluginError(f"plugin {file}: has no class with @method or @metric; see docs/guides/add-a-method.md")
     for method in methods:
         _require_functions(method.cls, ["generate"], f"plugin {file}")
     for metric in metrics:

@@ -102,6 +102,7 @@ class Profile(Struct, frozen=True, forbid_unknown_fields=True):
     """All settings of a run. `bench.config.settings` validates the sections of methods and metrics.
 
     Attributes:
+        name: 1 to 40 letters, digits, "_" or "-".
         table: The definition of a published results table. See `bench.config.protocol`.
         published: The published results for that table.
         about: A one-line description.

@@ -223,7 +223,17 @@ def _strip_descriptions(table: Settings) -> object:
 
 
 class _Total(Struct, frozen=True, forbid_unknown_fields=True):
-    """A total in `[table.totals]`: either a VBench total or a weighted sum."""
+    """A total in `[table.totals]`: either a VBench total or a weighted sum.
+
+    An entry such as `total = { of = { quality = 4, semantic = 1 } }` computes the column of the same name. It may use
+    earlier totals.
+
+    Attributes:
+        vbench: A VBench total: "quality", "semantic", "long" or a list of dimensions.
+        of: The weight of each column.
+        divisor: The divisor of the weighted sum. The default is the sum of the weights.
+        steps: The minimum and maximum of an integer rating. The total is rounded up and clamped.
+    """
 
     vbench: str | tuple[str, ...] = ""
     of: Mapping[str, float] = msgspec.field(default_factory=dict)
@@ -232,7 +242,7 @@ class _Total(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class _Table(Struct, frozen=True, forbid_unknown_fields=True):
-    """The section `[table]` of a profile."""
+    """The section `[table]` of a profile. `Protocol` explains its keys."""
 
     title: str = ""
     columns: Mapping[str, Column] = msgspec.field(default_factory=dict)

@@ -7,4 +7,13 @@ The identity has two parts:
   so a changed file never discards a finished video. `comparison` decides whether two sets of fingerprints differ.
 
 `bench.config.importing` imports each plugin with its own modules, and records the files as the plugin loads them.
+
+What is watched:
+
+- A file above 16 MiB is hashed once, and its hash is kept in `~/.cache/longvideo-bench`. If the named files exceed 128
+  GiB in total, only samples and modification times are compared. Copies of a file count as the same.
+- A folder counts with its first 256 files, including added checkpoints. Logs, images, videos and files that the method
+  writes do not count.
+- A checkpoint counts wherever it is. If the method finds it by listing a folder or resolving a link, a newer checkpoint
+  there counts as a change.
 """

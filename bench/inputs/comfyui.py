@@ -2,6 +2,9 @@
 
 The graph maps node ids to nodes. Each node has `inputs`, which are constants or links `[node id, output index]`.
 
+MP4, MOV, MKV, WebM, WebP and PNG files are read. A graph gives no prompt if it has several, or if a node computes it.
+Only 16 videos per model are checked for the presence of a graph, and folders of frames are not.
+
 Example:
     >>> parse_graph({
     ...     "6": {"class_type": "CLIPTextEncode", "inputs": {"text": "a tram"}},

@@ -3,6 +3,18 @@
 Generators produce frames in blocks, so a prompt that is due after 10 s takes effect a few frames earlier or later. The
 rules here follow the generators' code. Their autoencoders turn latent 0 into one frame and each later latent into four.
 
+- LongLive and MemFlow switch at 165, 321, 477, 645 and 801 in videos of 957 frames, and likewise in SWIFT's videos of
+  477 and 717 frames.
+- Helios starts a blend at 264, 495, ... in videos of 1449 frames. The first prompt returns after 231 frames per prompt.
+- Infinity-RoPE and Echo-Forcing ("rain[10s#] | sun[5s]") switch after whole blocks of 12 frames: at 153, 309, ... for
+  10 s. Unless the video has 16 fps, the times are plain seconds.
+- LongLive 2 (`a_prompts.txt` next to `a.mp4`) states block numbers.
+- SVI (`prompts = ["rain", "sun"]` in `prompt.txt`) switches every 76 or 80 frames, depending on the video's length.
+- DiTCtrl (its YAML file, or `params.yaml` next to the video) switches in the middle of each blend: at 47, 95, ...
+
+The videos of LongLive, MemFlow and Helios are recognized by their length and frame rate, unless the list has times in
+frames. Their segments for CLIP stay as published.
+
 Example:
     >>> schedule = [TimedText("", text) for text in "abcdef"]
     >>> switches, _ = resolve_switches(schedule, SourceVideo("a.mp4", fps=16, num_frames=957), every="")

@@ -1,4 +1,4 @@
-"""Format the tables of docs/studies/ablations.md with the same statistics as the report.
+"""Format the tables of `bench.studies.ablations` with the same statistics as the report.
 
 The input is a DataFrame with one row per model, prompt and seed, and one column per score.
 

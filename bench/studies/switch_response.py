@@ -1,6 +1,8 @@
 """Test whether the response to switches tells the true order of a video's prompts from shuffled orders.
 
-The videos and their prompts come from a results folder, which may have any metrics.
+The videos and their prompts come from a results folder, which may have any metrics. The response was tested with
+SigLIP on 12 videos from MemFlow's project page, whose true order beats 90% of the shuffled orders. It has not been
+tested with OpenAI's CLIP, or against labels of single switches.
 
     python -m bench.studies.switch_response RUN
 """

@@ -1,6 +1,6 @@
 """The ablations of the paper: other short-term memories, and refiner chunks that do not share noise.
 
-Each network is a `StreamingNetwork` with a replaced or modified CAM. For results, see docs/studies/ablations.md.
+Each network is a `StreamingNetwork` with a replaced or modified CAM. See docs/studies/streaming-t2v.md.
 """
 
 from __future__ import annotations

@@ -1,5 +1,14 @@
 """Train a streaming network from a base model and captioned clips.
 
+The toy model is trained in two stages, with the arguments in `generators/mini/streaming_t2v.args` and
+`streaming_t2v_anchor.args`. Its ablations add `--short-term` or `--no-long-term` to the first. The second stage teaches
+APM to use the anchor frame, and takes 15 minutes on one core:
+
+- Captions often omit the color, and conditioning frames often hide the object.
+- A warm-up opens APM's gates, and teaches each text attention layer to take the missing words from the anchor.
+- APM learns 500 times as fast as the other layers, and distillation keeps the first stage's predictions for complete
+  captions. Otherwise hidden objects teach CAM to distrust its frames, which causes cuts.
+
 Example:
     python -m generators.streaming_t2v.train --base LOCATION --images LOCATION --config sizes.json \
         --data module:function --out runs/streaming_t2v --steps 100000

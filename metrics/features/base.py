@@ -1,26 +1,42 @@
 """Features of the frames that several metrics share, computed once per video.
 
-Optical flow and CLIP image features dominate the cost of scoring, and several metrics need them. Each of these metrics
-lists its features. Metrics with equal features share one `FeaturePass`, which processes the frames once and returns a
-dictionary of arrays. A metric that shares no features only needs to implement `metrics.api.Metric`.
+Optical flow and CLIP image features dominate the cost of scoring, and several metrics need them. A metric that shares
+nothing only needs to implement `metrics.api.Metric`.
 
-Example: a metric that reads one feature.
+A feature goes through three stages, each with its own lifetime:
+
+1. A `Feature` holds only settings, such as the name of a network. Equal features are computed once.
+2. `Feature.load()` returns a `LoadedFeature`, which holds the network. It serves all videos.
+3. `LoadedFeature.begin()` returns a `FeaturePass`, which holds the state of one video. It receives the frames, and
+   returns named arrays at the end.
+
+A metric subclasses `FeatureReader`. It lists its features, and computes its score from their arrays.
+
+Example: a metric that reads one feature. This feature has no network, so it is its own `LoadedFeature`.
     >>> from dataclasses import dataclass
     >>> @dataclass(frozen=True)
-    ... class Grey:
-    ...     '''Mean grey level of every frame.'''
-    ...     def identity(self, prompt): return "grey 1"
-    ...     def load(self): return self
-    ...     def begin(self, prompt): return GreyPass()
-    >>> class GreyPass:
-    ...     def __init__(self): self.levels = []
-    ...     def update(self, frames): self.levels += [float(f.mean()) for f in frames]
-    ...     def arrays(self): return {"grey": np.array(self.levels)}
-    >>> @dataclass
-    ... class Brightness(FeatureReader):
-    ...     def features(self): return (Grey(),)
-    ...     def read(self, tables, video): return Score(float(tables[Grey()]["grey"].mean()))
-    ...     def window(self, series, start, stop): return None
+    ... class GrayLevel:
+    ...     def identity(self, prompt):
+    ...         return "gray level, version 1"
+    ...     def load(self):
+    ...         return self
+    ...     def begin(self, prompt):
+    ...         return GrayLevelPass()
+    >>> class GrayLevelPass:
+    ...     def __init__(self):
+    ...         self.levels = []
+    ...     def update(self, frames):
+    ...         self.levels += [frame.mean() for frame in frames]
+    ...     def arrays(self):
+    ...         return {"levels": np.array(self.levels)}
+    >>> class Brightness(FeatureReader):
+    ...     def features(self):
+    ...         return (GrayLevel(),)
+    ...     def read(self, tables, video):
+    ...         levels = tables[GrayLevel()]["levels"]
+    ...         return Score(float(levels.mean()))
+    ...     def window(self, series, start, stop):
+    ...         return None
     >>> accumulator = Brightness().begin("", fps=8.0)
     >>> accumulator.update(np.full((2, 4, 4, 3), 7, np.uint8))
     >>> accumulator.compute().value
@@ -72,8 +88,31 @@ remain comparable until then.
 """
 
 
+# The three stages of a feature
+
+
+class Feature(Protocol):
+    """Stage 1: the settings. They must be immutable and hashable, so that equal features are computed once."""
+
+    def identity(self, prompt: str) -> str:
+        """Return the cache key: one line that lists everything the arrays depend on, except the frames."""
+        ...
+
+    def load(self) -> LoadedFeature:
+        """Load the network. This is slow, and is called at most once per metric."""
+        ...
+
+
+class LoadedFeature(Protocol):
+    """Stage 2: the loaded network, which all videos share."""
+
+    def begin(self, prompt: str) -> FeaturePass:
+        """Return a fresh pass for one video."""
+        ...
+
+
 class FeaturePass(Protocol):
-    """The computation of one feature on one video. Each video gets a new pass."""
+    """Stage 3: the computation on one video. Each video gets a new pass."""
 
     def update(self, frames: Frames) -> None:
         """Process the next frames. The result must be bit-identical however the video is split into calls."""
@@ -84,98 +123,7 @@ class FeaturePass(Protocol):
         ...
 
 
-class PreparingPass(ABC):
-    """A pass with a separate preprocessing step, which other threads can run while the network is busy."""
-
-    @abstractmethod
-    def prepare(self, frames: Frames) -> Any:
-        """Preprocess the next frames for `take`, without modifying them. Called in order, from any thread."""
-
-    @abstractmethod
-    def take(self, prepared: Any) -> None:
-        """Process a result of `prepare`. Results arrive in the order of the frames."""
-
-    def update(self, frames: Frames) -> None:
-        self.take(self.prepare(frames))
-
-
-@runtime_checkable
-class SharesWork(Protocol):
-    """A pass or accumulator with expensive intermediate results that other metrics of the same video can reuse."""
-
-    def share(self, shared: dict[Hashable, Any]) -> None:
-        """Look up or register the intermediate results in a dictionary. Called before the first frame."""
-        ...
-
-
-class FramePass(PreparingPass):
-    """A pass that runs a network on every frame and stacks the outputs into one array.
-
-    The batch size is fixed, because it can affect a network's floating-point rounding.
-
-    Args:
-        name: The key of the output array.
-        run: Maps a preprocessed batch to one row per frame.
-        batch: The batch size. The last batch may be smaller.
-        empty: The shape of the output for a video without frames.
-        prepared: Preprocesses a batch of frames for `run`. It may be called from another thread.
-    """
-
-    def __init__(
-        self,
-        name: str,
-        run: Callable[[Any], Tensor],
-        batch: int,
-        empty: tuple[int, ...] = (0,),
-        prepared: Callable[[Frames], Any] = np.asarray,
-    ) -> None:
-        self._name = name
-        self._run = run
-        self._empty = empty
-        self._prepared = prepared
-        self._buffer = FrameBuffer(batch)
-        self._rows = DeviceRows()
-
-    def prepare(self, frames: Frames) -> list[Any]:
-        return [self._prepared(batch) for batch in self._buffer.push(frames)]
-
-    def take(self, prepared: Iterable[Any]) -> None:
-        for batch in prepared:
-            self._rows.append(self._run(batch))
-
-    def arrays(self) -> Arrays:
-        self.take(map(self._prepared, self._buffer.rest()))
-        return {self._name: self._rows.array(self._empty)}
-
-
-class LoadedFeature(Protocol):
-    """A feature whose network is loaded and ready to process videos."""
-
-    def begin(self, prompt: str) -> FeaturePass:
-        """Return a fresh pass for one video."""
-        ...
-
-
-class Loaded:
-    """A `LoadedFeature` built from a function that creates the pass for a prompt."""
-
-    def __init__(self, start: Callable[[str], FeaturePass]) -> None:
-        self._start = start
-
-    def begin(self, prompt: str) -> FeaturePass:
-        return self._start(prompt)
-
-
-class Feature(Protocol):
-    """The settings of a feature. They must be immutable and hashable, so that equal features are computed once."""
-
-    def identity(self, prompt: str) -> str:
-        """Return the cache key: one line that lists everything the arrays depend on, except the frames."""
-        ...
-
-    def load(self) -> LoadedFeature:
-        """Load the network. This is slow, and is called at most once per metric."""
-        ...
+# Metrics that read features
 
 
 @dataclass(frozen=True)
@@ -208,7 +156,7 @@ class FeatureReader(ABC):
 
     @abstractmethod
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        """Return the score, given the arrays of every feature."""
+        """Return the score. `tables` holds the arrays of each of the metric's features."""
 
     @abstractmethod
     def window(self, series: Series, start: int, stop: int) -> float | None:
@@ -223,6 +171,164 @@ class FeatureReader(ABC):
     def begin(self, prompt: str, fps: float) -> _StandaloneAccumulator:
         """Return a fresh accumulator that computes its own passes; see `Metric.begin`."""
         return _StandaloneAccumulator(self, prompt, fps)
+
+
+class _StandaloneAccumulator:
+    """The accumulator of a metric that is used alone. `metrics.scoring.VideoScorer` shares the passes instead."""
+
+    def __init__(self, metric: FeatureReader, prompt: str, fps: float) -> None:
+        self._metric = metric
+        self._prompt = prompt
+        self._fps = fps
+        self._num_frames = 0
+        self._passes = {feature: metric.open(feature, prompt) for feature in dict.fromkeys(metric.features_at(fps))}
+
+    def update(self, frames: Frames) -> None:
+        if not len(frames):
+            return
+        self._num_frames += len(frames)
+        for feature_pass in self._passes.values():
+            feature_pass.update(frames)
+
+    def compute(self, seams: Sequence[int] = ()) -> Score:
+        tables = {feature: feature_pass.arrays() for feature, feature_pass in self._passes.items()}
+        return self._metric.read(tables, VideoFacts(self._prompt, self._fps, self._num_frames, tuple(seams)))
+
+
+# Optional helpers for writing a feature
+
+
+class Loaded:
+    """A ready-made `LoadedFeature`, so that a feature needs no class of its own for stage 2.
+
+    `Feature.load` typically loads a network, and returns `Loaded(lambda prompt: MyPass(network))`.
+
+    Args:
+        start: Creates the pass for a video, given its prompt.
+    """
+
+    def __init__(self, start: Callable[[str], FeaturePass]) -> None:
+        self._start = start
+
+    def begin(self, prompt: str) -> FeaturePass:
+        return self._start(prompt)
+
+
+class PreparingPass(ABC):
+    """Base class of a `FeaturePass` that splits `update` into two steps, so that they can overlap.
+
+    While `take` runs the network on one chunk, another thread can already `prepare` the next. A subclass also
+    implements `arrays`.
+    """
+
+    @abstractmethod
+    def prepare(self, frames: Frames) -> Any:
+        """Preprocess the next frames for `take`, without modifying them. Called in order, from any thread."""
+
+    @abstractmethod
+    def take(self, prepared: Any) -> None:
+        """Process a result of `prepare`. Results arrive in the order of the frames."""
+
+    def update(self, frames: Frames) -> None:
+        self.take(self.prepare(frames))
+
+
+class FramePass(PreparingPass):
+    """A ready-made `FeaturePass` that runs a network on every frame, and stacks the outputs into one array.
+
+    The batch size is fixed, because it can affect a network's floating-point rounding.
+
+    Args:
+        name: The key of the output array.
+        run: Maps a preprocessed batch to one row per frame.
+        batch: The batch size. The last batch may be smaller.
+        empty: The shape of the output for a video without frames.
+        prepared: Preprocesses a batch of frames for `run`. It may be called from another thread.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        run: Callable[[Any], Tensor],
+        batch: int,
+        empty: tuple[int, ...] = (0,),
+        prepared: Callable[[Frames], Any] = np.asarray,
+    ) -> None:
+        self._name = name
+        self._run = run
+        self._empty_shape = empty
+        self._preprocess = prepared
+        self._buffer = FrameBuffer(batch)
+        self._rows = DeviceRows()
+
+    def prepare(self, frames: Frames) -> list[Any]:
+        return [self._preprocess(batch) for batch in self._buffer.push(frames)]
+
+    def take(self, prepared: Iterable[Any]) -> None:
+        for batch in prepared:
+            self._rows.append(self._run(batch))
+
+    def arrays(self) -> Arrays:
+        self.take(self._preprocess(batch) for batch in self._buffer.rest())
+        return {self._name: self._rows.array(self._empty_shape)}
+
+
+@runtime_checkable
+class SharesWork(Protocol):
+    """A pass or accumulator with expensive intermediate results that other metrics of the same video can reuse."""
+
+    def share(self, shared: dict[Hashable, Any]) -> None:
+        """Look up or register the intermediate results in a dictionary. Called before the first frame."""
+        ...
+
+
+class FrameBuffer:
+    """Regroups a stream of frames into fixed-size batches, so that results do not depend on the chunk sizes."""
+
+    def __init__(self, size: int) -> None:
+        self._size = size
+        self._held: list[Frames] = []
+        self._count = 0
+
+    def push(self, frames: Frames) -> list[Frames]:
+        """Add frames and return the completed batches [size, H, W, 3]. Leftover frames are copied and buffered."""
+        batches = []
+        while len(frames):
+            taken = frames[: self._size - self._count]
+            self._held.append(taken)
+            self._count += len(taken)
+            frames = frames[len(taken) :]
+            if self._count == self._size:
+                batches.append(self._join())
+        if self._held:
+            self._held[-1] = self._held[-1].copy()  # The caller may reuse its array.
+        return batches
+
+    def rest(self) -> list[Frames]:
+        """Return the last, shorter batch, if there is one."""
+        return [self._join()] if self._held else []
+
+    def _join(self) -> Frames:
+        batch = self._held[0] if len(self._held) == 1 else np.concatenate(self._held)
+        self._held = []
+        self._count = 0
+        return batch
+
+
+def iter_batches(chunks: Iterable[Frames], size: int) -> Iterator[Frames]:
+    """Regroup chunks of frames into batches of `size` frames. The last batch may be smaller."""
+    buffer = FrameBuffer(size)
+    for frames in chunks:
+        yield from buffer.push(frames)
+    yield from buffer.rest()
+
+
+def to_json_list(values: NDArray[Any]) -> list[float | None]:
+    """Convert an array to a list of floats, with None in place of NaN and infinity."""
+    return [float(value) if np.isfinite(value) else None for value in values]
+
+
+# The interface of release 0.1.0, which plugins may still use
 
 
 @runtime_checkable
@@ -249,71 +355,3 @@ class TrackReader(FeatureReader):
             self._networks[feature] = feature.load()
         loaded = self._networks[feature]
         return loaded.track(prompt) if isinstance(loaded, TrackSource) else loaded.begin(prompt)
-
-
-class _StandaloneAccumulator:
-    """An accumulator that runs a metric's feature passes without sharing them with other metrics."""
-
-    def __init__(self, metric: FeatureReader, prompt: str, fps: float) -> None:
-        self._metric = metric
-        self._prompt = prompt
-        self._fps = fps
-        self._num_frames = 0
-        self._passes = {feature: metric.open(feature, prompt) for feature in dict.fromkeys(metric.features_at(fps))}
-
-    def update(self, frames: Frames) -> None:
-        if not len(frames):
-            return
-        self._num_frames += len(frames)
-        for pass_ in self._passes.values():
-            pass_.update(frames)
-
-    def compute(self, seams: Sequence[int] = ()) -> Score:
-        tables = {feature: pass_.arrays() for feature, pass_ in self._passes.items()}
-        return self._metric.read(tables, VideoFacts(self._prompt, self._fps, self._num_frames, tuple(seams)))
-
-
-class FrameBuffer:
-    """Regroups a stream of frames into fixed-size batches, so that results do not depend on the chunk sizes."""
-
-    def __init__(self, size: int) -> None:
-        self._size = size
-        self._held: list[Frames] = []
-        self._count = 0
-
-    def push(self, frames: Frames) -> list[Frames]:
-        """Add frames and return the completed batches [size, H, W, 3]. Leftover frames are copied and buffered."""
-        batches = []
-        while len(frames):
-            taken = frames[: self._size - self._count]
-            self._held.append(taken)
-            self._count += len(taken)
-            frames = frames[len(taken) :]
-            if self._count == self._size:
-                batches.append(self._join())
-        if self._held:
-            self._held[-1] = self._held[-1].copy()
-        return batches
-
-    def rest(self) -> list[Frames]:
-        """Return the last, shorter batch, if there is one."""
-        return [self._join()] if self._held else []
-
-    def _join(self) -> Frames:
-        batch = self._held[0] if len(self._held) == 1 else np.concatenate(self._held)
-        self._held = []
-        self._count = 0
-        return batch
-
-
-def iter_batches(chunks: Iterable[Frames], size: int) -> Iterator[Frames]:
-    """Regroup chunks of frames into batches of `size` frames. The last batch may be smaller."""
-    buffer = FrameBuffer(size)
-    for frames in chunks:
-        yield from buffer.push(frames)
-    yield from buffer.rest()
-
-
-def to_json_list(values: NDArray[Any]) -> list[float | None]:
-    """Convert an array to a list of floats, with None in place of NaN and infinity."""
-    return [float(v) if np.isfinite(v) else None for v in values]

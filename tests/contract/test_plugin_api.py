@@ -71,9 +71,10 @@ def failed_checks(tmp_path: Path, source: str) -> dict[str, str]:
 def test_example_method_and_metric_in_the_guide_pass_all_checks(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    text = "".join((ROOT / "docs/extend" / page).read_text(encoding="utf-8") for page in ("method.md", "metric.md"))
+    pages = ("add-a-method.md", "add-a-metric.md")
+    text = "".join((ROOT / "docs/guides" / page).read_text(encoding="utf-8") for page in pages)
     method, metric = re.findall(r"```python\n(.*?)```", text, flags=re.DOTALL)
-    for name, source, checks in (("slide", method, 5), ("brightness", metric, 7)):
+    for name, source, checks in (("grain", method, 5), ("brightness", metric, 7)):
         assert len(source.splitlines()) <= 40
         file = tmp_path / f"{name}.py"
         file.write_text(source)
@@ -90,7 +91,7 @@ def test_example_method_and_metric_in_the_guide_pass_all_checks(
 def test_example_persistent_program_in_the_guide_passes_all_checks(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    text = (ROOT / "docs/extend/external-program.md").read_text(encoding="utf-8")
+    text = (ROOT / "docs/guides/other-models.md").read_text(encoding="utf-8")
     program, profile = re.findall(
         r"```(?:python|toml)\n(.*?)```", text.partition("## Keep the program loaded")[2], re.DOTALL
     )[:2]

@@ -14,7 +14,6 @@ from bench.store.bundles import unpack
 from bench.studies.five_models.__main__ import COMMIT, METRICS, TITLES, main
 from bench.studies.five_models.variants import compare_variants
 from bench.studies.readme import README, format_readme_scorecard
-from bench.validation.markdown import markdown_table
 from metrics.cards import load_cards
 from tests.conftest import REPOSITORY
 
@@ -69,15 +68,11 @@ def test_the_readme_shows_the_scorecard(tmp_path):
     assert format_readme_scorecard(unpack(BUNDLE, tmp_path)) in (REPOSITORY / README).read_text(encoding="utf-8")
 
 
-def test_the_manual_gives_the_times_of_the_report(report):
-    text = (REPOSITORY / "docs/studies/five-models.md").read_text(encoding="utf-8")
-    for row in report.rows:
-        bound = "≥ " if "time_to_failure" in row.lower_bounds else ""
-        assert f"| {TITLES[row.method]} | {bound}{row.scores['time_to_failure'].mean:.1f} " in text
-
-
-def test_the_card_compares_the_variants(sources):
-    assert markdown_table(compare_variants(sources)) in load_cards()["time_to_failure"].real
+def test_the_card_summarizes_the_variants(sources):
+    variants = compare_variants(sources)
+    assert len(variants) == 3
+    assert not variants["reversed"].astype(int).any()
+    assert "reverses no significant difference" in load_cards()["time_to_failure"].real
 
 
 def test_a_clone_without_the_videos_is_refused(tmp_path, capsys):

@@ -15,9 +15,10 @@ from bench.config.profile import load_profile
 from tests.support import tiny_modern
 
 ROOT = Path(__file__).resolve().parents[2]
+GUIDE = (ROOT / "docs/guides/other-models.md").read_text(encoding="utf-8")
 SECTION, PROGRAM = (
-    re.findall(r"```toml\n(.*?)```", (ROOT / "docs/extend" / page).read_text(encoding="utf-8"), flags=re.DOTALL)[0]
-    for page in ("diffusers-pipeline.md", "external-program.md")
+    re.findall(r"```toml\n(.*?)```", GUIDE.partition(heading)[2], flags=re.DOTALL)[0]
+    for heading in ("## A diffusers pipeline", "## An external program")
 )
 
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]

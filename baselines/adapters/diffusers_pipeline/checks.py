@@ -81,8 +81,7 @@ def _spec_of_unknown_pipeline(pipeline: str, overrides: Mapping[str, Any], drop:
         missing.append("drop")
     if missing:
         raise ValueError(
-            f"{pipeline} has no built-in defaults: also set {', '.join(missing)} "
-            "(see docs/extend/diffusers-pipeline.md)"
+            f"{pipeline} has no built-in defaults: also set {', '.join(missing)} (see docs/guides/other-models.md)"
         )
     return PipelineSpec(overrides["takes"], overrides["frame_step"], overrides["size_multiple"])
 

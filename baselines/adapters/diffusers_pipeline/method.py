@@ -77,6 +77,7 @@ class DiffusersVideo(ImageVaeSettings):
     """A diffusers pipeline that continues a video clip by clip, or generates one from a prompt.
 
     For the pipelines in `PIPELINE_SPECS`, the settings about frame counts and conditioning have built-in defaults.
+    A profile may write `conditioning` for `takes`, and `drop_leading_frames` for `drop`.
 
     Attributes:
         pipeline: Class name of the pipeline in diffusers. Required, because a weights folder may name a related class.

@@ -92,8 +92,23 @@ def follows_prompts(section: Mapping[str, Any]) -> bool:
 class Command:
     """An external program that continues a video, or generates one from a prompt.
 
+    These placeholders work in `argv`, `env`, `files` and `result`:
+
+    - {prompt}, {prompt_file}: The prompt, and a file with the prompt on one line.
+    - {start_video}, {start_dir}: The conditioning frames, as a lossless MP4 or as numbered PNGs.
+    - {start_image}: The last conditioning frame as a PNG.
+    - {num_frames}, {new_frames}: The number of output frames, and how many of them are new.
+    - {latents}, {rollouts}: The length in latent frames or in rollouts.
+    - {seed}, {height}, {width}, {fps}: Numbers.
+    - {port}: A free TCP port (not in `result`). A fixed port breaks parallel workers.
+    - {work}, {out}, {out_dir}: The call's new working folder, and `out.mp4` (the default `result`) and `out` inside it.
+    - {file:NAME}: The path of the file that is written from the template `files.NAME`.
+    - {json:...}: Any other placeholder, quoted for JSON or YAML.
+
+    A profile may write `conditioning` for `takes`, and `drop_leading_frames` for `drop`.
+
     Attributes:
-        argv: The program and its arguments. The placeholders are listed in docs/extend/external-program.md.
+        argv: The program and its arguments.
         cwd: Folder to run the program in, usually a clone of its repository. If it is missing, the model is skipped.
         env: Environment variables to set. Values may contain placeholders.
         files: Templates of input files, by file name. {file:NAME} expands to the path of such a file.

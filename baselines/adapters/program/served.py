@@ -8,6 +8,10 @@ The program reads one JSON request per line from its standard input and writes J
     {"error": "no memory"}  The video failed. The program waits for the next request.
 
 All other lines on standard output, and all of standard error, go to the log.
+
+With `follows_prompts = true`, a request lists later prompts in `changes`, such as `[{"at": 160, "text": "…"}]`, by
+frame of the program's output. Otherwise, a program with conditioning gets one request per prompt, and a program without
+it gets only the first prompt.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The rules that give each metric its verdict, in the order of the guide "Test for regressions in CI".
+"""The rules that give each metric its verdict, in the order of docs/guides/regression-gate.md.
 
 Example: seven of eight videos burn out.
     >>> from metrics.api import MetricInfo

@@ -2,6 +2,10 @@
 
 Stored scores keep their values. Those that would punish a requested change are not ranked (`find_excused_metrics`), and
 `with_switch_scores` adds columns that leave the requested cuts out and that measure the switches themselves.
+
+With S(i, j) as the mean CLIP similarity of segment i to prompt j, `switch_response` from prompt a to b is [S(b, b) −
+S(b, a)] − [S(a, b) − S(a, a)], so a frozen video scores 0. `switch_jump` applies the formula of `seams` to pixel
+difference, luminance and color, at the exact frame that the schedule states.
 """
 
 from __future__ import annotations

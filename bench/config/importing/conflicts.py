@@ -17,7 +17,7 @@ from bench.config.importing.local_imports import find_local_imports, is_local, l
 from bench.config.importing.modules import RESERVED_PACKAGES, get_file
 from bench.config.importing.scopes import ImportScope
 
-EXTERNAL_PROGRAM = 'run the model as an external program with class = "command" (docs/extend/external-program.md)'
+EXTERNAL_PROGRAM = 'run the model as an external program with class = "command" (docs/guides/other-models.md)'
 
 
 def find_conflicts(scope: ImportScope, sources: Iterable[Path]) -> dict[str, str]:

@@ -11,6 +11,9 @@ The first rule that covers all videos decides. File names that can be read in tw
 A pattern such as `--names 'rank{_}-{n}-{seed}_ema'` replaces these rules (`by_pattern`). If no rule fits, `advice`
 tries possible remedies on the files.
 
+Each folder may cover the whole list, the same subset, a consecutive range, or the category that it is named after. The
+seed is the number after the prompt, "seed42" in a name, or else a count from 0.
+
 Example:
     >>> names = ("rank1-2-0", "rank0-0-0", "rank1-1-0")
     >>> pair_videos(VideoNames("ours", names), PromptList("list", ["a cat", "a dog", "an owl"])).texts

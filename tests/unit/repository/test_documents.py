@@ -3,6 +3,7 @@
 import ast
 import importlib.util
 import re
+import runpy
 import shlex
 import tomllib
 from pathlib import Path
@@ -25,8 +26,16 @@ PAGES = [
 CODE = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 COMMAND = re.compile(r"python -m ((?:bench|baselines|generators|metrics)[\w.]*)((?:'[^'\n]*'|[^`'\n|;&#…])*)")
 FILE = re.compile(r"`((?:bench|baselines|generators|metrics|prompts|tests)/[\w/.-]+)")
-BUILT = ("generators/mini/cache", "baselines/slide.py")
+BUILT = ("generators/mini/cache", "baselines/slide.py", "baselines/grain.py")
 """Files that the training scripts or the reader create."""
+
+SOURCE_FOLDERS = ("baselines", "bench", "generators", "metrics", "prompts", ".github")
+TEXTS = (".py", ".j2", ".toml", ".js", ".md", ".yml")
+MANUAL_PATH = re.compile(r"(?<![\w/])(?:docs/[\w/.-]*\w|\w+/README\.md)")
+OTHER_PATHS = {
+    ("docs/CausalVideoVAE.md", "baselines/opensora_plan/training.py"),  # in Open-Sora-Plan's repository
+    ("docs/metric-cards/breaks.md", "bench/validation/breaks.py"),  # the output of that study
+}
 
 
 def anchors(page: Path) -> set[str]:
@@ -102,9 +111,32 @@ def test_metrics_page_lists_every_metric_under_its_question_with_its_use() -> No
     sections = dict(section.split("\n", 1) for section in text.split("\n## ")[1:])
     cards = load_cards()
     for question, heading in QUESTIONS.items():
-        rows = re.findall(r"^\| \[`(\w+)`\].*?\|.*?\| (.*?) ?\|", sections[heading], re.MULTILINE)
-        assert rows == [(name, cards[name].use) for name in metrics_for_question(question)]
-    assert sorted(re.findall(r"^\| \[`(\w+)`\]", text, re.MULTILINE)) == sorted(cards)
+        entries = re.findall(r"^- \[`(\w+)`\](.*)", sections[heading], re.MULTILINE)
+        assert [name for name, _ in entries] == metrics_for_question(question)
+        for name, description in entries:
+            use = re.search(r"Start here|to reproduce [\w-]+", description)
+            assert (use[0] if use else "").lower() == cards[name].use.lower()
+    assert sorted(re.findall(r"^- \[`(\w+)`\]", text, re.MULTILINE)) == sorted(cards)
+
+
+def test_command_and_python_references_are_current() -> None:
+    pages = runpy.run_path(str(REPOSITORY / "docs/references.py"))["render_references"]()
+    assert len(pages) == 2
+    for path, text in pages.items():
+        assert ": begin -->" in text
+        assert path.read_text(encoding="utf-8") == text, "run `python docs/references.py`"
+
+
+def test_sources_name_only_pages_that_exist() -> None:
+    """Messages, reports, cards, templates and docstrings send users to these paths."""
+    files = [file for folder in SOURCE_FOLDERS for file in (REPOSITORY / folder).rglob("*") if file.suffix in TEXTS]
+    named = {
+        (path, file.relative_to(REPOSITORY).as_posix())
+        for file in files
+        for path in MANUAL_PATH.findall(file.read_text(encoding="utf-8"))
+    }
+    assert ("docs/installation.md", "bench/_system/devices.py") in named
+    assert {(path, file) for path, file in named if not (REPOSITORY / path).exists()} <= OTHER_PATHS
 
 
 def test_changelog_and_citation_state_the_current_version() -> None:

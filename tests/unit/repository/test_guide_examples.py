@@ -101,32 +101,27 @@ def shown_output(page: str) -> list[str]:
     return next(code for _, language, code in blocks if language == "text").splitlines()
 
 
-def test_readme_quick_start_and_troubleshooting() -> None:
+def test_readme_and_troubleshooting() -> None:
     write_models("videos/ours", "videos/baseline")
-    write_videos("video.mp4")
     assert "5 of 5 checks passed" in follow("README.md")
     assert Path("results/scores/report/scores.tex").is_file()
-    follow("docs/getting-started/quick-start.md", skip="bench report")
-    assert "all intact" in follow("docs/guides/troubleshooting.md")
+    assert "all intact" in follow("docs/installation.md")
+
+
+def test_add_a_method() -> None:
+    assert "5 of 5 checks passed" in follow("docs/guides/add-a-method.md", skip="bench report")
 
 
 def test_score_your_videos() -> None:
     write_models("videos/ours", "videos/baseline")
+    write_videos("videos/ranks/rank0-1-7_ema.mp4", "videos/ranks/rank1-2-7_ema.mp4", "ours/0001.mp4", "baseline/a.mp4")
     follow("docs/guides/score-your-videos.md", skip="clip,mawe_fast")
     assert Path("results/scores/report/index.html").is_file()
 
 
-def test_match_prompts() -> None:
-    write_models("videos")
-    write_videos("videos/ours/rank0-1-7_ema.mp4", "videos/ours/rank1-2-7_ema.mp4")
-    write_videos("ours/0001.mp4", "ours/0002.mp4", "baseline/a.mp4")
-    Path("extended.txt").write_text("\n".join(f"{prompt}, in soft light" for prompt in PROMPTS[:2]))
-    follow("docs/guides/match-prompts.md")
-
-
 def test_compare_with_reference() -> None:
-    write_models("videos/int4", "videos/cached", "videos/bf16")
-    output = follow("docs/guides/compare-with-reference.md", fails="--margin psnr=30")
+    write_models("videos/int4", "videos/bf16")
+    output = follow("docs/guides/regression-gate.md", skip="results/(old|new)", fails="--margin psnr=30")
     assert "FAILS" in output
 
 
@@ -159,7 +154,7 @@ def test_regression_gate_fails_on_frozen_videos() -> None:
             frames = Clip(parse(prompt), seed + number).render(0, 64)
             with VideoWriter(Path(version, f"{number}.mkv"), 8.0) as video:
                 video.write(frames[np.minimum(np.arange(64), last_moving_frame)])
-    output = follow(page, skip="eval/baseline|import compare")  # tests/e2e/test_regression_gate.py runs the workflow
+    output = follow(page, skip="--reference|--fail-if-worse|import compare")  # tests/e2e runs the workflow
     assert "\nnew is worse on Time to failure, Freeze" in output
     assert "main cause: freeze" in output
     with pytest.raises(AssertionError, match="stillness"):

@@ -112,8 +112,8 @@ def test_first_chunk_can_use_another_class(tmp_path: Path) -> None:
 
 
 def test_documented_first_chunk_uses_the_dtype_of_related_models(tmp_path: Path) -> None:
-    guide = (REPOSITORY / "docs/reference/models.md").read_text(encoding="utf-8")
-    example, *_ = re.findall(r"```toml\n(.*?)```", guide, re.DOTALL)
+    guide = (REPOSITORY / "docs/reference/profiles.md").read_text(encoding="utf-8")
+    *_, example = re.findall(r"```toml\n(.*?)```", guide, re.DOTALL)
     (tmp_path / "mine.toml").write_text(example)
     spec = plan(find_plugins(), load_profile(str(tmp_path / "mine.toml")), methods="still", prompts="1")
     sibling = load_profile("modern").methods["wan22_i2v_a14b"]

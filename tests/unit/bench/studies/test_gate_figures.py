@@ -24,8 +24,13 @@ def test_the_power_table_was_measured_with_the_current_metrics():
     assert stored["versions"] == {metric.name: metric.version for metric in (*scored, *DERIVED_METRICS)}, advice
     assert set(stored["failure_kinds"]) == set(COUNTED_KINDS), advice
     documented = read_rows(GUIDE.read_text("utf-8").splitlines())
-    for row in read_rows(stored["table"])[2:]:
-        assert row in documented
+    header, _, *measured = read_rows(stored["table"])
+    start = next(number for number, row in enumerate(documented) if row[0] == header[0])
+    shown_header, _, *shown = documented[start:]
+    columns = [header.index(name) for name in shown_header]
+    measured = [[row[column] for column in columns] for row in measured]
+    assert shown
+    assert [row for row in shown if row not in measured] == []
 
 
 def test_the_guide_lists_every_limit():

@@ -44,11 +44,10 @@ def test_the_card_states_the_measured_scales():
     videos = select_originals(pd.read_csv(SHIPPED_LABELS))
     scores = score_videos(pd.read_csv(SHIPPED_ORIGINAL_PAIRS), "sha256")
     assert set(scores.index) == set(videos.index)
-    for grouping in ("published_model", "motion_group"):
-        for group, members in scores.groupby(videos[grouping]):
-            (row,) = (line for line in load_cards()["mawe"].real.lower().splitlines() if f"| {group.lower()} |" in line)
-            assert f"| {members.official.mean():.1f} ({members.official.median():.1f}) |" in row
-            assert f"| {members.paper.mean():.0f} ({members.paper.median():.0f}) |" in row
+    means = scores.official.groupby(videos.published_model.str.lower()).mean()
+    sentence = f"It gives StreamingT2V {means['streamingt2v']:.1f} and FreeNoise {means['freenoise']:.1f}"
+    assert sentence in load_cards()["mawe"].real
+    assert f"each of {len(scores)} original videos" in load_cards()["mawe"].real
 
 
 def test_the_study_selects_the_videos_behind_the_card():

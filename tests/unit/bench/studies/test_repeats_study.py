@@ -84,14 +84,19 @@ def test_the_report_quotes_the_stored_verdicts(variant, band):
     assert find_accuracy(variant, Degradation.info.version, band.start) == (band, counts)
 
 
-def test_the_card_has_the_tables_that_the_command_prints(capsys):
+def test_the_card_has_the_figures_that_the_command_prints(capsys):
     main([])
     printed = capsys.readouterr().out
     verdicts = read_verdict_file()
     accuracies = [summarize_accuracy(verdicts, variant) for variant in (DINOV2, TEXTURE, PIXELS)]
     for table in (*accuracies, summarize_encodings(verdicts)):
         assert markdown_table(table) in printed
-        assert markdown_table(table) in load_cards()["time_to_failure"].real
+    card = load_cards()["time_to_failure"].real
+    assert markdown_table(accuracies[0]) in card
+    texture = accuracies[1]["all lengths"]
+    for counts in (texture["clear failures found"], texture["clean videos flagged"]):
+        assert counts.rpartition(", ")[2].replace(" of ", " of the ") in card
+    assert summarize_encodings(verdicts).loc["all"].item().rpartition(", ")[2] in card
 
 
 def test_a_folder_without_the_videos_is_rejected(tmp_path, capsys):

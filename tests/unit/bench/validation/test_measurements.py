@@ -40,7 +40,7 @@ def find_dead_links(page):
     """Pages that `validate` does not write are looked up in the manual."""
     targets = (target.split(")")[0] for target in page.read_text(encoding="utf-8").split("](")[1:])
     files = [target.partition("#")[0] for target in targets]
-    folders = {file: CARDS if file.startswith("../") or file == "breaks.md" else page.parent for file in files}
+    folders = {file: CARDS if file.startswith("../") else page.parent for file in files}
     return [file for file, folder in folders.items() if not (folder / file).is_file()]
 
 
