@@ -25,9 +25,9 @@ def test_the_power_table_was_measured_with_the_current_metrics():
     assert set(stored["failure_kinds"]) == set(COUNTED_KINDS), advice
     documented = read_rows(GUIDE.read_text("utf-8").splitlines())
     header, _, *measured = read_rows(stored["table"])
-    start = next(number for number, row in enumerate(documented) if row[0] == header[0])
+    start = next(number for number, row in enumerate(documented) if row[0] == "Videos that newly degrade")
     shown_header, _, *shown = documented[start:]
-    columns = [header.index(name) for name in shown_header]
+    columns = [0, *(header.index(name) for name in shown_header[1:])]
     measured = [[row[column] for column in columns] for row in measured]
     assert shown
     assert [row for row in shown if row not in measured] == []
