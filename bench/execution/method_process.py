@@ -29,7 +29,7 @@ from bench._system.processes import SHUTDOWN_SECONDS, describe_exit, kill_proces
 from bench.config.importing.scopes import list_plugin_folders, mark_plugin_folders
 from bench.config.method_source import MethodSource
 from bench.config.profile import Settings
-from bench.errors import InterruptHandler, PluginError, TransientStorageError, format_traceback
+from bench.errors import InterruptHandler, PluginError, TransientStorageError, format_traceback, storage_errors
 from bench.execution.isolation import isolated_state
 from bench.execution.methods import (
     Attempt,
@@ -54,6 +54,8 @@ BOOTSTRAP = (
 
 POLL_SECONDS = 0.5
 """The interval at which each side checks that the other is alive. A forked child may keep the connection open."""
+
+STDERR_DESCRIPTOR = 2
 
 GPU_DEVICE_FILES = ("/dev/nvidia", "/dev/kfd")
 """The files that a Linux process maps once it uses an NVIDIA or AMD GPU, through any framework."""
@@ -179,10 +181,14 @@ class MethodProcess:
         plugin_folders = list_plugin_folders()
         search_path = [entry for entry in sys.path if isinstance(entry, str) and entry not in plugin_folders]
         stdin = get_input_descriptor() if self._reads_input else None
+        # Stdout is reserved for the command's results. After `2>&-`, there is no stderr.
+        output = subprocess.DEVNULL if sys.__stderr__ is None else STDERR_DESCRIPTOR
         with other_end:
             self._process = subprocess.Popen(  # noqa: S603
                 [sys.executable, "-c", BOOTSTRAP, str(other_end.fileno()), str(os.getpid()), *search_path],
                 stdin=subprocess.DEVNULL if stdin is None else stdin,
+                stdout=output,
+                stderr=output,
                 env=self._environment,
                 pass_fds=[other_end.fileno()],
             )
@@ -236,7 +242,6 @@ def serve(descriptor: int, parent: int) -> None:
     from tqdm import tqdm
 
     os.set_inheritable(descriptor, False)
-    os.dup2(2, 1)  # Stdout is reserved for the command's results, also while this process exits.
     threading.Thread(target=_end_with_parent, args=(parent,), daemon=True).start()
     signal.signal(signal.SIGTERM, lambda number, frame: _die(number))
     signal.signal(signal.SIGINT, _PassiveHandler())
@@ -276,11 +281,13 @@ def _answer_attempts(connection: Connection, setup: Setup) -> None:
 def _answer(method: LoadedMethod, attempt: Attempt, write: Callable[[Frames], None]) -> Reply:
     result: Generation | AttemptFailed | TransientStorageError
     try:
-        result = method.generate(attempt, write)
+        with storage_errors():
+            result = method.generate(attempt, write)
     except (AttemptFailed, TransientStorageError) as error:
         result = error
     warnings, method.warnings = method.warnings, []
-    is_last = has_broken_gpu_context()
+    # A transient error may be this process's own, such as running out of file descriptors.
+    is_last = isinstance(result, TransientStorageError) or has_broken_gpu_context()
     if not is_last:
         release_free_memory()  # The metrics need the GPU next.
     return Reply(result, warnings, method.settings, method.memory, is_last)

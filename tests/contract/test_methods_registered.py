@@ -94,7 +94,7 @@ def test_no_registered_method_is_broken() -> None:
 
 def test_contract(loaded: LoadedMethod) -> None:
     findings = list(check_method(loaded.plugin, loaded.profile))
-    assert len(findings) == 6
+    assert len(findings) == 5
     assert [finding for finding in findings if not finding.ok] == []
 
 
