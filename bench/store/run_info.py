@@ -344,6 +344,7 @@ def write_info(path: Path, info: RunInfo) -> None:
     """Validate run information as `read_info` does, and write it atomically without secrets."""
     content = nan_to_none(info)
     content["settings"] = without_secrets(content["settings"])
+    content["history"] = [without_secrets(video_set) for video_set in content["history"]]
     parse_as(content, RunInfo, path)
     content[METHOD_INFOS] = content.pop("method_infos")
     write_json(path, content)
