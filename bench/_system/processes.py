@@ -5,8 +5,10 @@ from __future__ import annotations
 import signal
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
-import psutil
+if TYPE_CHECKING:
+    import psutil
 
 SHUTDOWN_SECONDS = 10.0
 """The time that a process has to exit before it is killed."""
@@ -14,6 +16,8 @@ SHUTDOWN_SECONDS = 10.0
 
 def list_descendants(pid: int) -> list[psutil.Process]:
     """Return the processes that a process has started, directly or not. Once it has died, they cannot be found."""
+    import psutil
+
     try:
         return list(psutil.Process(pid).children(recursive=True))
     except psutil.Error:
@@ -22,6 +26,8 @@ def list_descendants(pid: int) -> list[psutil.Process]:
 
 def kill_processes(processes: Iterable[psutil.Process]) -> None:
     """Kill those of some processes that are still running. A process whose ID was reused is left alone."""
+    import psutil
+
     for process in processes:
         with suppress(psutil.Error):
             process.kill()

@@ -21,8 +21,7 @@ from dataclasses import dataclass, replace
 from multiprocessing.connection import Connection, Pipe
 from pathlib import Path
 from types import FrameType
-
-import psutil
+from typing import TYPE_CHECKING
 
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
 from bench._system.processes import SHUTDOWN_SECONDS, describe_exit, kill_processes, list_descendants
@@ -41,6 +40,9 @@ from bench.execution.methods import (
 )
 from generators.api import Frames
 from metrics.runtime.standard_input import withhold_stdin
+
+if TYPE_CHECKING:
+    import psutil
 
 BOOTSTRAP = (
     "import sys; sys.path[:] = sys.argv[3:]; "
@@ -143,6 +145,8 @@ class MethodProcess:
 
     def measure_idle_bytes(self) -> float:
         """Return the resident memory of the process and its children, or infinity if one of them occupies a GPU."""
+        import psutil
+
         if self._process is None:
             return 0
         total = 0.0
@@ -260,6 +264,8 @@ def serve(descriptor: int, parent: int) -> None:
 
 
 def _answer_attempts(connection: Connection, setup: Setup) -> None:
+    import psutil
+
     empty_bytes = psutil.Process().memory_info().rss
     attempt = connection.recv()
     try:

@@ -19,7 +19,7 @@ from bench.config.importing.conflicts import explain_failed_import
 from bench.config.importing.file_log import normalize_path
 from bench.config.importing.local_imports import list_imports
 from bench.config.importing.modules import is_shared_name
-from bench.config.importing.scopes import ImportScope
+from bench.config.importing.scopes import ImportScope, note_program_modules
 from bench.errors import PluginError, wrap_errors
 
 T = TypeVar("T")
@@ -105,6 +105,7 @@ def _import(load: Callable[[], T], scope: ImportScope, sources: Sequence[Path], 
         PluginError: The import failed. The message has the remedy if a module of the plugin is hidden.
     """
     importlib.invalidate_caches()
+    note_program_modules()
     try:
         with (
             default_settings(),

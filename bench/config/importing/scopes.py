@@ -208,6 +208,12 @@ def use_modules_of(cls: type[Any]) -> Iterator[None]:
             yield
 
 
+def note_program_modules() -> None:
+    """Take note of the local modules that the calling program has imported since the last plugin."""
+    with _PROCESS.lock:
+        _PROCESS.program_modules.update(_PROCESS.local_modules.list_loaded(), _PROCESS.local_modules.left_by_plugins)
+
+
 def list_program_modules() -> dict[str, ModuleType]:
     """Return the local modules that the calling program has imported itself, and may have configured."""
     with _PROCESS.lock:
@@ -220,14 +226,14 @@ def forget_outdated_modules() -> None:
     A module of the calling program runs again only if its own code was edited, because it holds the program's values.
     """
     with _PROCESS.lock:
-        program = _PROCESS.program_modules
-        program.update(_PROCESS.local_modules.list_loaded(), _PROCESS.local_modules.left_by_plugins)
+        if _PROCESS.imports:
+            note_program_modules()
         imports = [loaded for copies in _PROCESS.imports.values() for loaded in copies]
         logs = {log for loaded in imports for log in loaded.users.values()}
         outdated_logs = {log for log in logs if not log.is_current()}
         for loaded in imports:
             is_edited = not all(version.is_current() for version in loaded.files.values())
-            if loaded.module in program:
+            if loaded.module in _PROCESS.program_modules:
                 _PROCESS.outdated.discard(loaded.module)
                 if is_edited:
                     _PROCESS.imports[loaded.name].remove(loaded)
