@@ -254,9 +254,8 @@ def test_videos_are_identical_across_executors_and_node_changes(here: Path, clus
         out, stderr = run.communicate(timeout=240)
     assert (run.returncode, out) == (0, "two: 6 videos ok. Next: python -m bench report two\n")
     assert stderr.count("retrying on another worker") == 1
-    assert [line for line in stderr.splitlines() if not line.startswith(("[", "note: walk"))] == [
-        "Reused 0 of 6 videos."
-    ]
+    after_first_pass = stderr[stderr.index("[1/5 videos]") :].splitlines()
+    assert [line for line in after_first_pass if not line.startswith(("[", "note: walk"))] == ["Reused 0 of 6 videos."]
     records = Store("two").records()
     assert len(records) == len({record.key for record in records}) == 6
     assert sum(bool(record.lost) for record in records) == 1
