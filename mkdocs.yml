@@ -4,7 +4,6 @@ use_directory_urls: false # so that the built site also opens from disk; only se
 hooks: [docs/hooks.py]
 exclude_docs: |
   /hooks.py
-  /references.py
   /metric-cards/breaks.md
   __pycache__/
 

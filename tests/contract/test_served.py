@@ -222,8 +222,8 @@ class CausalInferencePipeline(torch.nn.Module):
 
 
 def test_driver_script_in_the_guide_keeps_self_forcing_loaded(tmp_path: Path) -> None:
-    driver = (REPOSITORY / "docs/guides/serve_forcing.py").read_text("utf-8")
-    profile = "\n".join(re.findall(r"^    (.*)", driver.split('"""')[1], re.MULTILINE))
+    text = (REPOSITORY / "docs/guides/other-models.md").read_text("utf-8").partition("## Example: Self-Forcing")[2]
+    driver, profile = re.findall(r"```(?:python|toml)\n(.*?)```", text, re.DOTALL)[:2]
     clone = tmp_path / "clone"
     for name, content in {**FAKE_CLONE, "serve_forcing.py": driver}.items():
         (clone / name).parent.mkdir(parents=True, exist_ok=True)

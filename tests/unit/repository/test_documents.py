@@ -3,7 +3,6 @@
 import ast
 import importlib.util
 import re
-import runpy
 import shlex
 import tomllib
 from pathlib import Path
@@ -12,6 +11,7 @@ import click
 import pytest
 
 from bench.cli import cli
+from bench.studies.references import render_references
 from metrics.cards import QUESTIONS, load_cards, metrics_for_question
 from tests.conftest import REPOSITORY
 
@@ -120,11 +120,11 @@ def test_metrics_page_lists_every_metric_under_its_question_with_its_use() -> No
 
 
 def test_command_and_python_references_are_current() -> None:
-    pages = runpy.run_path(str(REPOSITORY / "docs/references.py"))["render_references"]()
+    pages = render_references()
     assert len(pages) == 2
     for path, text in pages.items():
         assert ": begin -->" in text
-        assert path.read_text(encoding="utf-8") == text, "run `python docs/references.py`"
+        assert path.read_text(encoding="utf-8") == text, "run `python -m bench.studies.references`"
 
 
 def test_sources_name_only_pages_that_exist() -> None:

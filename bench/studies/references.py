@@ -1,6 +1,7 @@
-"""Write the command and Python references from the help texts and docstrings: `python docs/references.py`.
+"""Write the command and Python references from the help texts and docstrings.
 
-Both are committed, so that they can be read on a git host. A test fails if they are out of date.
+Run `python -m bench.studies.references`. Both are committed, so that they can be read on a git host.
+A test fails if they are out of date.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ import click
 
 from bench.cli import COMMANDS_BY_PURPOSE, cli
 
-REPOSITORY = Path(__file__).resolve().parents[1]
+REPOSITORY = Path(__file__).resolve().parents[2]
 
 PYTHON_NAMES = (
     "bench.run",
