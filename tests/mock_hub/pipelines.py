@@ -9,6 +9,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+import torch
 from safetensors.torch import load, save
 
 from tests.support import tiny_modern
@@ -31,6 +32,19 @@ def load_layouts() -> dict[str, Any]:
     return tomllib.loads(Path(__file__).with_name("pipelines.toml").read_text(encoding="utf-8"))
 
 
+def _create_placeholders(names: list[str], text: bytes) -> dict[str, bytes]:
+    """Return files that no test loads. Checkpoints are valid and hold no tensors, because `doctor` examines them."""
+    archive = io.BytesIO()
+    torch.save({}, archive)
+    contents = {
+        ".json": b"{}",
+        ".safetensors": (2).to_bytes(8, "little") + b"{}",
+        ".pt": archive.getvalue(),
+        ".pth": archive.getvalue(),
+    }
+    return {name: contents.get(Path(name).suffix, text) for name in names}
+
+
 def pipeline_files(repository: str, folder: Path) -> dict[str, bytes]:
     """Return a repository's files by name. `folder` caches the tiny pipelines that several repositories share."""
     layout = load_layouts()[repository]
@@ -39,7 +53,7 @@ def pipeline_files(repository: str, folder: Path) -> dict[str, bytes]:
         tiny_modern.save(layout["tiny"], pipeline_dir)
     if root := layout.get("root"):
         return _component_files(pipeline_dir / root, layout["shards"].get(root, 1)) | {"README.md": b"read me"}
-    files = dict.fromkeys(["README.md", *layout.get("beside", ())], b"not asked for")
+    files = _create_placeholders(["README.md", *layout.get("beside", ())], b"not asked for")
     index = json.loads((pipeline_dir / INDEX).read_text()) | {"_class_name": layout["saved_as"]}
     for part in sorted(path.name for path in pipeline_dir.iterdir() if path.is_dir()):
         if part not in layout.get("only", [part]):
@@ -59,13 +73,13 @@ def checker_files(repository: str, folder: Path) -> dict[str, bytes]:
     """Return the files of a repository that cosmos_guardrail loads, including files that it no longer needs."""
     if repository.startswith("nvidia/"):
         blocklists = ["blocklist/custom/words", "blocklist/whitelist/words", "blocklist/exact_match/words"]
-        return dict.fromkeys(
+        return _create_placeholders(
             [*blocklists, "face_blur_filter/Resnet50_Final.pth", "video_content_safety_filter/safety_filter.pt"],
             b"word",
         )
     tokenizer = tiny_modern.build_tokenizer("qwen2")
     tokenizer.save_pretrained(folder / "guard")
-    network = {"config.json": b'{"model_type": "qwen3"}', "model.safetensors": b"not opened here"}
+    network = {"config.json": b'{"model_type": "qwen3"}'} | _create_placeholders(["model.safetensors"], b"")
     return tokenizer_files(folder / "guard", slow=False) | network
 
 
