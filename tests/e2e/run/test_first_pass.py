@@ -23,6 +23,13 @@ def test_the_toy_run_starts_with_the_models_of_the_paper_and_goes_on_prompt_by_p
     assert prompts == [prompt for prompt in grid.prompts for _ in grid.methods]
 
 
+def test_a_program_finishes_its_videos_before_the_toy_models_go_on():
+    profile = load_profile("mini", ['methods.x.class="command"', 'methods.x.argv=["x"]'])  # Its memory use is unknown.
+    grid = plan(find_plugins(), profile, methods="still,pan,x", prompts="3")
+    _, rest = schedule_tasks([Task("video", cell) for cell in grid.cells], grid, ())
+    assert [task.cell.method for task in rest] == ["x", "x", "still", "pan", "still", "pan"]
+
+
 def test_large_models_go_on_model_by_model_and_skip_the_first_pass_if_they_have_a_video():
     grid = plan(find_plugins(), load_profile("paper"), methods="naive,svd,seine", prompts="3")
     first_pass, rest = schedule_tasks([Task("video", cell) for cell in grid.cells], grid, {"seine"})

@@ -345,7 +345,6 @@ def test_score_is_kept_if_its_package_is_not_installed() -> None:
     ("profile", "overrides", "methods", "together"),
     [
         ("mini", [], "all", True),
-        ("mini", ['methods.x.class="command"', 'methods.x.argv=["x"]'], "still,x", False),  # unknown memory use
         ("paper", [], "still,svd", False),
     ],
 )
