@@ -10,9 +10,9 @@ import griffe
 from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files
 from mkdocs.structure.pages import Page
-from references import replace_section
 
 from bench._compat.page import render_tables
+from bench.studies.references import replace_section
 from bench.validation.pages import render_stored_pages
 from metrics._compat.table import NameTable
 from metrics.cards import load_cards

@@ -63,22 +63,23 @@ def format_command(context: click.Context, first_commands: dict[tuple[str, str],
     each option, by its flags and help text, and receives this command's new options.
     """
     command = context.command
+    command_name = str(command.name)
     options = []
     shared: dict[str, list[str]] = {}
     for option in command.params:
         if not isinstance(option, click.Option) or not (record := option.get_help_record(context)):
             continue
-        first_command = first_commands.setdefault(record, command.name)
-        if first_command == command.name:
+        first_command = first_commands.setdefault(record, command_name)
+        if first_command == command_name:
             flags, description = record
             options.append(f"- `{flags}`: {format_help_text(description)}")
         else:
             shared.setdefault(first_command, []).append(f"`{option.opts[0]}`")
     options += [f"- As for [`{name}`](#{name}): {', '.join(flags)}" for name, flags in shared.items()]
 
-    usage = " ".join([command.name, *command.collect_usage_pieces(context)])
-    description = format_help_text(inspect.cleandoc(command.help))
-    return "\n\n".join([f"### {command.name}", f"`{usage}`", description, "\n".join(options)]).rstrip()
+    usage = " ".join([command_name, *command.collect_usage_pieces(context)])
+    description = format_help_text(inspect.cleandoc(command.help or ""))
+    return "\n\n".join([f"### {command_name}", f"`{usage}`", description, "\n".join(options)]).rstrip()
 
 
 def format_function(name: str) -> str:
@@ -92,7 +93,7 @@ def format_function(name: str) -> str:
     ]
     source = f"../../{Path(inspect.getfile(target)).resolve().relative_to(REPOSITORY).as_posix()}"
     arguments = str(inspect.Signature(parameters)).replace("<factory>", "...")
-    summary = inspect.getdoc(target).partition("\n")[0]
+    summary = (inspect.getdoc(target) or "").partition("\n")[0]
     return f"[`{name}`]({source})`{arguments}`\n\n{summary}"
 
 
