@@ -15,6 +15,7 @@ import os
 import signal
 import sys
 import tempfile
+from collections.abc import Generator
 from pathlib import Path
 
 import hypothesis  # must precede `gc.freeze()`: on import it looks up referrers, which misses frozen objects
@@ -115,6 +116,16 @@ def _forget_earlier_fetch(pytestconfig: pytest.Config) -> None:
     """Keep a test that runs `fetch degradation` from changing the default variant of later tests."""
     for marker in pytestconfig.stash[BENCHMARK_CACHE].glob("degradation-*"):
         marker.unlink()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown() -> Generator[None, None, None]:
+    """Fail a test that leaves the Hub client online. Later tests would download weights, and fail in its place."""
+    yield
+    constants = sys.modules.get("huggingface_hub.constants")
+    if constants is not None and not constants.HF_HUB_OFFLINE:
+        constants.HF_HUB_OFFLINE = True
+        pytest.fail("the test left the Hub client online. Undo patches in the reverse order of applying them")
 
 
 @pytest.fixture

@@ -316,10 +316,10 @@ def test_a_large_file_with_another_hash_is_removed(tmp_path: Path) -> None:
     assert list(file.parent.iterdir()) == []
 
 
-def test_offline_fetch_rejects_a_truncated_copy(small_entry: Weights, tmp_path: Path, monkeypatch) -> None:
-    with use_hub(Hub({"owner/name": FILES}), tmp_path / "home"):
+def test_offline_fetch_rejects_a_truncated_copy(small_entry: Weights, tmp_path: Path) -> None:
+    with use_hub(Hub({"owner/name": FILES}), tmp_path / "home"), pytest.MonkeyPatch.context() as patch:
         (fetch_weights(small_entry, str(tmp_path)) / "networks/one.bin").write_bytes(b"")
-        monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
+        patch.setattr(constants, "HF_HUB_OFFLINE", True)
         with pytest.raises(MissingWeightsError, match=r"one\.bin is empty"):
             fetch_weights(small_entry, str(tmp_path))
 
