@@ -19,6 +19,8 @@ import torch
 from torch import Tensor
 from torch.nn import functional
 
+from metrics.runtime.huge_pages import empty_on_huge_pages
+
 BLOCK_SIDE = 30
 """The side in cells of a block that shares one region. Smaller blocks waste less arithmetic, but need more calls."""
 
@@ -116,7 +118,8 @@ class _BlockCorrelations:
         _, width, height, _ = self._level.shape
         self._columns, self._rows = _widen(columns, width), _widen(rows, height)
         region = self._level[:, self._columns.start : self._columns.stop, self._rows.start : self._rows.stop]
-        self._values = torch.bmm(self._features, region.flatten(1, 2).transpose(1, 2)).flatten()
+        values = empty_on_huge_pages((*self._features.shape[:2], len(self._columns) * len(self._rows)), region.dtype)
+        self._values = torch.bmm(self._features, region.flatten(1, 2).transpose(1, 2), out=values).flatten()
 
 
 def _interpolate(patches: Tensor, fraction_x: Tensor, fraction_y: Tensor) -> Tensor:

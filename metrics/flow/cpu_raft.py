@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import cached_property
+from math import ceil
 from typing import TYPE_CHECKING, Any
 
 import torch
@@ -30,6 +31,9 @@ WINOGRAD_KERNELS = ((3, 3), (1, 5), (5, 1))
 
 MIN_WINOGRAD_CHANNELS = 64
 """With fewer input or output channels, Winograd's transforms cost more than the multiplications that they save."""
+
+MAX_NORMALIZED_VALUES = 2**17
+"""The approximate limit on the values whose variance is summed at once, so that they stay in the CPU's cache."""
 
 
 @contextmanager
@@ -68,9 +72,18 @@ class CpuRaft:
     @_float32_inference()
     def flow(self, frames: Tensor, features: Tensor, next_features: Tensor) -> Tensor:
         """Return the flow, float32 [N, 2, H, W], from each of the frames, uint8 [N, 3, H, W], to its next frame."""
+        hidden, context_terms = self._encode_context(frames)
+        flow = self._refine(hidden, context_terms, features, next_features)
+        return self._upsample(flow, hidden)
+
+    def _encode_context(self, frames: Tensor) -> tuple[Tensor, list[Tensor]]:
+        """Return the initial hidden state, and the constant contribution of the context to each GRU."""
         encoded = self._context_encoder(_to_images(frames))
         hidden, context = encoded[..., : self._hidden_size].tanh(), encoded[..., self._hidden_size :].relu()
-        context_terms = [gru.compute_context_terms(context) for gru in self._grus]
+        return hidden, [gru.compute_context_terms(context) for gru in self._grus]
+
+    def _refine(self, hidden: Tensor, context_terms: list[Tensor], features: Tensor, next_features: Tensor) -> Tensor:
+        """Run the iterations, which update `hidden` in place. Return the flow [N, h, w, 2] in cells."""
         pyramid = CorrelationPyramid(features, next_features, self._num_levels, self._radius)
         start = _make_grid(features)
         coordinates = start
@@ -81,7 +94,7 @@ class CpuRaft:
             for gru, terms in zip(self._grus, context_terms, strict=True):
                 gru.update(hidden, [motion, flow], terms)
             coordinates = coordinates + _apply(self._flow_head, hidden)
-        return self._upsample(coordinates - start, hidden)
+        return coordinates - start
 
     def _upsample(self, flow: Tensor, hidden: Tensor) -> Tensor:
         """Convert a flow [N, h, w, 2] in cells to a flow [N, 2, 8 h, 8 w] in pixels."""
@@ -206,9 +219,13 @@ def _apply(layers: Sequence[_Layer], maps: Tensor) -> Tensor:
 
 def _normalize_instances(maps: Tensor, eps: float) -> None:
     """Apply an instance norm in place. torch's kernel for channels-last maps loses precision on flat images."""
-    for instance in maps:  # One instance at a time stays in the cache.
-        instance.sub_(instance.mean(dim=(0, 1)))
-        instance.mul_(instance.square().mean(dim=(0, 1)).add_(eps).rsqrt_())
+    for instance in maps:
+        height, width, channels = instance.shape
+        mean = instance.mean(dim=(0, 1))
+        sum_of_squares = torch.zeros_like(mean)
+        for strip in instance.split(ceil(MAX_NORMALIZED_VALUES / (width * channels))):
+            sum_of_squares += strip.sub_(mean).square().sum(dim=(0, 1))
+        instance.mul_(torch.rsqrt(sum_of_squares / (height * width) + eps))
 
 
 def _to_images(frames: Tensor) -> Tensor:

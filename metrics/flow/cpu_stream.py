@@ -23,7 +23,7 @@ from torch import Tensor
 from metrics.flow.api import FlowPairs
 from metrics.flow.cpu_raft import CpuRaft
 from metrics.runtime.precision import full_float32
-from metrics.runtime.threads import count_parallel_calls, map_single_threaded
+from metrics.runtime.threads import SingleThreadedPool
 
 SHARED_FRAMES = 16
 """The flow between this many first frames is kept for later videos. It is the length of the paper's first chunk."""
@@ -89,6 +89,7 @@ class CpuRaftStream:
         self._network = network
         self._cache = cache
         self._batch_size = batch_size
+        self._pool = SingleThreadedPool()
         self._num_frames = 0
         self._frames: list[Tensor] = []  # frames that do not fill a batch yet
         self._newest: _Batch | None = None
@@ -101,7 +102,7 @@ class CpuRaftStream:
             self._num_frames += 1
             if len(self._frames) == self._batch_size:
                 self._close_batch()
-            if len(self._waiting) >= count_parallel_calls():
+            if len(self._waiting) >= self._pool.size:
                 yield from self._run()
 
     def flush(self) -> Iterator[FlowPairs]:
@@ -142,17 +143,17 @@ class CpuRaftStream:
                 flows[batch.digest] = flow
 
         needed = dict.fromkeys(part for batch in new_batches.values() for part in (batch.previous, batch))
-        map_single_threaded(self._encode, [batch for batch in needed if batch and batch.features is None])
-        new_flows = map_single_threaded(self._estimate_flow, list(new_batches.values()))
+        self._pool.map(self._encode, [batch for batch in needed if batch and batch.features is None])
+        new_flows = self._pool.map(self._estimate_flow, list(new_batches.values()))
         return flows | dict(zip(new_batches, new_flows, strict=True))
 
     def _encode(self, batch: _Batch) -> None:
         batch.features = self._network.encode(batch.frames)
 
     def _estimate_flow(self, batch: _Batch) -> Tensor:
-        features = batch.features
-        assert features is not None
-        if batch.previous is not None:
-            assert batch.previous.features is not None
-            features = torch.cat([batch.previous.features[-1:], features])
-        return self._network.flow(batch.paired_frames[:-1], features[:-1], features[1:])
+        assert batch.features is not None
+        if batch.previous is None:
+            return self._network.flow(batch.frames[:-1], batch.features[:-1], batch.features[1:])
+        assert batch.previous.features is not None
+        left_features = torch.cat([batch.previous.features[-1:], batch.features[:-1]])
+        return self._network.flow(batch.paired_frames[:-1], left_features, batch.features)

@@ -29,6 +29,8 @@ from typing import NamedTuple
 import torch
 from torch import Tensor
 
+from metrics.runtime.huge_pages import empty_on_huge_pages
+
 Activation = Callable[[Tensor], object]
 """A function that modifies a tensor in place, such as `torch.relu_`."""
 
@@ -93,8 +95,7 @@ class WinogradConvolution:
             weight = weight.transpose(2, 3)
         self._taps = weight.shape[2:]
         vertical, horizontal = map(derive_transforms, self._taps)
-        filters = torch.einsum("ir,kcrs,js->ijck", vertical.filter, weight.double(), horizontal.filter)  # G g G^T
-        self._filters = filters.flatten(0, 1).to(weight.dtype).contiguous()
+        self._filters = _transform_filters(weight, vertical.filter, horizontal.filter)
         self._vertical = Transforms(*(matrix.to(weight.dtype).contiguous() for matrix in vertical))
         self._horizontal = Transforms(*(matrix.to(weight.dtype).contiguous() for matrix in horizontal))
 
@@ -106,7 +107,7 @@ class WinogradConvolution:
             activation: Applied to the result.
         """
         positions, in_channels, out_channels = self._filters.shape
-        result = inputs[0].new_empty(*inputs[0].shape[:2], out_channels)
+        result = empty_on_huge_pages((*inputs[0].shape[:2], out_channels), inputs[0].dtype)
         maps = [result, bias.expand_as(result), *inputs]
         output, bias, *inputs = (map_.transpose(0, 1) for map_ in maps) if self._is_transposed else maps
 
@@ -158,6 +159,15 @@ class WinogradConvolution:
         """Return A^T M A for all tiles M in [n_y, n_x, ...], as [m_y, m_x, ...]."""
         lines = torch.mm(self._vertical.inverse, products.flatten(1)).view(-1, *products.shape[1:])
         return _multiply_second_axis(self._horizontal.inverse, lines)
+
+
+def _transform_filters(weight: Tensor, vertical: Tensor, horizontal: Tensor) -> Tensor:
+    """Return G g G^T for all filters g of a weight [K, C, r, s], as [n_y * n_x, C, K]."""
+    out_channels, in_channels = weight.shape[:2]
+    filters = empty_on_huge_pages((len(vertical), len(horizontal), in_channels, out_channels), weight.dtype)
+    for row, target in zip(vertical, filters, strict=True):  # All rows at once would take much memory in float64.
+        target.copy_(torch.einsum("r,kcrs,js->jck", row, weight.double(), horizontal))
+    return filters.flatten(0, 1)
 
 
 def _multiply_second_axis(matrix: Tensor, values: Tensor) -> Tensor:

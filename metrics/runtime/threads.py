@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from typing import TypeVar
 
@@ -16,7 +16,7 @@ Item = TypeVar("Item")
 Result = TypeVar("Result")
 
 MAX_PARALLEL_CALLS = 8
-"""The most calls that `map_single_threaded` runs at once. Each needs its own memory."""
+"""The most calls that a `SingleThreadedPool` runs at once. Each needs its own memory."""
 
 
 def count_cores() -> int:
@@ -37,31 +37,41 @@ def at_most_one_thread_per_core() -> Iterator[None]:
         torch.set_num_threads(threads)
 
 
-def count_parallel_calls() -> int:
-    """Return how many calls `map_single_threaded` runs at once: one for each of torch's threads that has a core."""
-    import torch
-
-    return min(torch.get_num_threads(), count_cores(), MAX_PARALLEL_CALLS)
-
-
-def map_single_threaded(function: Callable[[Item], Result], items: Sequence[Item]) -> list[Result]:
-    """Apply a function to all items in parallel, with torch limited to one thread in each call.
+class SingleThreadedPool:
+    """Applies a function to items in parallel, with torch limited to one thread in each call.
 
     torch's own threads split single operations, which changes their rounding. These results are the same for any
-    number of threads. Settings that torch keeps per thread, such as its inference mode, belong inside the function.
+    number of threads.
+
+    The allocator keeps freed memory for each thread separately. To reuse that memory, the calling thread takes its
+    share of the items, and the other threads live as long as the pool.
+
+    Attributes:
+        size: The number of calls that run at once: one for each of torch's threads that has a core.
     """
-    import torch
 
-    threads = torch.get_num_threads()
-    if threads == 1 or not items:
-        return [function(item) for item in items]
+    def __init__(self) -> None:
+        import torch
 
-    def limit_to_one_thread() -> None:
-        torch.get_num_threads()  # A thread's first call applies the global default, and would undo the limit later.
-        torch.set_num_threads(1)
+        self.size = min(torch.get_num_threads(), count_cores(), MAX_PARALLEL_CALLS)
+        self._executor = ThreadPoolExecutor(max(self.size - 1, 1))  # It starts no thread until it gets a task.
 
-    try:
-        with ThreadPoolExecutor(count_parallel_calls(), initializer=limit_to_one_thread) as executor:
-            return list(executor.map(function, items))
-    finally:
-        torch.set_num_threads(threads)  # The limit has also changed the default for new threads.
+    def map(self, function: Callable[[Item], Result], items: Sequence[Item]) -> list[Result]:
+        """Return the results in order. Settings that torch keeps per thread belong inside the function."""
+        import torch
+
+        def call(item: Item) -> Result:
+            if torch.get_num_threads() > 1:  # A thread's first query applies the global default, so it must come first.
+                torch.set_num_threads(1)
+            return function(item)
+
+        threads = torch.get_num_threads()
+        futures = {index: self._executor.submit(call, item) for index, item in enumerate(items) if index % self.size}
+        try:
+            results = {index: call(item) for index, item in enumerate(items) if index not in futures}
+            results |= {index: future.result() for index, future in futures.items()}
+            return [results[index] for index in range(len(items))]
+        finally:
+            wait([future for future in futures.values() if not future.cancel()])
+            if threads > 1:
+                torch.set_num_threads(threads)  # The limit has also changed the default for new threads.
