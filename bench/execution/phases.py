@@ -99,7 +99,8 @@ class Phases:
                 ready.append(task)
             else:
                 status: Status = "skipped" if start.status == "skipped" else "failed"
-                reason = start.reason if start.reason.startswith(FIRST_CHUNK) else f"first chunk: {start.reason}"
+                is_named = start.reason.startswith((FIRST_CHUNK, "first chunk"))
+                reason = start.reason if is_named else f"first chunk: {start.reason}"
                 self._store.save(
                     replace(empty_record(self._grid, task.cell, status, reason), traceback=start.traceback)
                 )
@@ -115,6 +116,8 @@ class Phases:
                     log += _log_entries(finished.record)
                 if finished.task.kind == "start" and finished.status != "ok":
                     self._failed_starts[finished.task.cell.start_key] = finished
+                    if finished.traceback:
+                        log.append(f"starts/{finished.task.cell.start_key}: {finished.reason}\n{finished.traceback}\n")
                 if has_large_models(self._grid) and self._failures.add(finished):
                     self._set_aside(finished.task.generator)
         try:

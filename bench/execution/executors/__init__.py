@@ -54,7 +54,7 @@ def _choose_slots(grid: Grid) -> list[str | None]:
     """Return the `worker_slots` of a grid's worker processes, without the GPUs that other jobs have filled."""
     run = grid.profile.run
     gpus = visible_gpus() if run.device == "cuda" and grid.sources else ()
-    busy = find_busy_gpus(gpus, _estimate_gpu_bytes(grid)) if len(gpus) > 1 else {}
+    busy = _find_busy_gpus(grid, gpus)
     free = [gpu for gpu in gpus if gpu not in busy]
     ordered = [*free, *busy]
     slots: list[str | None]
@@ -70,6 +70,11 @@ def _choose_slots(grid: Grid) -> list[str | None]:
     for gpu, problem in busy.items():
         log_message(f"note: GPU {gpu} is not used, because {problem}")
     return usable or slots
+
+
+def _find_busy_gpus(grid: Grid, gpus: Sequence[str]) -> dict[str, str]:
+    """Return why each of several GPUs is too full to generate. A single GPU is always tried."""
+    return find_busy_gpus(gpus, _estimate_gpu_bytes(grid)) if len(gpus) > 1 and grid.sources else {}
 
 
 def _estimate_gpu_bytes(grid: Grid) -> float:
@@ -168,7 +173,14 @@ def describe_processes(slots: Sequence[str | None]) -> str:
     return f"{text} {verb} {'; '.join(gpus)}" if gpus else text
 
 
-def note_idle_gpus(run: RunSettings, tasks: int) -> str:
-    """Return a note if a serial run with several tasks would use only one of several GPUs, otherwise ""."""
-    count = len(visible_gpus()) if run.executor == "serial" and run.device == "cuda" and tasks > 1 else 0
-    return f"only one of {count} GPUs is used. Pass --executor processes to use all of them" if count > 1 else ""
+def note_idle_gpus(grid: Grid, tasks: int) -> str:
+    """Return a note if a serial run with several tasks would use only one of several free GPUs, otherwise ""."""
+    run = grid.profile.run
+    if run.executor != "serial" or run.device != "cuda" or tasks < 2:
+        return ""
+    gpus = visible_gpus()
+    busy = _find_busy_gpus(grid, gpus)
+    count = len(gpus) - len(busy)
+    if count < 2:
+        return ""
+    return f"only one of {count} {'free ' if busy else ''}GPUs is used. Pass --executor processes to use all of them"

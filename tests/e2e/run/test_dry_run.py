@@ -116,16 +116,19 @@ def test_dry_run_does_not_create_the_folder(workdir: Path, capsys: pytest.Captur
     assert not Path("other").exists()
 
 
-@pytest.mark.parametrize(("gpus", "options"), [(8, []), (1, []), (8, ["--executor", "processes"])])
-def test_idle_gpus_are_reported(
-    workdir: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, gpus: int, options: list[str]
-) -> None:
-    monkeypatch.setattr("bench.execution.executors.visible_gpus", lambda: tuple(map(str, range(gpus))))
-    output = (
-        ["note: only one of 8 GPUs is used. Pass --executor processes to use all of them"]
-        if (gpus, options) == (8, [])
-        else []
-    )
+@pytest.mark.parametrize(
+    ("free_gb", "options", "idle"),
+    [
+        ([24] * 8, [], "8 GPUs"),
+        ([24, 0.3, 24], [], "2 free GPUs"),
+        ([0.3, 24], [], ""),
+        ([24], [], ""),
+        ([24] * 8, ["--executor", "processes"], ""),
+    ],
+)
+def test_idle_gpus_are_reported(workdir, capsys, monkeypatch, free_gb, options, idle) -> None:
+    report_gpus(monkeypatch, free_gb)
+    output = [f"note: only one of {idle} is used. Pass --executor processes to use all of them"] if idle else []
     assert call("--dry-run", "--set", "run.device=cuda", *options) == 0
     assert [line for line in capsys.readouterr().out.splitlines() if "GPUs is used" in line] == output
 

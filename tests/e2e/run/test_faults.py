@@ -176,3 +176,15 @@ def test_missing_first_chunk_weights_are_recorded_for_every_video(
     assert call(*arguments(*options)) == 1
     assert "out: 0 videos ok, 2 skipped" in capsys.readouterr().out
     assert all("first chunk: no toy weights" in record.reason for record in Store("out").records())
+
+
+def test_an_error_in_the_first_chunk_is_named_once_and_logged(here: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def draw(self: object, request: object) -> None:
+        raise KeyError("conv_in.weight")
+
+    monkeypatch.setattr("generators.first_chunk.FirstChunk.draw", draw)
+    assert call(*arguments("--set", "first_chunk.weights=mini:text_to_video")) == 1
+    reasons = [record.reason for record in Store("out").records()]
+    assert reasons
+    assert all(reason.startswith("first chunk raised KeyError") for reason in reasons)
+    assert "in draw" in Path("out/run.log").read_text()

@@ -22,12 +22,12 @@ def test_threads_are_limited_to_the_cores_and_restored(monkeypatch, request, thr
 
 
 @pytest.fixture
-def pool(monkeypatch, request):
+def pool(monkeypatch):
     monkeypatch.setattr("metrics.runtime.threads.count_cores", lambda: 2)
     original = torch.get_num_threads()
-    request.addfinalizer(lambda: torch.set_num_threads(original))
     torch.set_num_threads(2)
-    return SingleThreadedPool()
+    yield SingleThreadedPool()
+    torch.set_num_threads(original)
 
 
 def test_parallel_calls_have_one_thread_each_and_restore_the_default(pool):
