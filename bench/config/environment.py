@@ -34,6 +34,9 @@ SLEEPING_THREADS_VARIABLES = {"OPENBLAS_THREAD_TIMEOUT": "16", "OMP_WAIT_POLICY"
 SAFE_PATH_MARKER = "bench"
 """The value that tells `bench/__init__.py` in a child process that we set the variable, not the user."""
 
+VariableChanges = dict[str, tuple[str | None, str | None]]
+"""The old and the new value of each changed environment variable. None means that the variable is not set."""
+
 _SET_ASIDE: dict[str, ModuleType] = {}
 """Our modules whose names belong to the user outside `use_our_packages`. A second import would duplicate classes."""
 
@@ -114,29 +117,33 @@ def plain_arguments() -> Iterator[None]:
 
 
 @contextmanager
-def own_variables(variables: dict[str, str | None]) -> Iterator[None]:
-    """Apply a plugin's environment variables inside the block, and move its new changes into `variables` afterwards.
-
-    None stands for a variable that the plugin has removed.
-    """
+def own_variables(changes: VariableChanges) -> Iterator[None]:
+    """Apply a plugin's environment variables inside the block. Afterwards, record them in `changes` and undo them."""
     before = dict(os.environ)
-    _write_variables(variables)
+    apply_variable_changes(changes)
     try:
         yield
     finally:
-        after = dict(os.environ)
-        changed = {name for name, _ in before.items() ^ after.items()}
-        variables.clear()
-        variables |= {name: after.get(name) for name in changed}
-        _write_variables({name: before.get(name) for name in changed})
+        changes.clear()
+        changes |= find_variable_changes(before)
+        apply_variable_changes({name: (new, old) for name, (old, new) in changes.items()})
 
 
-def _write_variables(variables: Mapping[str, str | None]) -> None:
-    for name, value in variables.items():
-        if value is None:
-            os.environ.pop(name, None)
+def find_variable_changes(before: Mapping[str, str]) -> VariableChanges:
+    """Return the environment variables that differ from an earlier copy of `os.environ`."""
+    after = dict(os.environ)
+    return {name: (before.get(name), after.get(name)) for name, _ in before.items() ^ after.items()}
+
+
+def apply_variable_changes(changes: VariableChanges) -> None:
+    """Repeat changes to the environment. A variable that the program has changed in the meantime keeps its value."""
+    for name, (old, new) in changes.items():
+        if os.environ.get(name) != old:
+            continue
+        if new is None:
+            del os.environ[name]
         else:
-            os.environ[name] = value
+            os.environ[name] = new
 
 
 def find_shadowing_file(package: str) -> str:

@@ -104,3 +104,17 @@ def test_an_import_that_fails_because_the_plugins_folder_comes_first_names_both_
     write({"repo/mine.py": define_method("mine", "level = GAIN", "from state import GAIN")})
     with pytest.raises(PluginError, match=both_files):
         run("mine", "repo/mine.py")
+
+
+def test_a_variable_that_the_program_sets_between_calls_replaces_the_default_of_the_plugin(monkeypatch):
+    top = "import os\nos.environ.setdefault('GRAY_LEVEL', '50')\n"
+    write({"mine.py": define_method("mine", "level = int(os.environ['GRAY_LEVEL'])", top)})
+    assert generate("first") == {"mine": 50}
+    monkeypatch.setenv("GRAY_LEVEL", "80")
+    assert generate("second") == {"mine": 80}
+
+
+def test_a_variable_that_a_module_sets_while_the_method_loads_holds_in_every_call():
+    write({"state.py": "import os\nos.environ['GRAY_LEVEL'] = '90'"})
+    write({"mine.py": define_method("mine", "import os, state; level = int(os.environ.get('GRAY_LEVEL', 20))")})
+    assert generate("first") == generate("second") == {"mine": 90}

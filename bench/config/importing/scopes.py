@@ -31,7 +31,7 @@ from weakref import WeakSet
 from bench._system.console import escape_text, log_message
 from bench._system.global_settings import plugin_step
 from bench.config.discovery import list_python_files
-from bench.config.environment import own_variables
+from bench.config.environment import VariableChanges, apply_variable_changes, find_variable_changes, own_variables
 from bench.config.importing.file_events import raise_missing_events
 from bench.config.importing.file_log import FILE_EVENTS, FileLog, normalize_path
 from bench.config.importing.file_versions import FileVersion, read_state
@@ -65,7 +65,7 @@ class ImportScope:
     Attributes:
         packages: Further top-level packages by name, such as the one that contains the plugin file.
         prepended, appended: The entries that the plugin has added to `sys.path`.
-        variables: The environment variables that the plugin has set, with None for those that it has removed.
+        variables: The environment variables that the plugin has changed.
         settings: The global settings that importing the plugin has changed; see `bench._system.global_settings`.
     """
 
@@ -265,6 +265,7 @@ class _Import:
         after: `sys.path` after it ran, or None if it did not change that.
         roots: The `ImportScope.roots` in which it found its own imports.
         modules, files: The modules and files that it loaded while it ran, including itself.
+        variables: The environment variables that it changed while it ran.
         users: The files of each scope that uses it, by the scope's key.
     """
 
@@ -277,6 +278,7 @@ class _Import:
     roots: list[Path]
     modules: dict[str, ModuleType]
     files: dict[Path, FileVersion]
+    variables: VariableChanges = field(default_factory=dict)
     users: dict[Hashable, FileLog] = field(default_factory=dict)
 
     def add_user(self, scope: ImportScope) -> None:
@@ -359,6 +361,7 @@ class _SourceLoader(SourceFileLoader):
         before = _describe_search_path(scope)
         known_modules = set(_PROCESS.local_modules.list_loaded()) - {self.name}
         known_files = set(scope.files.used) - {file}
+        environment = dict(os.environ)
         scope.files.add_code(file)
         program_copy = _PROCESS.outer_modules.get(self.name)
         if program_copy in _PROCESS.program_modules and get_file(program_copy) == file:
@@ -380,11 +383,13 @@ class _SourceLoader(SourceFileLoader):
             roots=scope.roots,
             modules={name: other for name, other in loaded.items() if name not in known_modules},
             files={path: version for path, version in scope.files.used.items() if path not in known_files},
+            variables=find_variable_changes(environment),
         )
 
 
 def _reuse(loaded: _Import, scope: ImportScope) -> None:
-    """Repeat the effects that importing a module had on `sys.modules`, `sys.path` and the log of files."""
+    """Repeat the effects of a module's import on the environment, `sys.path`, `sys.modules` and the log of files."""
+    apply_variable_changes(loaded.variables)
     if loaded.after is not None:
         sys.path[:] = loaded.after
     sys.modules[loaded.name] = loaded.module
@@ -430,7 +435,7 @@ class _Process:
         self.outdated: WeakSet[ModuleType] = WeakSet()
         self.extensions: dict[str, ModuleType] = {}
         self.program_modules = ProgramModules()
-        self.variables: dict[Hashable, dict[str, str | None]] = {}
+        self.variables: dict[Hashable, VariableChanges] = {}
         self.settings: dict[Hashable, dict[str, Any]] = {}
         self._outer_path: list[str] = []
         self.lent_folders: dict[str, str] = {}
