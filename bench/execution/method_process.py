@@ -55,7 +55,7 @@ BOOTSTRAP = (
 """
 
 POLL_SECONDS = 0.5
-"""The interval at which each side checks that the other is alive. A forked child may keep the connection open."""
+"""The interval at which each side checks that the other is alive, and at which new descendants are noted."""
 
 STDERR_DESCRIPTOR = 2
 
@@ -131,6 +131,7 @@ class MethodProcess:
             self._send(attempt)
             while not isinstance(reply := self._receive(process), Reply):
                 write(reply)
+            self._descendants.update(list_descendants(process.pid))  # The process may die while it is idle.
         except BaseException:  # The process is in the middle of a video.
             self.kill()
             raise
@@ -253,6 +254,7 @@ def serve(descriptor: int, parent: int) -> None:
     keep_freed_memory()
     tqdm.set_lock(threading.RLock())  # Its default lock is a system semaphore, which a killed process would leak.
     connection = Connection(descriptor)
+    os.register_at_fork(after_in_child=connection.close)  # Otherwise the worker would block if this process died.
     with suppress(EOFError, ConnectionError):  # The worker has died.
         setup: Setup = connection.recv()
         sys.argv = [setup.source.location]

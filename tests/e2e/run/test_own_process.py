@@ -6,12 +6,20 @@ import signal
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
+import numpy as np
 import psutil
 import pytest
 
+from bench.config.catalog import find_plugins
+from bench.config.method_source import locate_method
+from bench.execution.method_process import MethodProcess, ProcessLost, Setup
+from bench.execution.methods import Attempt
 from bench.store.store import Store
+from generators.api import InitialChunk, Request
 from tests.support.repositories import define_method, define_metric, get_means, run, write, write_changing_methods
 from tests.support.tiny_grid import call, environment
 
@@ -132,6 +140,27 @@ def test_a_killed_method_fails_its_own_video_with_the_serial_executor(capsys):
     killed, finished = Store("out").records()
     assert killed.reason.startswith("its worker was lost 2 times: killed by SIGKILL")
     assert finished.scores["level"].value == 100
+
+
+def test_a_method_that_is_killed_between_videos_leaves_no_forked_child_to_block_the_worker():
+    fork = "child = multiprocessing.get_context('fork').Process(target=time.sleep, args=[60]); child.start()"
+    body = f"{fork}; Path('pids').write_text(f'{{os.getpid()}} {{child.pid}}'); level = 100"
+    write({"mine.py": define_method("mine", body, "import multiprocessing, os, time\n")})
+    source = locate_method(find_plugins(["mine.py"]).methods["mine"])
+    method = MethodProcess(Setup("mine", source, {}, "", threads=1), environment(), reads_input=False)
+    frames = np.zeros((16, 256, 256, 3), np.uint8)  # They do not fit into the connection's buffer.
+    attempt = Attempt(Request("", 0, 2, 16, 16, 8), 0, InitialChunk(frames, frames))
+    method.generate(attempt, lambda chunk: None)
+    process, child = (psutil.Process(int(pid)) for pid in Path("pids").read_text().split())
+    process.kill()
+    with ThreadPoolExecutor() as threads:
+        assert isinstance(threads.submit(method.generate, attempt, lambda chunk: None).exception(30), ProcessLost)
+    with suppress(psutil.NoSuchProcess):
+        for _ in range(300):
+            if child.status() == psutil.STATUS_ZOMBIE:
+                return
+            time.sleep(0.1)
+        pytest.fail("the forked child is still running")
 
 
 def test_a_video_survives_the_loss_of_the_worker_that_scores_it():
