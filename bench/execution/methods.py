@@ -11,6 +11,7 @@ import gc
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from copy import deepcopy
 from dataclasses import dataclass, replace
 from typing import Any, Literal, Protocol
 
@@ -207,7 +208,8 @@ class LoadedMethod:
     def _get_instance(self) -> Any:
         """Return the method object, and construct it on first use. It loads its weights lazily."""
         if self._instance is None:
-            self._instance = construct(self._cls, self.settings, self._name)
+            # A method may change a dictionary among its settings. The next instance must get the original one.
+            self._instance = construct(self._cls, deepcopy(self.settings), self._name)
         return self._instance
 
     def meter(self, *, counts: bool = False) -> CostMeter:

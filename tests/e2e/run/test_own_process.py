@@ -132,6 +132,15 @@ def test_idle_methods_give_up_their_process_if_memory_is_short(monkeypatch):
     assert (len(set(pids)), set(counts)) == (4, {str(others + 1)})
 
 
+def test_a_method_may_change_its_own_settings(monkeypatch):
+    monkeypatch.setattr("bench.execution.worker.available_memory", lambda: 0)  # Each video gets a new process.
+    fields = "options: dict = dataclasses.field(default_factory=lambda: {'level': 100})"
+    body = "level = self.options.pop('level', 20); self.options['callback'] = lambda: None"
+    methods = [define_method(name, body, "import dataclasses\n", fields) for name in ("first", "second")]
+    write({"scoring/level.py": "".join([define_metric(), *methods])})
+    assert get_means(run("first,second", prompts=2)) == {"first": 100, "second": 100}
+
+
 def test_a_killed_method_fails_its_own_video_with_the_serial_executor(capsys):
     body = "level = 100 if request.seed else os.kill(os.getpid(), 9)"
     write({"scoring/level.py": define_metric() + define_method("mine", body, "import os\n")})
