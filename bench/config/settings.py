@@ -20,8 +20,11 @@ import difflib
 import hashlib
 import json
 from collections.abc import Mapping
+from enum import Enum
 from pathlib import Path
 from typing import Any
+
+import msgspec
 
 from bench.config.catalog import DESCRIPTION_KEYS, Plugin
 from bench.config.importing.scopes import use_modules_of
@@ -108,9 +111,20 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
             raise PluginError(f"{where}: the setting {name!r} has no default; give it one")
         else:
             settings[name] = default
+        if _has_custom_type(field):
+            settings[name] = msgspec.to_builtins(settings[name])
     if hasattr(cls, "add_stored_settings"):  # Such settings are read from files, and enter the key like any other.
         return dict(cls.add_stored_settings(settings))
     return settings
+
+
+def _has_custom_type(field: dataclasses.Field[Any]) -> bool:
+    """Return whether a setting is an enum such as a `StrEnum`, or a named tuple.
+
+    Only the plugin's own process can import such a type, so the resolved setting is a plain value until `construct`.
+    """
+    is_named_tuple = isinstance(field.default, tuple) and hasattr(field.default, "_fields")
+    return is_named_tuple or (isinstance(field.default, Enum) and isinstance(field.default, str | int | float))
 
 
 def drop_added_defaults(cls: type[Any], settings: Settings) -> Settings:
@@ -212,7 +226,19 @@ def resolve_key_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict
 def construct(cls: type[Any], settings: Settings, where: str) -> Any:
     """Instantiate a method or metric. This is cheap, because plugins load their weights on first use."""
     with withhold_stdin(), use_modules_of(cls), wrap_errors(ConfigError, f"{where}: its settings"):
-        return cls(**settings)
+        return cls(**_restore_custom_types(cls, settings))
+
+
+def _restore_custom_types(cls: type[Any], settings: Settings) -> Settings:
+    restored = dict(settings)
+    for field in filter(_has_custom_type, dataclasses.fields(cls)):
+        kind: Any = type(field.default)
+        value = settings.get(field.name)
+        if isinstance(value, tuple | list):
+            restored[field.name] = kind(*value)
+        elif issubclass(kind, Enum) and value in list(kind):  # A value inherited from `[run]` may not be a member.
+            restored[field.name] = kind(value)
+    return restored
 
 
 def with_local_weights(metric: str, settings: Settings, weights_dir: str) -> dict[str, Any]:

@@ -141,6 +141,16 @@ def test_a_method_may_change_its_own_settings(monkeypatch):
     assert get_means(run("first,second", prompts=2)) == {"first": 100, "second": 100}
 
 
+def test_a_setting_may_have_a_type_that_the_plugin_defines():
+    top = "import collections, enum\nMode = enum.StrEnum('Mode', 'fast slow')\n"
+    top += "Size = collections.namedtuple('Size', 'rows columns')\n"
+    fields = "mode: Mode = Mode.fast; size: Size = Size(100, 1)"
+    write({"mine.py": define_method("mine", "level = self.size.rows + (self.mode is Mode.slow)", top, fields)})
+    write({"other.py": define_method("other", "level = 70")})
+    scores = run("mine,other", "mine.py", "other.py", set={"methods.mine.mode": "slow"})
+    assert get_means(scores) == {"mine": 101, "other": 70}
+
+
 def test_a_killed_method_fails_its_own_video_with_the_serial_executor(capsys):
     body = "level = 100 if request.seed else os.kill(os.getpid(), 9)"
     write({"scoring/level.py": define_metric() + define_method("mine", body, "import os\n")})
