@@ -158,3 +158,15 @@ def test_videos_from_before_a_stored_alpha_was_applied_are_not_reused(tmp_path):
     (tmp_path / "adapter_config.json").write_text('{"r": 2, "lora_alpha": 1}')
     assert plan_video() != without_alpha
     assert plan_video("methods.mine.lora_config_scale=1") == without_alpha
+
+
+def test_videos_from_before_the_final_modulation_of_hunyuan_video_was_corrected_are_not_reused():
+    def list_keys(layer):
+        save_file({f"diffusion_model.{layer}.lora_{part}.weight": torch.ones(2, 2) for part in "AB"}, "a.safetensors")
+        settings = resolve_settings(DiffusersVideo, {"pipeline": PIPELINE, "lora": "a.safetensors"}, {}, "methods.mine")
+        DiffusersVideo(**settings)
+        return {name for name in drop_added_defaults(DiffusersVideo, settings) if "lora" in name}
+
+    assert list_keys("final_layer.linear") == {"lora"}
+    assert list_keys("txt_in.individual_token_refiner.blocks.0.adaLN_modulation.1") == {"lora"}
+    assert list_keys("final_layer.adaLN_modulation.1") == {"lora", "_lora_version"}

@@ -33,7 +33,8 @@ from baselines.adapters.diffusers_pipeline.checks import (
     resolve_spec,
 )
 from baselines.adapters.diffusers_pipeline.context import conditioning_arguments, select_context
-from baselines.adapters.diffusers_pipeline.lora.scales import list_config_scales
+from baselines.adapters.diffusers_pipeline.lora.file import try_read_lora_files
+from baselines.adapters.diffusers_pipeline.lora.scales import read_config_scales
 from baselines.adapters.diffusers_pipeline.lora.settings import parse_loras
 from baselines.adapters.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS, Drop, PipelineSpec
 from baselines.autoregressive import continue_video
@@ -153,6 +154,7 @@ class DiffusersVideo(ImageVaeSettings):
     compile: bool = field(default=False, metadata={"added": "0.2.0"})
     start_frames: int = 16
     arguments: dict[str, Any] = field(default_factory=dict)
+    _lora_version: int = 1  # Not a setting: `add_stored_settings` uses it to change the cache key.
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -170,16 +172,20 @@ class DiffusersVideo(ImageVaeSettings):
 
     @classmethod
     def add_stored_settings(cls, settings: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the settings with `lora_config_scale` as the LoRAs' files give it, or without it if it is 1.
+        """Add the properties of the LoRAs' files that 0.9.0 handled wrongly, so that its videos are not reused.
 
-        The factor thereby enters the videos' keys, so that videos from a release that ignored it are not reused.
+        That release ignored `lora_config_scale`, and converted HunyuanVideo's final modulation layer incorrectly. The
+        cache keys of all other LoRAs stay the same.
         """
         completed = dict(settings)
+        files = try_read_lora_files(settings.get("lora"), settings["weights_dir"])
         if completed.get("lora_config_scale") is None:
             completed.pop("lora_config_scale", None)
-            scales = list_config_scales(settings.get("lora"), settings["weights_dir"])
+            scales = [1.0 if file is None else read_config_scales(file).extreme for file in files]
             if any(scale != 1 for scale in scales):
                 completed["lora_config_scale"] = scales[0] if len(set(scales)) == 1 else tuple(scales)
+        if any(file is not None and file.has_swapped_outputs for file in files):
+            completed["_lora_version"] = 2
         return completed
 
     @cached_property

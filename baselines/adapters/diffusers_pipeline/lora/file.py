@@ -16,6 +16,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
+from baselines.adapters.diffusers_pipeline.lora.layer_names import SWAPPED_OUTPUTS, flatten
+from baselines.adapters.diffusers_pipeline.lora.settings import find_lora_file
+from generators.weights import MissingWeightsError
 from generators.weights.integrity import describe_damage, read_safetensors_header
 
 _ADAPTER_NAME = r"(\.\w+)?"
@@ -82,6 +85,11 @@ class LoraFile:
         """Whether the file stores alphas as tensors, as kohya's trainers do."""
         return any("alpha" in keys for keys in self.layers.values())
 
+    @property
+    def has_swapped_outputs(self) -> bool:
+        """True if the LoRA adapts HunyuanVideo's final modulation layer under its original name."""
+        return any(flatten(layer.name) == SWAPPED_OUTPUTS for layer in self.ranks)
+
 
 def parse_key(key: str) -> tuple[Layer, str] | None:
     """Return the layer and the role of a tensor, or None if its role is not one of `ROLES`."""
@@ -117,6 +125,19 @@ def read_lora_file(path: Path) -> LoraFile:
     file = LoraFile(path, shapes, dict(layers), metadata if isinstance(metadata, dict) else {})
     _check_kind(file)
     return file
+
+
+def try_read_lora_files(locations: object, weights_dir: str) -> list[LoraFile | None]:
+    """Return the header of each file in the setting `lora`, or None for a file that cannot be read."""
+    if not locations:
+        return []
+    files: list[LoraFile | None] = []
+    for location in locations if isinstance(locations, list | tuple) else [locations]:
+        try:
+            files.append(read_lora_file(find_lora_file(str(location), weights_dir)))
+        except (MissingWeightsError, OSError, ValueError):  # Loading the LoRA reports this error.
+            files.append(None)
+    return files
 
 
 def _check_kind(file: LoraFile) -> None:

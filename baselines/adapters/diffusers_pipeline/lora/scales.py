@@ -17,9 +17,7 @@ from typing import Annotated, Any
 
 import msgspec
 
-from baselines.adapters.diffusers_pipeline.lora.file import Layer, LoraFile, read_lora_file
-from baselines.adapters.diffusers_pipeline.lora.settings import find_lora_file
-from generators.weights import MissingWeightsError
+from baselines.adapters.diffusers_pipeline.lora.file import Layer, LoraFile
 
 PEFT_CONFIG = "adapter_config.json"
 DIFFUSERS_METADATA = "lora_adapter_metadata"
@@ -90,20 +88,6 @@ def read_config_scales(file: LoraFile) -> Scales:
         except OSError as error:
             return _ignore_config(PEFT_CONFIG, f"it cannot be read ({error.strerror})")
     return Scales()
-
-
-def list_config_scales(locations: object, weights_dir: str) -> list[float]:
-    """Return a factor from `read_config_scales` for each file in the setting `lora`; 1 if it cannot be read."""
-    if not locations:
-        return []
-    factors = []
-    for location in locations if isinstance(locations, list | tuple) else [locations]:
-        try:
-            file = read_lora_file(find_lora_file(str(location), weights_dir))
-            factors.append(read_config_scales(file).extreme)
-        except (MissingWeightsError, OSError, ValueError):  # Loading the LoRA reports this error.
-            factors.append(1.0)
-    return factors
 
 
 def _read_alpha_tensors(file: LoraFile) -> dict[Layer, float]:
