@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 from dataclasses import dataclass, replace
 from importlib.metadata import EntryPoint
 from pathlib import Path
@@ -51,13 +50,15 @@ class MethodSource:
             cls: type[Any] = import_entry_point(EntryPoint("", self.location, ""))
             return cls
         if self.kind == "file":
-            self._require_digest(hashlib.sha256(self.code).hexdigest(), self.location)
             classes = import_plugin_file(self.location, self.code, self.digest)
         else:
             module = UserModule(Path(self.location), self.files)
             if str(module.path.parent) not in baselines.__path__:  # The calling program has extended the package.
                 baselines.__path__.append(str(module.path.parent))
-            self._require_digest(module.digest, module.origin)
+            if module.digest != self.digest:
+                raise TransientStorageError(
+                    f"plugin {module.origin} changed while the command ran. Run the command again."
+                )
             classes = import_user_module(module)
         assert self.info is not None
         for cls in classes:
@@ -65,10 +66,6 @@ class MethodSource:
             if isinstance(info, MethodInfo) and info.name == self.info.name:
                 return cls
         raise PluginError(f"{self.location} defines the method {self.info.name} only in some processes")
-
-    def _require_digest(self, digest: str, origin: str) -> None:
-        if digest != self.digest:
-            raise TransientStorageError(f"plugin {origin} changed while the command ran. Run the command again.")
 
 
 def locate_method(plugin: Plugin[MethodInfo]) -> MethodSource:
