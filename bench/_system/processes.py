@@ -1,4 +1,4 @@
-"""Stop child processes together with those that they have started, and describe how a process ended."""
+"""Stop child processes and their descendants, and describe how a process ended."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def list_descendants(pid: int) -> list[psutil.Process]:
 
 
 def kill_processes(processes: Iterable[psutil.Process]) -> None:
-    """Kill those of some processes that are still running. A process whose ID was reused is left alone."""
+    """Kill the processes that are still running. A process whose ID was reused is left alone."""
     import psutil
 
     for process in processes:
@@ -48,6 +48,6 @@ def describe_exit(exit_code: int | None) -> str:
 
 
 def describe_losses(causes: Sequence[str]) -> str:
-    """Return the reason why a video failed whose processes died of these causes."""
+    """Return the reason to store for a failed video. `causes` describes how each of its processes died."""
     times = f"{len(causes)} times" if len(causes) > 1 else "once"
     return f"its worker was lost {times}: {'; then '.join(dict.fromkeys(causes))}"

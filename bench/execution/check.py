@@ -133,7 +133,7 @@ def check_method(method: Plugin[MethodInfo], profile: Profile, num_frames: int =
 
 
 class _Video(NamedTuple):
-    """The new frames of a test video, and what else its attempt has reported."""
+    """The new frames of a test video, and the other results of its generation."""
 
     frames: Frames
     generation: Generation
@@ -177,13 +177,13 @@ class _MethodTrial:
         modules = [name for name in names if name.endswith(".py")]
         others = [name for name in names if name not in (*checkpoints, *modules)]
         lines = [
-            f"watched checkpoints: {', '.join(checkpoints) or 'none'}. If one is missing, name it in a setting",
+            f"watched checkpoints: {', '.join(checkpoints) or 'none'}. To watch another file, name it in a setting",
             f"other watched files: {abbreviate([*others, *modules], MAX_LISTED_FILES)}" if others or modules else "",
         ]
         return "\n".join(map(escape_text, filter(None, lines)))
 
     def _get_videos(self) -> list[_Video]:
-        """Return a video of a fresh model, then a short one and the first one again from another fresh model."""
+        """Return three videos: one from a fresh model, and a short one and the first again from a second model."""
         if not self._videos and self._error is None:
             try:
                 alone = self._generate([(0, self._num_frames)])

@@ -1,7 +1,7 @@
 """Run a method in a fresh process of its own, which imports no other plugin and keeps the model loaded.
 
 Research code changes its whole process: it patches libraries, enters autocast, changes the directory and sets
-variables. Here all of that holds for all of the method's videos, and for nothing else.
+variables. These changes apply to all of the method's videos, and to no other method or metric.
 
 The worker sends a `Setup`, and then one `Attempt` at a time. The process answers each attempt with the chunks of the
 video, followed by a `Reply`. It writes nothing into the results folder, so it may be killed at any moment.
@@ -69,7 +69,7 @@ class ProcessLost(Exception):
 
 @dataclass(frozen=True)
 class Setup:
-    """All that a process needs to load a method.
+    """The information that a process needs to load a method.
 
     Attributes:
         threads: The number of torch threads.
@@ -169,7 +169,7 @@ class MethodProcess:
             self.kill()
 
     def kill(self) -> None:
-        """Kill the process and all that it has started."""
+        """Kill the process and its descendants."""
         if self._process is None:
             return
         if self._process.poll() is None:

@@ -214,9 +214,7 @@ class LoadedMethod:
 
     def meter(self, *, counts: bool = False) -> CostMeter:
         """Return the cost meter, reset for a new attempt. If `counts` is true, count FLOPs where possible."""
-        if (
-            self._has_failed_attempt
-        ):  # During `_handle_failure`, the traceback still referred to that attempt's networks.
+        if self._has_failed_attempt:  # Its traceback kept the networks alive during `_handle_failure`.
             self._has_failed_attempt = False
             gc.collect()
             release_free_memory()

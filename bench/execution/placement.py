@@ -7,8 +7,8 @@
 | Metrics | The worker's, which imports only those plugin files that define a selected metric |
 
 The command itself imports every plugin to read its settings, and an import may already patch a library. The serial
-executor then starts its worker in another process, too. There are two exceptions for a Python program, whose values a
-new process would lack: a plugin that uses one of the program's modules, and the only user's method of a call.
+executor then starts its worker in another process, too. A new process lacks the values that a calling Python program
+has set, so a plugin stays in the program if it uses one of the program's modules, or is the call's only user method.
 """
 
 from __future__ import annotations

@@ -125,7 +125,7 @@ class Identity:
         return list(find_conflicts(self._scope, self._sources).values())
 
     def explain_error(self, error: BaseException | None) -> str:
-        """Return the cause of an error of the plugin if that is a module of the same name as another, or else ""."""
+        """Explain an error of the plugin that two modules of the same name may have caused, or return ""."""
         return "" if self._scope is None else explain_failed_import(self._scope, self._sources, error)
 
     def uses_program_state(self) -> bool:

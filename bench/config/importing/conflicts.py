@@ -23,7 +23,7 @@ EXTERNAL_PROGRAM = 'run the model as an external program with class = "command" 
 def find_conflicts(scope: ImportScope, sources: Iterable[Path]) -> dict[str, str]:
     """Return a message for each top-level name under which a plugin's files import another module than its own.
 
-    The statement may never run, or may be meant for the other module, so a conflict alone is no error.
+    Callers report these as warnings, because the import statement may never run, or may be meant for the other module.
     """
     sources = list(sources)
     files = [*sources, *find_local_imports(sources, scope.roots, RESERVED_PACKAGES).values()]
@@ -38,7 +38,7 @@ def find_conflicts(scope: ImportScope, sources: Iterable[Path]) -> dict[str, str
 
 
 def explain_failed_import(scope: ImportScope, sources: Iterable[Path], error: BaseException | None) -> str:
-    """Return which module of the same name the plugin may have meant, if it got one that lacks something, or ""."""
+    """Explain an ImportError or AttributeError that two modules of the same name may have caused, or return ""."""
     if isinstance(error, ImportError):
         package = (error.name or "").partition(".")[0]
     elif isinstance(error, AttributeError) and isinstance(error.obj, ModuleType):

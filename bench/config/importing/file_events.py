@@ -41,7 +41,7 @@ def raise_missing_events() -> Iterator[None]:
 
 
 def _wrap_safe_open() -> None:
-    """Replace `safe_open` for good. Modules that are imported meanwhile would keep the replacement anyway."""
+    """Replace `safe_open` permanently. Modules that import it by name would keep the replacement anyway."""
     original: Any = getattr(sys.modules["safetensors"], "safe_open", None)
     if original is None or original.__module__ == __name__:
         return

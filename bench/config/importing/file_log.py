@@ -73,7 +73,7 @@ class FileLog:
         self._num_data_files = 0
 
     def copy_events(self, other: FileLog) -> None:
-        """Start with all that another log has recorded."""
+        """Replace the recorded events with copies of the events in another log."""
         self.used = dict(other.used)
         self.written = set(other.written)
         self.searched = dict(other.searched)

@@ -42,7 +42,7 @@ class ProgramModules:
         return isinstance(module, ModuleType) and module in self._sightings
 
     def select(self, modules: Mapping[str, ModuleType]) -> dict[str, ModuleType]:
-        """Return those of some modules that the program has imported."""
+        """Return the subset of `modules` that the program has imported."""
         return {name: module for name, module in modules.items() if module in self}
 
     def update(self, loaded: Mapping[str, object], left_by_plugins: Container[ModuleType]) -> None:

@@ -82,7 +82,7 @@ class LoraFile:
 
     @property
     def has_alphas(self) -> bool:
-        """Whether the file stores alphas as tensors, as kohya's trainers do."""
+        """True if any layer has an `alpha` tensor. kohya's trainers save one beside each layer's matrices."""
         return any("alpha" in keys for keys in self.layers.values())
 
     @property

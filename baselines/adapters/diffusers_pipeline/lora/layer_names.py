@@ -78,7 +78,7 @@ LTX_VIDEO: Rules = {
 }
 
 SWAPPED_OUTPUTS = "final_layer_adaLN_modulation_1"
-"""The layer of HunyuanVideo that returns (shift, scale), where that of diffusers returns (scale, shift)."""
+"""HunyuanVideo's final modulation layer. It returns (shift, scale) originally, but (scale, shift) in diffusers."""
 
 IMAGE_LAYER = re.compile(r"_[kv]_img$|_attn2_add_[kv]_proj$|^img_emb_|_image_embedder_")
 """The layers for the CLIP image embedding. Wan 2.1's image-to-video model has them, and the other Wan models do not."""

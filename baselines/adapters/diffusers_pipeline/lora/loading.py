@@ -138,8 +138,8 @@ def _choose_config_scales(lora: Lora, file: LoraFile) -> tuple[Scales, list[str]
         return Scales(dict.fromkeys(file.ranks, lora.config_scale), "lora_config_scale"), problems
     if lora.scale != 1 and math.isclose(lora.scale, stored.extreme, rel_tol=0.01):
         problems.append(
-            f"lora_scale equals alpha / rank in {stored.source}, and both are applied. If lora_scale only stands in "
-            "for the alpha, remove it"
+            f"lora_scale equals alpha / rank in {stored.source}, and both are applied. If you set lora_scale only to "
+            "apply alpha / rank, remove lora_scale"
         )
     return stored, problems
 

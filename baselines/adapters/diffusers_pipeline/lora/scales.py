@@ -1,8 +1,8 @@
 """Find the factor alpha / rank with which each layer of a LoRA was trained.
 
-The first of these sources counts: alphas that are stored as tensors, the configuration that diffusers stores in the
-header, the one that finetrainers stores there, and PEFT's `adapter_config.json`. kohya's `ss_network_alpha` is not a
-source, because converters multiply the weights by it and keep it in the header.
+The first available source is used: alphas that are stored as tensors, diffusers' configuration in the header,
+finetrainers' configuration in the header, and PEFT's `adapter_config.json`. kohya's `ss_network_alpha` is ignored,
+because converters multiply the weights by it and still keep it in the header.
 """
 
 from __future__ import annotations
