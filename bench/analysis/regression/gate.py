@@ -27,7 +27,13 @@ from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.regression import runs
 from bench.analysis.regression.added_metrics import drop_unusable
-from bench.analysis.regression.broken_videos import compare_broken_videos, describe_unpaired_broken_videos
+from bench.analysis.regression.broken_videos import (
+    HOW_BROKEN_PAIRS_COUNT,
+    compare_broken_videos,
+    describe_unpaired_broken_videos,
+    find_broken_pairs,
+    tie_broken_pairs,
+)
 from bench.analysis.regression.metric_comparison import Change, Margin, MarginTest, MetricComparison, Verdict
 from bench.analysis.regression.new_events import compare_model_events
 from bench.analysis.regression.new_failures import compare_failure_counts, describe_causes, describe_omitted_checks
@@ -181,6 +187,8 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
         notes += describe_omitted_checks(results)
     paired_videos = [video for pair in runs.pair_finished_videos(results) for video in pair]
     notes += describe_broken_videos(paired_videos)
+    if find_broken_pairs(results):
+        notes.append(HOW_BROKEN_PAIRS_COUNT)
     notes += describe_suspect_videos(results.records)
     if no_gain_note:
         notes.append(no_gain_note)
@@ -221,10 +229,11 @@ def _compare_metrics(
     """
     old_videos, new_videos = zip(*runs.pair_videos(results), strict=True)
     obstacles = [runs.why_incomparable([*old_videos, *new_videos], metric.name) for metric in metrics]
+    broken_pairs = find_broken_pairs(results)
     scores = []
     for metric, obstacle in zip(metrics, obstacles, strict=True):
         paired = pair_scores(results.scores, metric, runs.SIDES, results.durations)
-        scores.append(_discard_values(paired) if obstacle else paired)
+        scores.append(_discard_values(paired) if obstacle else tie_broken_pairs(paired, broken_pairs))
     judged = compare_scores(scores, prompt_codes(results.scores), options.margins, gains_count=gains_count)
 
     # A gate that has compared nothing must not pass.

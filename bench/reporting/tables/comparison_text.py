@@ -8,6 +8,7 @@ from typing import Any
 
 from bench._system.console import abbreviate, count_noun, join_words
 from bench.analysis.metric_names import TIME_TO_FAILURE
+from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
 from bench.analysis.regression.gate import VersionComparison
 from bench.analysis.stats.joint_test import MIN_PROMPTS
 from bench.analysis.stats.sample_size import format_estimate
@@ -76,6 +77,8 @@ def _state_verdict(comparison: VersionComparison, gate: bool) -> str:
         return f"{new} looks worse on {_name_metrics(large_losses)}, but not significantly"
     if better:
         return f"{new} is better on {_name_metrics(better)}"
+    if any(row.metric == BROKEN_VIDEOS.name and row.old == row.new == row.videos for row in rows):
+        return f"every compared video of both {old} and {new} is broken"
     if all(row.verdict == "equal" for row in compared):
         return f"{new} is equal to {old} on every compared metric"
     if kept := [row for row in rows if row.margin_kept]:

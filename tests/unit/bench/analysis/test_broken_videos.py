@@ -84,9 +84,13 @@ def test_an_unchecked_baseline_excuses_only_identical_files(tmp_path, files, pas
     assert compare(old, write_run(tmp_path / "new", broken=[3], files=files)).passed == passes
 
 
-def test_nothing_is_better_if_both_versions_are_entirely_broken(tmp_path):
-    old, new = (write_run(tmp_path / name, range(12), value=value) for name, value in (("old", 5.0), ("new", 0.0)))
-    assert [row.verdict for row in compare(old, new).rows] == ["equal", "not worse"]
+@pytest.mark.parametrize("num_broken", [9, 12])
+@pytest.mark.parametrize("new_value", [40.0, 60.0])
+def test_a_broken_video_is_neither_better_nor_worse_than_its_broken_partner(tmp_path, num_broken, new_value):
+    old = write_run(tmp_path / "old", range(num_broken), value=50.0)
+    comparison = compare(old, write_run(tmp_path / "new", range(num_broken), value=new_value))
+    assert [row.verdict for row in comparison.rows] == ["equal", "equal"]
+    assert ("every compared video of both old and new is broken" in repr(comparison)) == (num_broken == 12)
 
 
 @settings(max_examples=40)
