@@ -46,6 +46,7 @@ from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, format_paper_ta
 from bench.reporting.templates import format_drift_markdown, format_results_markdown
 from bench.reporting.terminal import summary as terminal
 from bench.store.files import path_exists
+from bench.store.hidden_videos import describe_hidden_videos
 
 WORKBOOK_SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "comparisons.csv", "Videos": "videos.csv"}
 """The CSV file that each sheet of the workbook repeats, by sheet name."""
@@ -55,6 +56,8 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     """Write a report into the folder `path` and return the path of its page. See `bench.reporting.write_report`."""
     # Check all options before the first file is written.
     sources = select_frames(sources, options)
+    if options.bundle is not None and sources.hidden:  # A bundle must not reveal the path of the results folder.
+        sources = replace(sources, hidden_notes=(describe_hidden_videos(sources.hidden, ["report", "FOLDER"]),))
     with_failures = with_time_to_failure(sources)  # A bundle gets `sources`, because this column is never stored.
     report = build_full_report(with_failures, options)
     report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))

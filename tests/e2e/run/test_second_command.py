@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import shlex
+import zipfile
 from pathlib import Path
 
 import pandas as pd
@@ -146,3 +147,16 @@ def test_the_report_and_its_page_give_a_command_that_includes_every_video(capsys
     assert len(pd.read_csv("out/report/videos.csv")) == 4
     assert "Not shown" not in Path("out/report/index.html").read_text(encoding="utf-8")
     assert count_videos("all.zip") == {"Rendered truth": 2, "Rendered truth (16 frames)": 2}
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("blank_figures")
+def test_a_bundle_counts_the_hidden_videos_without_the_path_of_their_folder(capsys):
+    run(out="ada_lovelace/out")
+    run("--prompts 1", out="ada_lovelace/out")
+    capsys.readouterr()
+    assert call("report", "ada_lovelace/out", "--bundle", "shared.zip") == 0
+    assert find_command(capsys.readouterr().err) == ["report", str(Path("ada_lovelace/out")), "--all-runs"]
+    with zipfile.ZipFile("shared.zip") as bundle:
+        assert b"Not shown: 1 stored video" in bundle.read("report/index.html")
+        assert not [name for name in bundle.namelist() if b"lovelace" in bundle.read(name)]
