@@ -10,6 +10,7 @@ from dataclasses import asdict
 from pathlib import Path
 
 import msgspec
+import numpy as np
 
 from bench._system.console import log_message
 from bench.analysis.leaderboard.report import ReportOptions
@@ -20,7 +21,10 @@ FILE_OPTIONS = ("bundle", "compact", "imports", "plugins")
 
 def encode_options(options: ReportOptions) -> dict[str, object]:
     """Return the fields that `read_saved_options` reads from a report's `FILE_LIST`."""
-    fields = {name: value for name, value in asdict(options).items() if name not in FILE_OPTIONS}
+    fields = {}
+    for name, value in asdict(options).items():
+        if name not in FILE_OPTIONS and value is not None:
+            fields[name] = value.item() if isinstance(value, np.generic) else value  # JSON has no NumPy scalars.
     return {**fields, "has_imports": bool(options.imports)}
 
 

@@ -17,7 +17,7 @@ from bench.analysis.human_eval.judgements import JUDGEMENT_FORMAT
 from bench.analysis.leaderboard.report import ReportOptions
 from bench.reporting import write_report
 from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
-from bench.reporting.folder import FILE_LIST
+from bench.reporting.folder import FILE_LIST, ReportFolder
 from bench.reporting.saved_options import encode_options, read_saved_options
 from bench.store.ffv1 import VideoWriter
 from bench.store.files import file_digest
@@ -151,3 +151,8 @@ def test_a_report_folder_cannot_make_judge_load_or_write_other_files(capsys):
     Path(FILE_LIST).write_text(json.dumps(saved | named_files))
     assert read_saved_options(Path()) == OPTIONS
     assert "without its imported scores" in capsys.readouterr().err
+
+
+def test_options_may_be_numpy_scalars_or_none():
+    ReportFolder(Path()).remove_stale_files(encode_options(replace(OPTIONS, seconds=np.int64(8), highlight=None)))
+    assert read_saved_options(Path()) == replace(OPTIONS, seconds=8.0)
