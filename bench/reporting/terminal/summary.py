@@ -129,7 +129,8 @@ def _list_table_1_paragraphs(report: Report, screen: Screen, requested: Collecti
         if screen.width is None or not scorecard.shows_all([metric.name for metric in metrics]):
             yield _format_scores(report, metrics, num_hidden, screen)
         yield from _list_further_tables(report, screen)
-        yield screen.wrap("\n".join([scorecard.verdict, *scorecard.review_sentences, *scorecard.notes_on_checks]))
+        notes = [*scorecard.review_sentences, *scorecard.notes_on_checks, *scorecard.notes_on_events]
+        yield screen.wrap("\n".join([scorecard.verdict, *notes]))
     yield format_table_1(table, scorecard, screen)
 
 
@@ -141,7 +142,8 @@ def _list_piped_table_1_paragraphs(report: Report, requested: Collection[str]) -
     yield _format_scores(report, metrics, len(select_scored_columns(report)) - len(metrics), PIPE)
     yield from _list_further_tables(report, PIPE)
     notes = [*scorecard.review_sentences, *scorecard.warnings, *scorecard.qualifications]
-    yield "\n".join([f"Table 1 {table.subtitle}", scorecard.verdict, *notes, *scorecard.notes_on_checks])
+    notes += [*scorecard.notes_on_checks, *scorecard.notes_on_events]
+    yield "\n".join([f"Table 1 {table.subtitle}", scorecard.verdict, *notes])
 
 
 def _find_extra_columns(report: Report, requested: Collection[str]) -> list[MetricInfo]:
@@ -211,8 +213,9 @@ def _list_remarks(report: Report, row: ScorecardRow, columns: Sequence[MetricInf
     """Yield a model's marks in Table 1, its findings, and the reason if it is not ranked or not compared."""
     model = row.model
     if report.has_table_1:
+        marked_columns = [column for column in columns if report.scorecard.shows_all([column.name])]
         for mark, words in (("best", "best"), ("second", "second-best")):
-            if titles := [column.title for column in columns if model.marks.get(column.name) == mark]:
+            if titles := [column.title for column in marked_columns if model.marks.get(column.name) == mark]:
                 yield f"{words} {join_words(titles)}"
         if model.method in report.variants:
             yield "variant"

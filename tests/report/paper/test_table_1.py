@@ -133,6 +133,20 @@ def test_a_pipe_gets_one_table_with_plain_numbers_and_then_the_title_and_the_ver
     assert lines[lines.index("Table 1 (12 prompts, 12 s)") + 1] == report.scorecard.verdict
 
 
+def test_the_details_name_the_best_means_only_for_the_columns_of_table_1():
+    report = build_report({"seine": (10, 10, 30, 1), "svd": (20, 20, 20, 5)})
+    assert re.search(
+        r"^Seine .* 1.00 +best MAWE, SCuts and CLIP$", format_summary(report, all_columns=True), re.MULTILINE
+    )
+
+
+@pytest.mark.parametrize("screen", [replace(TERMINAL, details=True), PIPE])
+def test_the_details_have_the_events_that_no_row_names(screen):
+    report = build_report(TWO_MODELS)
+    vars(report)["scorecard"] = replace(report.scorecard, notes_on_events=("Svd also pauses.",))
+    assert "Svd also pauses." in format_summary(report, screen)
+
+
 @pytest.mark.parametrize("screen", [TERMINAL, PIPE])
 def test_a_requested_metric_becomes_a_column_of_table_1(screen):
     text = format_summary(build_report(TWO_MODELS), screen, requested=["seams"])
