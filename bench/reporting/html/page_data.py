@@ -62,8 +62,6 @@ def build_viewer_data(report: Report, previews: Previews) -> dict[str, Any]:
             }
         )
     return {
-        "run": report.info.name,
-        "created": report.info.created,
         "methods": [_describe_model(row, report) for row in report.rows],
         "metrics": [_describe_metric(metric) for metric in report.by_name.values()],
         "drawn": _list_drawn_metrics(curves),
@@ -123,7 +121,7 @@ def _list_breaks(report: Report) -> dict[str, list[tuple[int, str]]]:
 
 def _describe_model(row: TableRow, report: Report) -> dict[str, str]:
     color, _ = get_method_style(report, row.method)
-    return {"name": row.method, "title": format_model_name(row), "block": row.block, "color": color}
+    return {"name": row.method, "title": format_model_name(row), "color": color}
 
 
 def _describe_metric(metric: MetricInfo) -> dict[str, str]:
