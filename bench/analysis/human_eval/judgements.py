@@ -95,7 +95,7 @@ def _read_export(path: Path, quiet: bool = False) -> dict[str, Any]:
 
 
 def save_judgements(path: Path, sources: Sources, run: Path) -> Path:
-    """Copy an export into the results folder `run`, with the content of its videos, and return the path of the copy.
+    """Save an export with its videos' content hashes in the results folder `run`, and return the saved path.
 
     Every export contains all answers given so far. An export without a list of retractions therefore replaces earlier
     exports of the same page, which are recognized by a shared answer id.
@@ -173,7 +173,7 @@ def _answer_ids(export: Mapping[str, Any]) -> set[str]:
 
 
 def read_saved_exports(sources: Sources) -> dict[Path, dict[str, Any]]:
-    """Return the exports that the results folders store, with the content of their videos.
+    """Return the exports that the results folders store, with their videos' content hashes.
 
     An export that several folders store has the same file name in each, and is returned once.
     """

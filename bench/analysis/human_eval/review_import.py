@@ -42,7 +42,7 @@ def import_review(review: Review, sources: Sources) -> str:
 
 
 def _count_conflicts(review: Review, sources: Sources) -> int:
-    """Return the number of videos on which an answer of this reviewer stops counting, or would not count."""
+    """Return the number of videos on which this review differs from the same reviewer's stored answer."""
     stored = {}
     for earlier in load_reviews(sources.folders):
         if earlier.file_name == review.file_name:

@@ -1,7 +1,7 @@
 """Find the videos that a pairwise judgement names, and tie the judgement to their content.
 
 An answer names each video by its key in the judged report, or by its alias in a blind archive. A key can later belong
-to other content, so `judge` adds the content of both videos to an answer before it stores it.
+to other content, so `judge` adds the content hashes of both videos to an answer before storing it.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from bench.store.records import Record
 from bench.store.reviews import identify_video, make_alias
 
 CONTENT_FIELDS = {"a": "a_video", "b": "b_video"}
-"""For each side of a pair, the field of an answer that has `identify_video` of its video."""
+"""For each side of a pair, the answer field that stores the video's content hash. See `identify_video`."""
 
 
 class VideoNames:
@@ -37,7 +37,7 @@ class VideoNames:
                 self._shown_by_content.setdefault(identify_video(record), []).append(record)
 
     def add_content(self, export: Mapping[str, Any], folder: Path) -> dict[str, Any]:
-        """Return an export whose answers have the content of every video that can be found.
+        """Return a copy of an export in which each answer has the content hashes of its known videos.
 
         Args:
             export: The content of an exported or stored file.
@@ -61,7 +61,7 @@ class VideoNames:
         return {**export, "answers": answers}
 
     def find_videos(self, answer: Mapping[str, Any], side: str) -> list[Record]:
-        """Return the shown videos with the content of one side of an answer. Among identical ones, the key decides."""
+        """Return the shown videos whose content hash matches one side of an answer. A matching key takes priority."""
         videos = self._shown_by_content.get(str(answer.get(CONTENT_FIELDS[side])), [])
         return [video for video in videos if video.key == answer.get(side)] or videos
 

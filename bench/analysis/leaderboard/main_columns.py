@@ -14,7 +14,7 @@ from metrics.registry import BUILT_IN
 
 
 def find_table_1_columns(results: Results, columns: Sequence[MetricInfo]) -> tuple[MetricInfo, ...]:
-    """Return MAWE, SCuts and CLIP if the table has all three and the run calls for Table 1, or else ()."""
+    """Return MAWE, SCuts and CLIP if the table has all three and Table 1 applies to the run, or else ()."""
     by_name = {column.name: column for column in columns}
     if not by_name.keys() >= {*TABLE_1} or not _calls_for_table_1(results):
         return ()

@@ -18,7 +18,7 @@ from bench.analysis.titles import display_title, with_display_title
 from metrics.api import MetricInfo
 
 DRIFT_METRIC = "clip"
-"""The metric whose curve stands beside the means. It falls when a video drifts away from its prompt."""
+"""The metric of Table 1's drift column. CLIP falls when a video drifts away from its prompt."""
 
 
 @dataclass(frozen=True)
@@ -26,7 +26,8 @@ class Table1:
     """StreamingT2V's Table 1 for the models of a report. The marks are those of `TableRow.marks`.
 
     Attributes:
-        scope: What the means rest on, such as "toy models, 50 prompts, 24 s".
+        scope: The kind of models, the number of prompts and the duration, such as
+            "toy models, 50 prompts, 24 s".
         is_toy: Whether a model or a metric uses toy weights.
         columns: MAWE, SCuts and CLIP, or the columns that the user chose.
         main_rows: The paper's models in its order, followed by the user's.

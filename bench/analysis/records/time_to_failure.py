@@ -149,7 +149,7 @@ def _select_by_main_check(failures: Mapping[int, Failures]) -> dict[int, Failure
 
 
 def to_scored_video(record: Record, ignored_series: Collection[tuple[str, str]] = ()) -> ScoredVideo:
-    """Return a record as the input of the rules for failures."""
+    """Convert a record to the input of `find_failures`."""
     return ScoredVideo(
         scores=record.scores,
         num_frames=record.num_frames,

@@ -84,7 +84,7 @@ class Scorecard:
             and the motion. Empty if the verdict is about the time to failure.
         rows: The models, in the order of every table and figure.
         all_notes: Warnings and remarks, the most important first.
-        warnings: The notes without which the rows would be misread, except the one on toy weights.
+        warnings: The caveats that must accompany the rows, except the one on toy weights.
         qualifications: The notes on how far the verdict can be trusted, and on what the columns cover.
         notes_on_checks: The notes on the checks for failures.
         notes_on_events: The notes on the events that no row names.

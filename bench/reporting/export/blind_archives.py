@@ -41,7 +41,7 @@ SWITCH_TOLERANCE_SECONDS = 1.0
 def write_blind_archives(
     results: Results, sample: ReviewSample, previews: Previews, folder: ReportFolder, progress: ReportProgress
 ) -> None:
-    """Write the archive of the review, and that of the comparison if two models have a video to compare.
+    """Write `REVIEW_ARCHIVE`. Also write `COMPARISON_ARCHIVE` if some prompt and seed has two different videos.
 
     Raises:
         StoreError: A preview is corrupt.
@@ -84,7 +84,7 @@ def write_blind_archives(
 def _describe_videos(
     records: Sequence[Record], results: Results, target: BlindFormat, files: Mapping[str, Preview]
 ) -> dict[str, dict[str, Any]]:
-    """Return what a page knows about each video of one prompt, by record key."""
+    """Return the page's JSON entry for each video of one prompt, by record key."""
     starts: dict[str, list[int]] = {record.key: [0] for record in records}
     switches = {}
     for record in records:
@@ -142,7 +142,7 @@ def _render_comparison(groups: Sequence[Sequence[Record]], videos: Mapping[str, 
 
 
 def _warn_about_lengths(prompts: Sequence[Sequence[Record]], target: BlindFormat) -> None:
-    """Warn if the videos of a prompt differ in length. Cutting them unasked would hide the later failures."""
+    """Warn if the videos of a prompt differ in length. Trimming them automatically would hide late failures."""
     if any(len({target.num_frames[record.key] for record in records}) > 1 for records in prompts):
         shortest = math.floor(10 * min(target.num_frames.values()) / target.fps) / 10
         log_message(

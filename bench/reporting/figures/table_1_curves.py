@@ -67,8 +67,10 @@ MAX_LUMA = 0.6
 """Lighter colors are darkened to this brightness, because they would fade in gray print."""
 
 MAX_OUTLIER_FRACTION = 0.25
+"""The largest fraction of a panel's points that can be outliers."""
+
 OUTLIER_GAP = 2.0
-"""At most this fraction of the points is off the scale, above an empty range this many times that of the others."""
+"""Points are outliers if the gap below them exceeds this multiple of the range of the other points."""
 
 
 @dataclass(frozen=True)

@@ -221,7 +221,7 @@ def _locate_breaks(report: Report, previews: Previews) -> dict[str, list[Moment]
 
 
 def _find_faint_jumps(record: Record, jumps: Sequence[Moment]) -> tuple[Moment, ...]:
-    """Return the jumps that the rules for failures do not see. Only declared seams or a cut detector reveal them."""
+    """Return the jumps that the failure checks ignore. They come only from declared seams or a cut detector."""
     if not jumps:
         return ()
     counted_frames = {event.frame for event in to_scored_video(record).events if event.kind in JUMP_KINDS}

@@ -29,7 +29,8 @@ RESERVED_LINES = 4
 def format_table_1(table: Table1, scorecard: Scorecard, screen: Screen) -> str:
     """Return the title, the table and its notes.
 
-    On a full screen, the optional notes go first, and then the rows under the rule. Warnings always stay.
+    If the screen is too short, the optional notes are dropped, and then the unranked rows under the rule. Warnings are
+    never dropped.
     """
     title = screen.wrap(f"Table 1 {table.subtitle}")
     legend = f"{MARK_LEGEND if table.has_marks else ''} {table.significance}".strip()
@@ -97,7 +98,7 @@ def _format_drifts(table: Table1, rows: Sequence[ScorecardRow]) -> Iterator[str]
 
 
 def _name_finding(row: ScorecardRow, width: int | None) -> str:
-    """Return the main finding. For a row that cannot have a mark, the reason matters most."""
+    """Return the main finding. An unranked row always says so, even if that leaves no room for its finding."""
     if row.model.block != "systems" and row.model.ok:
         return REFERENCE_TITLES[row.model.block]
     finding = fit_findings(row, width)
