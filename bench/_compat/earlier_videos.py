@@ -144,6 +144,10 @@ def _list_run_names(grid: Grid, catalog: Catalog) -> Iterator[str]:
     start = drop_added_defaults(first_chunk_class(catalog, grid.profile), grid.first_chunk)
     yield run_name(grid, methods, start)
 
+    methods = {name: _without_lora_corrections(settings) for name, settings in methods.items()}
+    start = _without_lora_corrections(start)
+    yield run_name(grid, methods, start)
+
     methods, start = before_retraining(methods), before_retraining(start)
     yield run_name(grid, methods, start)
 
@@ -156,6 +160,11 @@ def _list_run_names(grid: Grid, catalog: Catalog) -> Iterator[str]:
     first_start = first_release_settings(FIRST_CHUNK, start)
     if first_start is not None and len(first_methods) == len(methods):
         yield run_name(grid, first_methods, first_start)
+
+
+def _without_lora_corrections(settings: Settings) -> Settings:
+    """Remove the settings that `DiffusersVideo.add_stored_settings` adds since 0.10.0."""
+    return {name: value for name, value in settings.items() if name not in ("lora_config_scale", "_lora_version")}
 
 
 def with_earlier_videos(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid, tuple[str, ...]]:

@@ -8,10 +8,12 @@ from PIL import Image
 from safetensors.torch import save_file
 
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
+from bench._compat.earlier_videos import default_folder
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.settings import drop_added_defaults, resolve_settings
-from bench.planning.grid import plan
+from bench.planning.grid import plan, run_info
+from bench.store.store import Store
 from generators.api import InitialChunk, Request
 from generators.seeds import chunk_seed
 from generators.weights import MissingWeightsError
@@ -145,19 +147,26 @@ def test_lora_settings_enter_the_key_only_if_they_are_set():
 
 
 def test_videos_from_before_a_stored_alpha_was_applied_are_not_reused(tmp_path):
+    def plan_grid(*overrides):
+        return plan(find_plugins(), load_profile("mine.toml", overrides), methods="mine", prompts="1")
+
     def plan_video(*overrides):
-        (cell,) = plan(find_plugins(), load_profile("mine.toml", overrides), methods="mine", prompts="1").cells
+        (cell,) = plan_grid(*overrides).cells
         return cell.key
 
     section = f'class = "diffusers_video"\npipeline = "{PIPELINE}"\nweights = "."\nlora = "tuned.safetensors"'
     (tmp_path / "mine.toml").write_text(f'extends = "mini"\nname = "mine"\n[methods.mine]\n{section}')
     save_file(make_lora(LAYER), "tuned.safetensors")
+    catalog = find_plugins().with_sections(load_profile("mine.toml").methods)
     without_alpha = plan_video()
+    folder = default_folder(plan_grid(), catalog)
+    Store(folder).open(run_info(plan_grid(), catalog, "mine"))
     (tmp_path / "adapter_config.json").write_text('{"r": 2, "lora_alpha": 2}')
     assert plan_video() == without_alpha
     (tmp_path / "adapter_config.json").write_text('{"r": 2, "lora_alpha": 1}')
     assert plan_video() != without_alpha
     assert plan_video("methods.mine.lora_config_scale=1") == without_alpha
+    assert default_folder(plan_grid(), catalog) == folder, "the videos of other models stay valid"
 
 
 def test_videos_from_before_the_final_modulation_of_hunyuan_video_was_corrected_are_not_reused():
