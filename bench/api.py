@@ -290,7 +290,7 @@ def report(
         scale: "vbench" normalizes the results table as VBench's totals do.
         sort: The metric to sort the models by.
         bundle: A .zip file to pack the results into, without the videos.
-        compact: Omit the page, figures and previews from the bundle, but not the contact sheets.
+        compact: Omit the page, figures and previews from the bundle, and round its series. Contact sheets stay.
         imports: See `score`. These scores are used for this report only.
         export: "vbench" also writes the scores in VBench's format.
         xlsx: Whether to also write the main tables as a workbook.

@@ -103,7 +103,7 @@ from bench.cli.options import (
     OUTPUT,
     "--compact",
     is_flag=True,
-    help="Omit the page, figures and previews from the bundle, but not the contact sheets.",
+    help="Omit the page, figures and previews from the bundle, and round its series. Contact sheets stay.",
 )
 @grouped_option(
     OUTPUT,

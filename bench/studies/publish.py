@@ -18,11 +18,11 @@ from tempfile import TemporaryDirectory
 
 from bench.analysis.records.sources import Sources, gather
 from bench.errors import ConfigError
-from bench.reporting.export.bundle import encode_json, write_zip
+from bench.reporting.export.bundle import encode_json, round_series, write_zip
 from bench.reporting.export.redact_paths import create_redactor
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import write_previews
-from bench.store.records import Record, StoredScore
+from bench.store.records import Record
 from bench.store.store import open_store
 
 SERIES_DIGITS = 4
@@ -31,16 +31,7 @@ SERIES_DIGITS = 4
 
 def strip_record(record: Record) -> Record:
     """Return the record with rounded series and without timing, memory or machine information."""
-    scores = {name: _round_series(score) for name, score in record.scores.items()}
-    return replace(record, scores=scores, cost={}, chunks=(), machine={}, lost=())
-
-
-def _round_series(score: StoredScore) -> StoredScore:
-    series = {
-        name: [None if value is None else float(f"{value:.{SERIES_DIGITS}g}") for value in values]
-        for name, values in score.series.items()
-    }
-    return replace(score, series=series)
+    return replace(round_series(record, SERIES_DIGITS), cost={}, chunks=(), machine={}, lost=())
 
 
 def select_preview_videos(sources: Sources, prompts: int, showcase: str = "") -> Collection[str]:

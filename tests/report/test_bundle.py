@@ -29,6 +29,7 @@ from bench.cli import main
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
 from bench.reporting import write_report
+from bench.reporting.export.bundle import round_series
 from bench.reporting.export.redact_paths import PathRedactor
 from bench.reporting.folder import FILE_LIST
 from bench.reporting.html.page_data import to_script_json
@@ -135,6 +136,14 @@ def test_embedded_json_cannot_close_its_script_element() -> None:
 
 
 @pytest.mark.slow
+def test_rounding_changes_only_the_fractional_values_of_series(store: Store) -> None:
+    record = next(record for record in store.records() if record.scores)
+    score = replace(next(iter(record.scores.values())), value=1 / 3, series={"x": [2 / 3, None, 1234567.0, 1e-9 / 3]})
+    rounded = round_series(replace(record, scores={"metric": score}), digits=3)
+    expected = replace(score, series={"x": [0.667, None, 1234567.0, 3.33e-10]})
+    assert rounded == replace(record, scores={"metric": expected})
+
+
 def test_a_bundle_round_trips_the_run(store: Store, tmp_path: Path) -> None:
     write_report(store, options=ReportOptions(bundle=tmp_path / "run.zip"))
     with zipfile.ZipFile(tmp_path / "run.zip") as bundle:

@@ -4,7 +4,8 @@ A bundle is a results folder without the full-size videos. It holds the page, fi
 records and people's answers. `bundle.json` lists the SHA-256 of every file. The page works wherever the bundle is
 unpacked, and `report` reads a bundle like a folder. Paths of external videos and plugins are reduced to file names.
 
-A compact bundle keeps only the text files and contact sheets of the report, so that it can be attached to a message.
+A compact bundle is small enough to attach to a message. It keeps only the text files and contact sheets of the report,
+and rounds the series of each score.
 
 Example:
     >>> write_bundle(sources, folder, page, Path("mini.zip"))   # doctest: +SKIP
@@ -17,6 +18,7 @@ import io
 import json
 import zipfile
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 
 from PIL import Image
@@ -43,6 +45,9 @@ REDIRECT_PAGE = """<!doctype html>
 FIXED_TIMESTAMP = (1980, 1, 1, 0, 0, 0)
 """Modification time of every ZIP entry, so that the same report gives the same bytes."""
 
+COMPACT_DIGITS = 6
+"""The significant digits of a series in a compact bundle. Unrounded, the records of Table 1 alone take 26 MB."""
+
 
 def write_bundle(sources: Sources, report: ReportFolder, page: str | None, target: Path) -> None:
     """Write a bundle.
@@ -57,10 +62,12 @@ def write_bundle(sources: Sources, report: ReportFolder, page: str | None, targe
         StoreError: The ZIP file cannot be written.
     """
     redactor = create_redactor(sources)
+    is_compact = page is None
     files = _collect_summary(report, redactor) if page is None else _collect_report(report, page, redactor)
     files["run.json"] = encode_json(redactor.redact_run_info(sources.info))
     for record in sources.records:
-        files[f"cells/{record.method}/{record.key}.json"] = encode_json(redactor.redact_record(record))
+        shared = redactor.redact_record(round_series(record, COMPACT_DIGITS) if is_compact else record)
+        files[f"cells/{record.method}/{record.key}.json"] = encode_json(shared, compact=is_compact)
     for path, export in read_saved_exports(sources).items():
         files[f"judgements/{path.name}"] = json.dumps(export, indent=1).encode()
     for review in read_stored_reviews(sources):
@@ -88,6 +95,21 @@ def _collect_summary(report: ReportFolder, redactor: PathRedactor) -> dict[str, 
                 sheet.save(encoded, format="JPEG", quality=90)
             files[f"report/{name.removesuffix('.png')}.jpg"] = encoded.getvalue()
     return files
+
+
+def round_series(record: Record, digits: int) -> Record:
+    """Return the record with all series rounded to some significant digits. Counts and frame indices stay exact."""
+
+    def round_value(value: float | None) -> float | None:
+        if value is None or float(value).is_integer():
+            return value
+        return float(f"{value:.{digits}g}")
+
+    scores = {}
+    for metric, score in record.scores.items():
+        series = {name: list(map(round_value, values)) for name, values in score.series.items()}
+        scores[metric] = replace(score, series=series)
+    return replace(record, scores=scores)
 
 
 def write_zip(files: Mapping[str, bytes], run: str, target: Path, compression: int = zipfile.ZIP_DEFLATED) -> None:
