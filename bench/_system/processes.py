@@ -43,7 +43,7 @@ def describe_exit(exit_code: int | None) -> str:
     if exit_code is None or exit_code >= 0:
         return f"ended with exit code {exit_code}"
     name = signal.Signals(-exit_code).name
-    hint = ", probably because memory ran out; try fewer --workers" if name == "SIGKILL" else ""
+    hint = ", probably because memory ran out; free some RAM or use fewer --workers" if name == "SIGKILL" else ""
     return f"killed by {name} (signal {-exit_code}){hint}"
 
 

@@ -48,7 +48,7 @@ class HiddenVideo:
 
 
 class _Variant(NamedTuple):
-    """How a video's format and settings differ from its model's current ones, in a note and in a row's title."""
+    """The differences from a model's current format and settings: `reasons` for notes, `labels` for row titles."""
 
     reasons: tuple[str, ...] = ()
     labels: tuple[str, ...] = ()
