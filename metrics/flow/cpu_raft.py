@@ -110,7 +110,7 @@ class CpuRaft:
 
 
 class _Convolution:
-    """A convolution that picks the faster algorithm. Its call is that of `WinogradConvolution`, with a batch axis."""
+    """A convolution that picks the faster algorithm. It is called like a `WinogradConvolution`, but with batches."""
 
     def __init__(self, weight: Tensor, padding: tuple[int, ...], stride: tuple[int, ...] = (1, 1)) -> None:
         self._weight = weight.detach().contiguous(memory_format=torch.channels_last)

@@ -10,7 +10,7 @@ In two dimensions, each matrix is applied along both axes:
     Y = A^T [(G g G^T) * (B^T d B)] A
 
 The sum over the input channels is taken before A is applied. The elementwise product then becomes one matrix product
-per position in the tile. The result equals that of a direct convolution, except for rounding.
+per position in the tile. A direct convolution gives the same result, except for rounding.
 
 Source: Lavin and Gray, Fast Algorithms for Convolutional Neural Networks (arXiv:1509.09308), section 4 and algorithm 1.
 

@@ -44,7 +44,7 @@ class SavedFigure:
         width: Width in pixels.
         height: Height in pixels.
         text: The alternative text for screen readers.
-        data: The name of the CSV file with the plotted numbers.
+        data: The name of the CSV file with the plotted numbers, or "" if no file has them.
         narrow: The version for phones, if there is one.
     """
 
@@ -70,7 +70,7 @@ def save_figure(
         figure: A figure in the layout of the page. Afterwards, it has the layout of the paper.
         stem: The name of both files, without the extension.
         text: The alternative text for screen readers.
-        data: The name of the CSV file with the plotted numbers.
+        data: The name of the CSV file with the plotted numbers, or "" if no file has them.
         folder: The report's folder.
         highlight: The label of the model to emphasize in the PDF, or empty. See `get_highlight_label`.
     """

@@ -39,7 +39,6 @@ from bench.reporting.figures.style import (
     get_method_style,
     report_style,
 )
-from bench.reporting.figures.time_curves import DATA_FILE
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.formatting import format_header, format_value
 from bench.reporting.terminal.screen import shorten
@@ -90,7 +89,8 @@ def draw_table_1_curves(report: Report, folder: ReportFolder) -> dict[str, Saved
     with report_style():
         if panels := _list_window_panels(report):
             text = "MAWE, SCuts and CLIP in each time window, with one line per model"
-            figures[WINDOWS_FIGURE] = _save(report, panels, WINDOWS_FIGURE, text, DATA_FILE, folder)
+            data_file = ""  # windows.csv has shorter windows, and counts cuts instead of giving their rate.
+            figures[WINDOWS_FIGURE] = _save(report, panels, WINDOWS_FIGURE, text, data_file, folder)
         if panels := _list_cumulative_panels(report):
             text = "MAWE, SCuts and CLIP on the first n frames, with one line per model"
             figures[CUMULATIVE_FIGURE] = _save(report, panels, CUMULATIVE_FIGURE, text, "curves.csv", folder)
