@@ -6,7 +6,6 @@ changes the frames at most by rounding, and the records mention it.
 
 from __future__ import annotations
 
-import ctypes
 import gc
 import sys
 from collections.abc import Callable, Iterator, Mapping
@@ -33,6 +32,7 @@ from bench.store.records import ChunkTime
 from generators.api import Frames, InitialChunk, Request, UnsupportedRequestError
 from generators.pipelines import OFFLOADS
 from generators.weights import MissingWeightsError
+from metrics.runtime.cpu_memory import trim_heap
 
 SKIP_ERRORS = (MissingWeightsError, UnsupportedRequestError)
 """Errors of a method that mark the video as skipped rather than failed."""
@@ -252,8 +252,7 @@ class LoadedMethod:
 
 def release_free_memory() -> None:
     """Return free memory to the system. Otherwise the next method would reuse it and appear to need less."""
-    if sys.platform == "linux" and hasattr(ctypes.CDLL(None), "malloc_trim"):
-        ctypes.CDLL(None).malloc_trim(0)
+    trim_heap()
     if "torch" in sys.modules:
         sys.modules["torch"].cuda.empty_cache()  # This is a no-op without a GPU.
 

@@ -22,6 +22,7 @@ from torch import Tensor
 
 from metrics.flow.api import FlowPairs
 from metrics.flow.cpu_raft import CpuRaft
+from metrics.runtime.cpu_memory import trim_heap
 from metrics.runtime.precision import full_float32
 from metrics.runtime.threads import SingleThreadedPool
 
@@ -122,6 +123,8 @@ class CpuRaftStream:
         batches, self._waiting = self._waiting, []
         with full_float32():
             flows = self._find_flows(batches)
+        if self._batch_size == 1:  # The maps of large frames leave gaps in the heap, which would add up over a video.
+            trim_heap()
         for batch in batches:
             frames, flow = batch.paired_frames, flows[batch.digest]
             if batch.stop <= SHARED_FRAMES:

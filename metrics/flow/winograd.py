@@ -29,7 +29,7 @@ from typing import NamedTuple
 import torch
 from torch import Tensor
 
-from metrics.runtime.huge_pages import empty_on_huge_pages
+from metrics.runtime.cpu_memory import empty_on_huge_pages
 
 Activation = Callable[[Tensor], object]
 """A function that modifies a tensor in place, such as `torch.relu_`."""

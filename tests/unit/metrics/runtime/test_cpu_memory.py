@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from metrics.runtime.huge_pages import ALIGNMENT, empty_on_huge_pages
+from metrics.runtime.cpu_memory import ALIGNMENT, empty_on_huge_pages
 
 
 @pytest.mark.parametrize("dtype", [torch.float32, torch.float64, torch.bfloat16])
