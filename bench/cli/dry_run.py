@@ -77,7 +77,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         devices = list_needed_devices(grid, work.catalog, store, pending.tasks)
         if problem := describe_unusable_device(devices, SCORE_ON_CPU):
             yield f"warning: {problem}. This plan assumes a working GPU with {ASSUMED_GPU_BYTES / 1e9:g} GB."
-    if not work.scale_workers and (idle_note := note_idle_gpus(grid, num_tasks)):
+    if not work.scale_workers and (idle_note := note_idle_gpus(grid.profile.run, num_tasks, grid)):
         yield f"note: {idle_note}"
 
     if num_tasks:
@@ -125,7 +125,7 @@ def _describe_pretrained_run(work: PreparedWork, pending: PendingWork, estimate:
     yield from _describe_unusable_metrics(work)
     if without_torch := pending.skip_counts[NO_TORCH]:
         yield from predict_missing_models({}, run.weights_dir, without_torch)
-    if idle_note := note_idle_gpus(work.grid, num_tasks):
+    if idle_note := note_idle_gpus(run, num_tasks, work.grid):
         yield f"note: {idle_note}"
 
 

@@ -68,7 +68,7 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
         executor = open_scaled_pool(worker_grid, store, tasks, plan.budget, progress.note)
     else:
         executor = open_executor(grid, store, len(tasks))
-    idle_gpus = "" if work.scale_workers else note_idle_gpus(grid, len(tasks))
+    idle_gpus = "" if work.scale_workers else note_idle_gpus(grid.profile.run, len(tasks), grid)
     # Open the executor first: if it rejects a setting, that setting must not be stored in run.json.
     with executor as pool:
         rename_models(store, grid.renames)

@@ -173,13 +173,15 @@ def describe_processes(slots: Sequence[str | None]) -> str:
     return f"{text} {verb} {'; '.join(gpus)}" if gpus else text
 
 
-def note_idle_gpus(grid: Grid, tasks: int) -> str:
-    """Return a note if a serial run with several tasks would use only one of several free GPUs, otherwise ""."""
-    run = grid.profile.run
+def note_idle_gpus(run: RunSettings, tasks: int, grid: Grid | None = None) -> str:
+    """Return a note if a serial run with several tasks would use only one of several GPUs, otherwise "".
+
+    With a `grid`, GPUs that are too full for its methods do not count.
+    """
     if run.executor != "serial" or run.device != "cuda" or tasks < 2:
         return ""
     gpus = visible_gpus()
-    busy = _find_busy_gpus(grid, gpus)
+    busy = _find_busy_gpus(grid, gpus) if grid is not None else {}
     count = len(gpus) - len(busy)
     if count < 2:
         return ""
