@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import multiprocessing
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, replace
 
 import msgspec
@@ -135,7 +135,7 @@ def plan_work(work: PreparedWork, tasks: Sequence[Task]) -> WorkPlan:
     if not tasks or not work.scale_workers or run.executor == "ray":
         return plan
     if run.gpus_per_worker and get_device_type(run.device) == "cuda":
-        if multiprocessing.current_process().daemon:
+        if not _can_start_processes():
             return plan
         return replace(plan, grid=_with_run(grid, msgspec.structs.replace(run, executor="processes")))
     num_videos = len(_find_videos_to_decode(grid, work.store, tasks))
@@ -148,7 +148,8 @@ def plan_work(work: PreparedWork, tasks: Sequence[Task]) -> WorkPlan:
 
     on_gpu, obstacle = _add_gpu_workers(plan, num_videos, gpu_metrics, work.catalog)
     has_cost_model = plan.estimate.unmodeled_metrics.isdisjoint(gpu_metrics)
-    if has_cost_model and not _list_gpu_metrics(on_cpu, work.catalog):
+    can_avoid_gpu = not _list_gpu_metrics(on_cpu, work.catalog)  # A metric may have a device of its own.
+    if has_cost_model and can_avoid_gpu:
         on_cpu = _add_cpu_workers(on_cpu, num_videos)
         if on_cpu.predict_seconds() < on_gpu.predict_seconds():
             return replace(on_cpu, note=_explain_unused_gpu(on_gpu))
@@ -157,7 +158,13 @@ def plan_work(work: PreparedWork, tasks: Sequence[Task]) -> WorkPlan:
     return on_gpu
 
 
+def _can_start_processes() -> bool:
+    """Return False in a daemon process, which Python does not allow to have children."""
+    return not multiprocessing.current_process().daemon
+
+
 def _explain_unused_gpu(on_gpu: WorkPlan) -> str:
+    """Return the note that the CPU was preferred, with the option that runs the GPU plan instead."""
     device = on_gpu.grid.profile.run.device
     option = "--executor serial"
     if get_device_type(device) == "cuda":
@@ -216,10 +223,10 @@ def _create_budget(plan: WorkPlan, num_videos: int) -> WorkerBudget:
 
 
 def _add_cpu_workers(plan: WorkPlan, num_videos: int) -> WorkPlan:
+    """Return the plan with a budget for worker processes, or unchanged if it needs none."""
     run = plan.grid.profile.run
-    if num_videos < 2 or (run.executor == "processes" and run.workers):
-        return plan
-    if multiprocessing.current_process().daemon:  # Python does not allow it to start processes.
+    user_chose_processes = run.executor == "processes" and run.workers
+    if num_videos < 2 or user_chose_processes or not _can_start_processes():
         return plan
     budget = _create_budget(plan, num_videos)
     if run.executor == "serial" and budget.count_workers() == 1:
@@ -232,7 +239,7 @@ def _add_gpu_workers(
 ) -> tuple[WorkPlan, str]:
     """Return the plan with workers that share the GPUs, and why it cannot be run, or "" if it can."""
     run = plan.grid.profile.run
-    if multiprocessing.current_process().daemon:
+    if not _can_start_processes():
         return plan, ""
     activations = max(plan.estimate.gpu_bytes.get(name, GPU_ACTIVATION_BYTES) for name in gpu_metrics)
     budget = replace(_create_budget(plan, num_videos), expected=WITH_GPU, gpu_activation_bytes=activations)
@@ -264,9 +271,14 @@ def _add_gpu_workers(
     if budget.fixed and len(slots) < budget.max_workers:
         note = _describe_excess_workers(budget, budget.expected)
         budget = replace(budget, max_workers=len(slots))
-    if run.executor == "serial" and len(slots) == 1 and slots[0] in (None, *visible_gpus()[:1]):
-        return replace(plan, note=note), ""  # This process would use the same GPU.
+    if run.executor == "serial" and len(slots) == 1 and _is_default_gpu(slots[0]):
+        return replace(plan, note=note), ""  # This process can do the work of the only worker.
     return replace(plan, budget=budget, note=note), ""
+
+
+def _is_default_gpu(slot: str | None) -> bool:
+    """Return whether a worker in this slot would use the same GPU as this process."""
+    return slot in (None, *visible_gpus()[:1])
 
 
 def _describe_excess_workers(budget: WorkerBudget, footprint: Footprint) -> str:
@@ -311,45 +323,71 @@ def open_scaled_pool(
 @contextmanager
 def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: WorkerBudget) -> Iterator[Pool]:
     """Start the workers, measure the first one, and open a pool of those that fit. Raises WorkerLost on entry."""
-    worker_grid = replace(grid, cells=())
-    started: list[ProcessWorker] = []
-    free_slots = budget.assign_slots()
+    pending_metrics = {name for task in tasks for name in (grid.metrics if task.kind == "video" else task.stale)}
+    metrics = [name for name in grid.metrics if name in pending_metrics]
+    prompt = next((task.cell.prompt.scored_text for task in tasks if task.cell.prompt.scored_text), "")
 
-    def start_worker() -> ProcessWorker:
-        return ProcessWorker(worker_grid, store.location, free_slots)
+    with closing(_WorkerSupply(grid, store, budget)) as supply:
+        supply.start_workers()
+        footprint = supply.measure_footprint(metrics, prompt)
+        num_workers = budget.count_workers(footprint)
+        if budget.fixed and num_workers < budget.max_workers:
+            log_message(f"note: {_describe_excess_workers(budget, footprint)}")
+        supply.fit_to(footprint)
+        with Pool(grid, spawn=supply.take_worker, size=lambda: num_workers) as pool:
+            yield pool
 
-    try:
+
+class _WorkerSupply:
+    """The source of a pool's workers. It starts them early, so that one can be measured before the pool opens."""
+
+    def __init__(self, grid: Grid, store: Store, budget: WorkerBudget) -> None:
+        self._grid = replace(grid, cells=())
+        self._location = store.location
+        self._budget = budget
+        self._cores_per_worker = 0
+        self._waiting: list[ProcessWorker] = []  # Started, but not yet taken by the pool.
+        self._free_slots = budget.assign_slots()  # A worker removes its slot from this list, and returns it at its end.
+
+    def start_workers(self) -> None:
+        """Start as many workers as the budget expects to fit. Raises WorkerLost if the system allows no process."""
         try:
-            while free_slots:
-                started.append(start_worker())
-                started[-1].submit(None)  # The others import their modules while the first one loads the metrics.
+            while self._free_slots:
+                worker = self._create_worker()
+                self._waiting.append(worker)
+                worker.submit(None)  # The others import their modules while the first one loads the metrics.
         except (OSError, NotImplementedError) as error:  # Some sandboxes have no semaphores or limit processes.
             raise WorkerLost(f"could not be started: {error}") from error
-        metrics = {name for task in tasks for name in (grid.metrics if task.kind == "video" else task.stale)}
-        prompt = next((task.cell.prompt.scored_text for task in tasks if task.cell.prompt.scored_text), "")
-        footprint = started[0].load_metrics([name for name in grid.metrics if name in metrics], prompt)
-        unused_slots = budget.assign_slots(footprint)
-        count = len(unused_slots)
-        if budget.fixed and count < budget.max_workers:
-            log_message(f"note: {_describe_excess_workers(budget, footprint)}")
-        for worker in started.copy():
-            if worker.slot in unused_slots:
-                unused_slots.remove(worker.slot)
+
+    def measure_footprint(self, metrics: Sequence[str], prompt: str) -> Footprint:
+        """Load the metrics in the first worker, and return the memory that it then uses."""
+        return self._waiting[0].load_metrics(metrics, prompt)
+
+    def fit_to(self, footprint: Footprint) -> None:
+        """End the workers for which the measured footprint leaves no room, and free the slots of any further ones."""
+        slots = self._budget.assign_slots(footprint)
+        self._cores_per_worker = max(1, self._budget.cores // len(slots))
+        for worker in self._waiting.copy():
+            if worker.slot in slots:
+                slots.remove(worker.slot)
             else:
-                started.remove(worker)
+                self._waiting.remove(worker)
                 worker.end(now=True)
-        free_slots[:] = unused_slots
+        self._free_slots[:] = slots  # In place, because the workers refer to this list.
 
-        def next_worker() -> ProcessWorker:
-            worker = started.pop(0) if started else start_worker()
-            worker.cores = max(1, budget.cores // count)
-            return worker
+    def take_worker(self) -> ProcessWorker:
+        """Return a waiting worker, or a new one if all have been taken."""
+        worker = self._waiting.pop(0) if self._waiting else self._create_worker()
+        worker.cores = self._cores_per_worker
+        return worker
 
-        with Pool(grid, spawn=next_worker, size=lambda: count) as pool:
-            yield pool
-    finally:
-        for unused in started:
-            unused.end(now=True)
+    def close(self) -> None:
+        """End the workers that the pool never took."""
+        for worker in self._waiting:
+            worker.end(now=True)
+
+    def _create_worker(self) -> ProcessWorker:
+        return ProcessWorker(self._grid, self._location, self._free_slots)
 
 
 def _find_videos_to_decode(grid: Grid, store: Store, tasks: Sequence[Task]) -> list[ExternalVideo]:
