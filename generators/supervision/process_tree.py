@@ -1,0 +1,235 @@
+"""End a child process together with everything that it has started, even if this process is killed first.
+
+A process belongs to the tree if it has inherited the tree's marker in its environment, if its parent belongs to the
+tree, or if it is in a session that a member has opened. The marker finds daemons, whose parent has exited and which
+have a session of their own. Only a daemon that also clears its environment escapes, and so does work that a service
+such as Docker does on the child's behalf.
+
+The watchdog runs this file as a script, so it must import nothing from this project.
+"""
+
+from __future__ import annotations
+
+import os
+import secrets
+import subprocess
+import sys
+import time
+from collections import defaultdict
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    import psutil
+
+MARKER_VARIABLE = "LONGVIDEO_BENCH_PROCESS_TREES"
+"""The environment variable that lists the markers of all trees to which a process belongs."""
+
+WATCHDOG_SCRIPT = 'read -r child; read -r _; exec "$@" $child'
+"""Waits until its input closes, which means that its parent has died, and then runs its arguments.
+
+A waiting shell costs far less time and memory than a second Python process would.
+"""
+
+WATCHDOG_GRACE_SECONDS = 2.0
+"""The time between SIGTERM and SIGKILL if the watchdog ends the tree."""
+
+KILL_SECONDS = 5.0
+"""How long to wait for killed processes. One that is stuck in a driver or on a lost drive may never end."""
+
+POLL_SECONDS = 0.01
+
+START_TIME_TOLERANCE = 1.0
+"""The seconds by which two readings of a process's start time may differ."""
+
+
+class ProcessTree:
+    """A child process and all processes that it starts. Create the tree first, then start the child and `adopt` it.
+
+    Attributes:
+        variables: The environment variables that the child must get.
+    """
+
+    def __init__(self) -> None:
+        import psutil
+
+        marker = secrets.token_hex(8)
+        self.variables = {MARKER_VARIABLE: f"{os.environ.get(MARKER_VARIABLE, '')} {marker}".strip()}
+        self._members = _Members(marker, _get_start_time(psutil.Process()))
+        self._watchdog = _start_watchdog(marker, self._members.earliest_start)
+        self._has_ended = False
+
+    def adopt(self, pid: int) -> None:
+        """Add the child that has just been started."""
+        import psutil
+
+        with suppress(psutil.NoSuchProcess, BrokenPipeError):
+            child = psutil.Process(pid)
+            self._members.add([child])
+            if self._watchdog is not None and self._watchdog.stdin is not None:
+                self._watchdog.stdin.write(f"{pid} {_get_start_time(child)}\n".encode())
+
+    def remember_descendants(self) -> None:
+        """Note the present members, so that they are ended even if they later lose every link to the tree."""
+        self._members.find()
+
+    def end(self, grace_seconds: float = 0.0) -> None:
+        """Kill all processes of the tree. With `grace_seconds`, send SIGTERM first and give them that long to exit.
+
+        The caller still has to wait for its child, and gets its exit code.
+        """
+        if self._has_ended:
+            return
+        self._members.end(grace_seconds)
+        self._has_ended = True
+        if self._watchdog is not None:
+            self._watchdog.kill()
+            self._watchdog.wait()
+            assert self._watchdog.stdin is not None
+            self._watchdog.stdin.close()
+
+
+class _Members:
+    """The processes of a tree.
+
+    Args:
+        earliest_start: Processes that started before this time cannot be members, and are not inspected.
+    """
+
+    def __init__(self, marker: str, earliest_start: float) -> None:
+        self.earliest_start = earliest_start
+        self.sessions: set[int] = set()
+        self._marker = marker
+        self._known: set[psutil.Process] = set()  # psutil tells them from later processes with the same ID.
+
+    def add(self, processes: Iterable[psutil.Process]) -> None:
+        """Add members, and the sessions that they have opened or may open."""
+        for process in processes:
+            self._known.add(process)
+            self.sessions.add(process.pid)
+
+    def find(self) -> list[psutil.Process]:
+        """Return all members that exist now."""
+        import psutil
+
+        found = []
+        followers: dict[int, list[psutil.Process]] = defaultdict(list)  # By the ID of their parent and their session.
+        sessions = {}
+        for process in _list_processes_since(self.earliest_start):
+            with suppress(psutil.Error, OSError):
+                sessions[process.pid] = os.getsid(process.pid) if hasattr(os, "getsid") else process.pid
+                followers[sessions[process.pid]].append(process)
+                if sys.platform != "win32":  # There, the ID of a parent that has exited may be another process's.
+                    followers[process.ppid()].append(process)
+                if process in self._known or self._has_marker(process):
+                    found.append(process)
+        # The system does not reuse the ID of a process while its session has members.
+        for leader in (self.sessions & set(sessions.values())) - sessions.keys():
+            found += followers[leader]
+        members = set()
+        while found:
+            process = found.pop()
+            if process not in members:
+                members.add(process)
+                found += followers[process.pid]
+        self._known = set()
+        self.sessions &= {sessions[process.pid] for process in members}
+        self.add(members)
+        return list(members)
+
+    def end(self, grace_seconds: float) -> None:
+        """Terminate the members, and kill those that are left after `grace_seconds`."""
+        import psutil
+
+        members = self.find()
+        if grace_seconds and any(map(_is_alive, members)):
+            for process in members:
+                with suppress(psutil.Error):
+                    process.terminate()
+            _wait_for_exit(members, grace_seconds)
+            members = self.find()
+        killed: set[psutil.Process] = set()
+        while survivors := set(members) - killed:
+            was_any_alive = any(map(_is_alive, survivors))
+            for process in survivors:
+                with suppress(psutil.Error):
+                    process.kill()
+            killed |= survivors
+            if was_any_alive:  # It may have started another process just before it was killed.
+                members = self.find()
+        _wait_for_exit(killed, KILL_SECONDS)  # The next process needs their GPU memory and their ports.
+
+    def _has_marker(self, process: psutil.Process) -> bool:
+        return self._marker in process.environ().get(MARKER_VARIABLE, "")
+
+
+def _list_processes_since(start_time: float) -> list[psutil.Process]:
+    """Return the other processes that have started at or after a time."""
+    import psutil
+
+    processes = []
+    earliest = psutil.boot_time() + start_time - START_TIME_TOLERANCE
+    for pid in set(psutil.pids()) - {os.getpid()}:
+        with suppress(psutil.Error):
+            process = psutil.Process(pid)
+            if process.create_time() >= earliest:
+                processes.append(process)
+    return processes
+
+
+def _get_start_time(process: psutil.Process) -> float:
+    """Return when a process started, in seconds since the boot. Setting the system's clock does not change that."""
+    import psutil
+
+    return float(process.create_time() - psutil.boot_time())
+
+
+def _is_alive(process: psutil.Process) -> bool:
+    import psutil
+
+    try:
+        return bool(process.is_running() and process.status() != psutil.STATUS_ZOMBIE)
+    except psutil.Error:
+        return False
+
+
+def _wait_for_exit(processes: Iterable[psutil.Process], seconds: float) -> None:
+    """Wait until processes have exited. Unlike `psutil.wait_procs`, this leaves their exit codes to their parents."""
+    end_time = time.monotonic() + seconds
+    for process in processes:
+        while _is_alive(process) and time.monotonic() < end_time:
+            time.sleep(POLL_SECONDS)
+
+
+def _start_watchdog(marker: str, earliest_start: float) -> subprocess.Popen[bytes] | None:
+    """Start the process that ends a tree if this process dies. Windows has none."""
+    if sys.platform == "win32":
+        return None
+    command = [sys.executable, "-P", __file__, marker, str(earliest_start)]
+    return subprocess.Popen(  # noqa: S603
+        ["/bin/sh", "-c", WATCHDOG_SCRIPT, "watchdog", *command],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        bufsize=0,
+        start_new_session=True,  # A signal to the command's process group must not reach it.
+    )
+
+
+def _end_abandoned_tree(marker: str, earliest_start: str, child_pid: str = "", child_start: str = "") -> None:
+    """End a tree whose owner has died. The arguments are the watchdog's command line."""
+    import psutil
+
+    members = _Members(marker, float(earliest_start))
+    if child_pid:
+        members.sessions.add(int(child_pid))
+        with suppress(psutil.NoSuchProcess):
+            child = psutil.Process(int(child_pid))
+            if abs(_get_start_time(child) - float(child_start)) <= START_TIME_TOLERANCE:
+                members.add([child])
+    members.end(WATCHDOG_GRACE_SECONDS)
+
+
+if __name__ == "__main__":
+    _end_abandoned_tree(*sys.argv[1:])
