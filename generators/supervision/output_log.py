@@ -148,7 +148,10 @@ class OutputReader:
             if hasattr(select, "poll"):
                 self._has_output(None)
             with self._progress:
-                output = os.read(self._pipe.fileno(), READ_BYTES)
+                try:
+                    output = os.read(self._pipe.fileno(), READ_BYTES)
+                except OSError:  # A pseudo-terminal ends in this way.
+                    output = b""
                 self._write(output)
                 if not output:
                     self._pipe.close()
