@@ -10,20 +10,20 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import count
-from pathlib import Path, PureWindowsPath
+from pathlib import Path
 from typing import Any, NamedTuple
 
+from bench._compat.earlier_titles import title_hidden_row
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, to_one_line
 from bench._system.portability import join_arguments
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, VideoSet, generated_methods, list_video_sets
+from bench.store.setting_labels import find_differing_settings, label_settings
 from bench.store.store import Store
 from metrics.decoding.sources import stored_file
 
 MAX_NAMED = 3
 """The number of models, reasons or settings that a sentence or a title names."""
-
-MAX_LABEL_LENGTH = 50
 
 EARLIER_RUN = "earlier run"
 
@@ -38,6 +38,7 @@ class HiddenVideo:
         row: The name of its model in a report of all runs. Other settings or another format get a row of their own.
         title: The title of that row.
         settings: The settings of its method, or None unless they are known and the row is not the model's own.
+        earlier_titles: The titles that earlier releases gave to that row.
     """
 
     record: Record
@@ -45,13 +46,29 @@ class HiddenVideo:
     row: str
     title: str
     settings: Mapping[str, Any] | None = None
+    earlier_titles: tuple[str, ...] = ()
 
 
 class _Variant(NamedTuple):
-    """The differences from a model's current format and settings: `reasons` for notes, `labels` for row titles."""
+    """The differences from a model's current format and settings.
+
+    Attributes:
+        reasons: The differences, worded for a note.
+        format_labels: The differing quantities of the format, for the title of a row.
+        settings: The dotted name and the whole value of each differing setting. Labels are too short to identify it.
+    """
 
     reasons: tuple[str, ...] = ()
-    labels: tuple[str, ...] = ()
+    format_labels: tuple[str, ...] = ()
+    settings: tuple[tuple[str, str], ...] = ()
+
+
+class _Row(NamedTuple):
+    """The row for one variant and version of a model. See `HiddenVideo`."""
+
+    name: str
+    title: str
+    earlier_titles: tuple[str, ...]
 
 
 def find_foreign_records(info: RunInfo, records: Sequence[Record]) -> dict[str, str]:
@@ -113,7 +130,7 @@ class _ModelHistory:
         self._current = video_sets[-1] if video_sets else VideoSet(method, "", {}, ())
         finished = next((record for record in listed if record.status == "ok"), None)
         self._format = read_format(finished) if finished else info.settings.get("video", {})
-        self._rows: dict[Hashable, tuple[str, str]] = {}
+        self._rows: dict[Hashable, _Row] = {}
 
     def place(self, earlier: Sequence[Record]) -> list[HiddenVideo]:
         """Return the hidden ones among the model's earlier videos, which are given oldest first."""
@@ -136,8 +153,9 @@ class _ModelHistory:
                 title = self._listed[0].title if self._listed else record.title
                 hidden.append(HiddenVideo(record, reason, self._method, title))
             else:
-                row, title = self._name_row(record, variant, video_set.version if video_set else "")
-                hidden.append(HiddenVideo(record, reason, row, title, video_set.settings if video_set else None))
+                row = self._find_row(record, variant, video_set)
+                settings = video_set.settings if video_set else None
+                hidden.append(HiddenVideo(record, reason, row.name, row.title, settings, row.earlier_titles))
         return hidden[::-1]
 
     def _find_variant(self, record: Record) -> _Variant:
@@ -145,25 +163,33 @@ class _ModelHistory:
             return _Variant()
         differences = dict(compare_formats(read_format(record), self._format))
         reasons = [f"another {quantity} ({label})" for quantity, label in differences.items()]
-        labels = list(differences.values())
+        changes = {}
         if record.key in self._set_by_key:  # Earlier releases did not keep the settings of earlier commands.
-            changes = dict(compare_settings(self._set_by_key[record.key].settings, self._current.settings))
-            if changes:
-                reasons.append(f"other settings ({abbreviate(list(changes), MAX_NAMED)})")
-                labels += changes.values()
-        return _Variant(tuple(reasons), tuple(labels))
+            own = self._set_by_key[record.key].settings
+            changes = find_differing_settings([own, self._current.settings])[0]
+        if changes:
+            reasons.append(f"other settings ({abbreviate(list(changes), MAX_NAMED)})")
+        settings = tuple(sorted((name, repr(value)) for name, value in changes.items()))
+        return _Variant(tuple(reasons), tuple(differences.values()), settings)
 
-    def _name_row(self, record: Record, variant: _Variant, version: str) -> tuple[str, str]:
-        """Return the name and the title of the row for one variant and version of the model."""
-        if (variant, version) not in self._rows:
-            names = (f"{self._method[:58]}_{number}" for number in count(2))
-            name = next(name for name in names if name not in self._taken_names)
-            self._taken_names.add(name)
-            title = to_one_line(f"{record.title} ({abbreviate(variant.labels, MAX_NAMED) or EARLIER_RUN})")
-            if any(title == other for _, other in self._rows.values()):
-                title += f" {name.rpartition('_')[2]}"
-            self._rows[variant, version] = name, title
-        return self._rows[variant, version]
+    def _find_row(self, record: Record, variant: _Variant, video_set: VideoSet | None) -> _Row:
+        """Return the row for one variant and version of the model, and name it if it is new."""
+        key = (variant, video_set.version if video_set else "")
+        if key in self._rows:
+            return self._rows[key]
+        names = (f"{self._method[:58]}_{number}" for number in count(2))
+        name = next(name for name in names if name not in self._taken_names)
+        self._taken_names.add(name)
+        own = video_set.settings if video_set and variant.settings else self._current.settings
+        labels = [*variant.format_labels, *label_settings([own, self._current.settings])[0].values()]
+        title = to_one_line(f"{record.title} ({abbreviate(labels, MAX_NAMED) or EARLIER_RUN})")
+        earlier_titles = title_hidden_row(record.title, variant.format_labels, own, self._current.settings)
+
+        taken_titles = {taken for row in self._rows.values() for taken in (row.title, *row.earlier_titles)}
+        number = name.rpartition("_")[2]
+        numbered = [f"{text} {number}" if text in taken_titles else text for text in (title, *earlier_titles)]
+        self._rows[key] = _Row(name, numbered[0], tuple(numbered[1:]))
+        return self._rows[key]
 
 
 def read_format(record: Record) -> dict[str, float]:
@@ -180,26 +206,6 @@ def compare_formats(own: Mapping[str, float], current: Mapping[str, float]) -> I
         yield "resolution", f"{own['width']}x{own['height']}"
     if "fps" in different:
         yield "frame rate", f"{own['fps']:g} fps"
-
-
-def compare_settings(own: Mapping[str, Any], current: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, str]]:
-    """Yield the dotted name of each setting that differs, and the label "NAME=VALUE" with its own value."""
-    for name in dict.fromkeys([*own, *current]):
-        value, current_value = own.get(name), current.get(name)
-        if isinstance(value, Mapping) and isinstance(current_value, Mapping):
-            yield from compare_settings(value, current_value, f"{prefix}{name}.")
-        elif value != current_value and (prefix or (name in own and name in current)):  # Releases add settings.
-            yield f"{prefix}{name}", f"{prefix}{name}={_format_setting(value)[:MAX_LABEL_LENGTH]}"
-
-
-def _format_setting(value: object) -> str:
-    """Format a setting for a title. An absolute path keeps only its last part, because reports are shared."""
-    if value is None:
-        return "default"
-    if isinstance(value, list | tuple):
-        return " ".join(map(_format_setting, value))
-    path = PureWindowsPath(str(value))  # It accepts the separators of all platforms.
-    return path.name if path.anchor else str(value)
 
 
 def describe_hidden_videos(hidden: Sequence[HiddenVideo], command: Sequence[str]) -> str:

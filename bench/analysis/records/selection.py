@@ -56,7 +56,8 @@ def find_hidden_rows(runs: Sequence[RunRecords], text: str) -> set[str]:
     names = {*entries, *(entry.partition("=")[0].strip() for entry in entries)}
     for run in runs:
         names -= {*run.info.methods, *(record.title for record in run.records)}
-    return {video.row for run in runs for video in run.hidden if names & {video.row, video.title}}
+    hidden = [video for run in runs for video in run.hidden]
+    return {video.row for video in hidden if names & {video.row, video.title, *video.earlier_titles}}
 
 
 def select_models(

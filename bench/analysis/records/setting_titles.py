@@ -2,25 +2,40 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
+from itertools import combinations
 from typing import Any, NamedTuple
 
-from bench._system.console import abbreviate, to_one_line
+from bench._compat.earlier_titles import list_earlier_labels, title_sweep_row
+from bench._system.console import abbreviate
 from bench.config.catalog import CLASS_KEY
-from bench.store.hidden_videos import MAX_NAMED, HiddenVideo, compare_formats, compare_settings, read_format
+from bench.store.hidden_videos import MAX_NAMED, HiddenVideo, compare_formats, read_format
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, select_video_settings
+from bench.store.setting_labels import label_settings
 
 
 class RowDefinition(NamedTuple):
-    """The registered method that generated a row's videos, and their original title, settings and format."""
+    """What generated a row's videos.
+
+    Attributes:
+        method: The registered method.
+        title: The title in the stored records.
+        settings: The settings that determine the videos.
+        video_format: The length, resolution and frame rate of the videos.
+        is_titled: Whether a report has already added labels to `title`, as in a bundle.
+        earlier_titles: The titles that earlier releases gave to a row of hidden videos.
+    """
 
     method: str
     title: str
     settings: Mapping[str, Any]
     video_format: Mapping[str, float]
+    is_titled: bool
+    earlier_titles: tuple[str, ...]
 
 
 def define_rows(info: RunInfo, records: Sequence[Record], earlier: Sequence[HiddenVideo]) -> dict[str, RowDefinition]:
@@ -35,30 +50,107 @@ def define_rows(info: RunInfo, records: Sequence[Record], earlier: Sequence[Hidd
         if stored.method in info.settings.get("methods", {}):  # A bundle of several folders has its final titles.
             settings = (video and video.settings) or select_video_settings(info.settings, stored.method)
             method = str(settings.get(CLASS_KEY, stored.method))
-            definitions[row] = RowDefinition(method, stored.title, settings, formats.get(row, {}))
+            method_info = info.method_infos.get(stored.method)
+            is_titled = method_info is not None and stored.title.startswith(f"{method_info.title} (")
+            earlier_titles = video.earlier_titles if video else ()
+            definitions[row] = RowDefinition(
+                method, stored.title, settings, formats.get(row, {}), is_titled, earlier_titles
+            )
     return definitions
 
 
 def add_settings_to_titles(records: Sequence[Record], rows: Mapping[str, RowDefinition]) -> tuple[Record, ...]:
-    """Return the records with titles that show every setting in which the rows of their method differ."""
-    labels = {}
+    """Return the records with titles that show the settings in which the rows of their method differ.
+
+    No two rows get the same title. If nothing else tells them apart, their names do.
+    """
+    stored_titles = {record.method: record.title for record in records}
+    titles = dict(stored_titles)
+    for siblings in _group_by_method(rows):
+        titles |= _title_siblings(siblings, stored_titles)
+    titles = {name: titles[name] for name in stored_titles}
+    while repeated := _find_repeated(titles):
+        titles |= {name: f"{titles[name]} ({name})" for name in repeated}
+    changed = {name: title for name, title in titles.items() if title != stored_titles[name]}
+    return tuple(
+        replace(record, title=changed[record.method]) if record.method in changed else record for record in records
+    )
+
+
+def list_earlier_titles(records: Sequence[Record], rows: Mapping[str, RowDefinition]) -> dict[str, str]:
+    """Return the name of each row by its title without settings, and by its titles in earlier releases.
+
+    A title that several rows had selects the last of them, as it did then.
+    """
+    names = {record.title: record.method for record in records}
+    for name, stored_title in {record.method: record.title for record in records if record.method in rows}.items():
+        row = rows[name]
+        siblings = {other_name: other for other_name, other in rows.items() if other.method == row.method}
+        settings = {pair for other in siblings.values() for pair in list_earlier_labels(row.settings, other.settings)}
+        labels = [*_label_format(row, siblings).values(), *(label for _, label in sorted(settings))]
+        names |= dict.fromkeys(row.earlier_titles, name)
+        for title in (row.title, stored_title, *row.earlier_titles):
+            names[title_sweep_row(title, labels)] = name
+    return names
+
+
+def _group_by_method(rows: Mapping[str, RowDefinition]) -> list[dict[str, RowDefinition]]:
+    groups: dict[str, dict[str, RowDefinition]] = {}
     for name, row in rows.items():
-        siblings = [other for other in rows.values() if other.method == row.method]
-        formats = {pair for other in siblings for pair in compare_formats(row.video_format, other.video_format)}
-        settings = {pair for other in siblings for pair in compare_settings(row.settings, other.settings)}
-        labels[name] = [to_one_line(label) for _, label in (*sorted(formats), *sorted(settings))]
-    titles = {name: _append_labels(row.title, labels[name]) for name, row in rows.items() if labels[name]}
+        groups.setdefault(row.method, {})[name] = row
+    return list(groups.values())
+
+
+def _title_siblings(siblings: Mapping[str, RowDefinition], stored_titles: Mapping[str, str]) -> dict[str, str]:
+    """Return the titles of those rows of one method that differ from the others in their format or settings."""
+    setting_labels = label_settings([row.settings for row in siblings.values()])
+    labels = {
+        name: {**_label_format(row, siblings), **dict(sorted(own_labels.items()))}
+        for (name, row), own_labels in zip(siblings.items(), setting_labels, strict=True)
+    }
+    named = _choose_named_settings(list(labels.values()))
+    titles = {
+        name: _append_labels(row.title, row, labels[name], named) for name, row in siblings.items() if labels[name]
+    }
+    for name in _find_repeated(titles):  # These rows differ in their code or files, which their stored titles say.
+        titles[name] = _append_labels(stored_titles.get(name, titles[name]), siblings[name], labels[name], named)
+    return titles
+
+
+def _label_format(row: RowDefinition, siblings: Mapping[str, RowDefinition]) -> dict[str, str]:
+    """Return a label for each quantity in which a row's videos differ from those of another row."""
+    labels = {pair for other in siblings.values() for pair in compare_formats(row.video_format, other.video_format)}
+    return dict(sorted(labels))
+
+
+def _choose_named_settings(labels: Sequence[Mapping[str, str]]) -> set[str]:
+    """Return the settings that the titles name: the first few, and any others that tell two rows apart."""
+    named = {name for row in labels for name in list(row)[:MAX_NAMED]}
+    for first, second in combinations(labels, 2):
+        differing = [name for name in first if first[name] != second.get(name, first[name])]
+        if named.isdisjoint(differing):
+            named.update(differing[:1])
+    return named
+
+
+def _append_labels(title: str, row: RowDefinition, labels: Mapping[str, str], named: Collection[str]) -> str:
+    """Append the labels of the named settings to a title, and count the others. No label is repeated."""
+    missing = {name: label for name, label in labels.items() if not _has_label(title, label)}
+    if row.is_titled:  # A bundle's settings lack the folders that its titles show.
+        missing = {name: label for name, label in missing.items() if not re.search(rf"[( ]{re.escape(name)}=", title)}
+    shown = [label for name, label in missing.items() if name in named]
+    if not shown:
+        return title
+    others = [label for name, label in missing.items() if name not in named]
+    return f"{title} ({abbreviate([*shown, *others], len(shown))})"
+
+
+def _has_label(title: str, label: str) -> bool:
+    """Return whether a title contains a whole label. "steps=4" is not contained in "steps=40"."""
+    return re.search(rf"(?<![^( ]){re.escape(label)}(?=[,)]|$| and \d+ more)", title) is not None
+
+
+def _find_repeated(titles: Mapping[str, str]) -> list[str]:
+    """Return the rows that share their title with another row."""
     counts = Counter(titles.values())
-    titled = []
-    for record in records:
-        title = titles.get(record.method, record.title)
-        if counts[title] > 1:  # The rows also differ in their code or files, which their titles already tell apart.
-            title = _append_labels(record.title, labels.get(record.method, []))
-        titled.append(record if title == record.title else replace(record, title=title))
-    return tuple(titled)
-
-
-def _append_labels(title: str, labels: Sequence[str]) -> str:
-    """Append labels to a title, unless it has them already, as in a bundle."""
-    is_labeled = all(label in title for label in labels[:MAX_NAMED])
-    return title if is_labeled else f"{title} ({abbreviate(labels, MAX_NAMED)})"
+    return [name for name, title in titles.items() if counts[title] > 1]

@@ -27,7 +27,7 @@ from bench.analysis.records.merging import merge_runs
 from bench.analysis.records.preview_files import preview_file
 from bench.analysis.records.results_folder import RunRecords, read_results_folder
 from bench.analysis.records.selection import find_hidden_rows, select_models
-from bench.analysis.records.setting_titles import add_settings_to_titles
+from bench.analysis.records.setting_titles import add_settings_to_titles, list_earlier_titles
 from bench.analysis.records.variants import with_common_variant
 from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.analysis.temporal.switch_scores import describe_excused_metrics, with_switch_scores
@@ -52,7 +52,7 @@ class Sources(RunRecords):
         former_keys: The key of each video of merged folders, by the key that reports up to 0.9.0 gave it.
         stores: The results folders, including those whose videos are all in an earlier one.
         hidden_notes: The sentences that count the hidden videos, each with the command that includes them.
-        stored_titles: The models by their titles before settings were added. These titles still select them.
+        stored_titles: The models by their titles without settings, and in earlier releases. These still select them.
     """
 
     imported: ImportedResults | None = None
@@ -184,7 +184,7 @@ def gather(
     imported, import_warnings = merge_imports(run, stores, imports)
     if imported is not None:
         run = replace(run, info=imported.info, records=imported.records)
-    stored_titles = {record.title: record.method for record in run.records}
+    stored_titles = list_earlier_titles(run.records, run.definitions)
     run = replace(run, records=add_settings_to_titles(run.records, run.definitions))
     sources = Sources(run.info, run.records, run.places, (*run.notes, *import_warnings), imported, import_warnings)
     sources = replace(sources, merge_warnings=run.merge_warnings, former_keys=final_keys, stores=tuple(stores))

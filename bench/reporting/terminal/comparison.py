@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from bench._system.console import count_noun
+from bench._system.shortening import shorten_titles
 from bench.analysis.metric_names import STABILITY_METRICS, TIME_TO_FAILURE
 from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
 from bench.analysis.regression.gate import VersionComparison
@@ -21,7 +22,7 @@ from bench.reporting.tables.comparison_text import (
     summarize_comparison,
 )
 from bench.reporting.terminal.scorecard import align_right, format_card
-from bench.reporting.terminal.screen import PIPE, Screen, Table, shorten
+from bench.reporting.terminal.screen import PIPE, Screen, Table
 from metrics.api import MetricInfo
 
 MAX_ROWS = 7
@@ -103,7 +104,7 @@ def _tabulate(comparison: VersionComparison) -> tuple[Table, set[str]]:
         del metrics[row.metric]
     shown_metrics = {row.metric for row in comparison.rows if row.metric not in metrics}
 
-    table = [("", *(shorten(name, MAX_NAME_WIDTH) for name in name_versions(comparison)), ""), *rows]
+    table = [("", *shorten_titles(name_versions(comparison), MAX_NAME_WIDTH), ""), *rows]
     numbers = align_right([cells[:-1] for cells in table])
     return [(*cells, verdict) for cells, (*_, verdict) in zip(numbers, table, strict=True)], shown_metrics
 

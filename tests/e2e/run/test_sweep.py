@@ -115,6 +115,24 @@ def test_earlier_row_shows_its_value_once_it_has_a_sibling_also_in_a_bundle():
     assert titles("bundle.zip") == expected
 
 
+CHECKPOINT_PLUGIN = PLUGIN.replace("level: int = 10", "level: int = 10\n    checkpoint: str = ''")
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("blank_figures")
+def test_checkpoints_with_one_file_name_get_a_row_and_a_title_each():
+    """The commands replace each other, so the first two checkpoints are hidden videos."""
+    Path("gray.py").write_text(CHECKPOINT_PLUGIN)
+    for step in (500, 1000, 2000):
+        run(f"--plugin gray.py --methods gray --set methods.gray.checkpoint=/logs/step_{step}/model.pt")
+    expected = {f"Gray (checkpoint=step_{step}/model.pt)" for step in (500, 1000, 2000)}
+    assert titles("out", all_runs=True) == expected
+    assert set(load("out", methods="Gray (checkpoint=step_500/model.pt)").method) == {"gray_3"}
+    assert set(load("out", methods="Gray (checkpoint=model.pt)").method) == {"gray_2"}  # the title in 0.11.0
+    assert call("report", "out", "--all-runs", "--bundle", "bundle.zip") == 0
+    assert titles("bundle.zip") == expected
+
+
 def test_rows_of_several_folders_show_their_values():
     run("--methods truth", out="first")
     run("--methods truth --set methods.truth.chunk=4", out="second")

@@ -1,0 +1,136 @@
+"""Label the settings in which several rows differ, so that different values never look alike.
+
+Example:
+    >>> label_settings([{"steps": 4, "file": "/logs/a/last.pt"}, {"steps": 4, "file": "/logs/b/last.pt"}])
+    [{'file': 'file=a/last.pt'}, {'file': 'file=b/last.pt'}]
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import combinations
+from pathlib import PureWindowsPath
+from typing import Any
+
+from bench._system.console import to_one_line
+from bench._system.shortening import ELLIPSIS, count_shared_items, shorten_titles
+
+MAX_VALUE_WIDTH = 50
+
+_UNSET = object()
+"""The value of a key that a dictionary lacks."""
+
+_UNSET_LABEL = "default"
+
+_QUOTED_TEXTS = ("", "True", "False", "None", _UNSET_LABEL)
+"""Texts that would read as another value without quotes."""
+
+_HOME_FOLDER = re.compile(r"^(?:[A-Za-z]:)?[/\\](?:home|Users)[/\\][^/\\]+(?=[/\\].)")
+
+
+def find_differing_settings(rows: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+    """Return each row's values of the settings that differ between the rows, by their dotted names.
+
+    Releases add settings, so a top-level setting is compared only between the rows that have it.
+    """
+    differing: list[dict[str, Any]] = [{} for _ in rows]
+    for name in _list_keys(rows):
+        indices = [index for index, row in enumerate(rows) if name in row]
+        for dotted_name, values in _find_differences(name, [rows[index][name] for index in indices]):
+            for index, value in zip(indices, values, strict=True):
+                differing[index][dotted_name] = value
+    return differing
+
+
+def label_settings(rows: Sequence[Mapping[str, Any]]) -> list[dict[str, str]]:
+    """Return the label "NAME=VALUE" for each value of `find_differing_settings`."""
+    differing = find_differing_settings(rows)
+    labels: list[dict[str, str]] = [dict.fromkeys(row, "") for row in differing]
+    for name in _list_keys(differing):
+        values = {index: row[name] for index, row in enumerate(differing) if name in row}
+        for index, text in zip(values, _format_values(list(values.values())), strict=True):
+            labels[index][name] = to_one_line(f"{name}={text}")
+    return labels
+
+
+def _list_keys(dictionaries: Iterable[Mapping[str, Any]]) -> list[str]:
+    return list(dict.fromkeys(key for dictionary in dictionaries for key in dictionary))
+
+
+def _find_differences(name: str, values: Sequence[Any]) -> Iterator[tuple[str, Sequence[Any]]]:
+    """Yield a setting and its values if they differ. Dictionaries are compared key by key."""
+    if all(isinstance(value, Mapping) for value in values):
+        for key in _list_keys(values):
+            yield from _find_differences(f"{name}.{key}", [value.get(key, _UNSET) for value in values])
+    elif any(value != values[0] for value in values[1:]):
+        yield name, values
+
+
+def _format_values(values: Sequence[Any]) -> tuple[str, ...]:
+    """Format the values of one setting. They get quotes and brackets only if they would look alike without them."""
+    short_paths = _shorten_paths({path for value in values for path in _find_paths(value)})
+    texts = [to_one_line(_format_plain(value, short_paths)) for value in values]
+    pairs = combinations(zip(values, texts, strict=True), 2)
+    if any(text == other_text and value != other_value for (value, text), (other_value, other_text) in pairs):
+        texts = [to_one_line(_format_literal(value, short_paths)) for value in values]
+    return shorten_titles(texts, MAX_VALUE_WIDTH)
+
+
+def _format_plain(value: object, short_paths: Mapping[str, str]) -> str:
+    """Format a value as on a command line: a text without quotes, and a flat list with spaces between its items."""
+    if isinstance(value, str) and value.strip() not in _QUOTED_TEXTS:
+        return short_paths.get(value, value)
+    if isinstance(value, list | tuple) and value and not any(isinstance(item, list | tuple) for item in value):
+        return " ".join(_format_plain(item, short_paths) for item in value)
+    return _format_literal(value, short_paths)
+
+
+def _format_literal(value: object, short_paths: Mapping[str, str]) -> str:
+    """Format a value with quotes and brackets."""
+    if value is _UNSET:
+        return _UNSET_LABEL
+    if isinstance(value, str):
+        return repr(f"{ELLIPSIS}/{short_paths[value]}" if value in short_paths else value)
+    if isinstance(value, list | tuple):
+        return "[" + ", ".join(_format_literal(item, short_paths) for item in value) + "]"
+    if isinstance(value, Mapping):
+        return "{" + ", ".join(f"{key}={_format_literal(item, short_paths)}" for key, item in value.items()) + "}"
+    return str(value)
+
+
+def _find_paths(value: object) -> Iterator[str]:
+    """Yield the absolute paths in a value."""
+    if isinstance(value, str):
+        path = PureWindowsPath(value)  # It accepts the separators of all platforms.
+        if path.root and path.name:
+            yield value
+    elif isinstance(value, Mapping):
+        yield from _find_paths(list(value.values()))
+    elif isinstance(value, list | tuple):
+        for item in value:
+            yield from _find_paths(item)
+
+
+def _shorten_paths(paths: Iterable[str]) -> dict[str, str]:
+    """Reduce absolute paths to their file names, because reports are shared. Equal names keep folders that differ."""
+    parts = {path: PureWindowsPath(_HOME_FOLDER.sub("/~", path)).parts[1:] for path in paths}  # without user names
+    short_paths = {}
+    for path, own in parts.items():
+        namesakes = [other for other in parts.values() if other[-1] == own[-1]]
+        below_shared_folder = own[count_shared_items(*(other[:-1] for other in namesakes)) :]
+        from_end = below_shared_folder[::-1]
+        kept = {0} | {count_shared_items(from_end, other[::-1]) for other in namesakes if other != own}
+        short_paths[path] = _join_parts(from_end, kept)
+    return short_paths
+
+
+def _join_parts(from_end: Sequence[str], kept: set[int]) -> str:
+    """Join the kept parts of a path, which are given from its end, with "…" for the folders between them."""
+    shown: list[str] = []
+    for position, part in enumerate(from_end[: max(kept) + 1]):
+        if position in kept:
+            shown.append(part)
+        elif shown[-1] != ELLIPSIS:
+            shown.append(ELLIPSIS)
+    return "/".join(reversed(shown))
