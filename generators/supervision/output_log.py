@@ -47,10 +47,12 @@ class OutputLog:
 
     Attributes:
         errors: The errors in the output so far. An unfinished last line counts once the log is closed.
+        unbounded_copy: Another file, which gets all further output without a limit, and no notes.
     """
 
     def __init__(self, *paths: Path, secrets: Mapping[str, str] | None = None) -> None:
         self.errors = ErrorFinder()
+        self.unbounded_copy: Path | None = None
         self._paths = paths
         self._secrets = secrets or {}
         self._files: dict[Path, IO[bytes]] = {}
@@ -88,15 +90,21 @@ class OutputLog:
             text = redact(output.decode("utf-8", "replace"), self._secrets)
             self.errors.read(text)
             self._append(text)
+            if self.unbounded_copy is not None:
+                with suppress(OSError):
+                    self._open(self.unbounded_copy).write(text.encode())
+
+    def _open(self, path: Path) -> IO[bytes]:
+        if path not in self._files:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            self._files[path] = path.open("a+b", buffering=0)
+        return self._files[path]
 
     def _append(self, text: str) -> None:
         data = text.encode("utf-8", "replace")
         for path in self._paths:
             with suppress(OSError):  # A video must not fail because of its log.
-                if path not in self._files:
-                    path.parent.mkdir(parents=True, exist_ok=True)
-                    self._files[path] = path.open("a+b", buffering=0)
-                file = self._files[path]
+                file = self._open(path)
                 if os.fstat(file.fileno()).st_size + len(data) > MAX_LOG_BYTES:
                     self._shorten(file, data)
                 else:

@@ -27,7 +27,7 @@ class ProgramCall:
     Attributes:
         seed: The value of {seed}, which is derived from the video's seed, its prompt and the number of the call.
         argv: The program and its arguments.
-        env: The variables of the `env` setting.
+        env: The variables of the `env` setting that hold only a placeholder, such as {seed}. Others may be secret.
         files: The content of the prompt file and of the files of the `files` setting, by name.
         request: The request to a program with `serve = true`.
     """

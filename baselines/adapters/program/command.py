@@ -7,8 +7,8 @@
     cwd = "/home/me/LongLive"
     takes = "nothing"
 
-`argv` is a list and no shell is involved, so a prompt cannot inject a command. Every call gets a new working folder and
-its own process group, which is killed on timeout. With `serve = true`, the program is started once and keeps its model
+`argv` is a list and no shell is involved, so a prompt cannot inject a command. Every call gets a new working folder,
+and nothing that the program starts survives it. With `serve = true`, the program is started once and keeps its model
 loaded between videos (see `served.py`).
 """
 
@@ -17,19 +17,17 @@ from __future__ import annotations
 import contextlib
 import json
 import math
+import os
 import re
-import socket
-import subprocess
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
-from itertools import islice
 from pathlib import Path
-from typing import IO, Any
+from typing import Any
 
-import numpy as np
-
+from baselines.adapters.program.calls import Launch, record_call
+from baselines.adapters.program.diagnosis import explain_errors
 from baselines.adapters.program.installation import (
     Problem,
     find_executable,
@@ -38,12 +36,22 @@ from baselines.adapters.program.installation import (
     parse_requirements,
     select_interpreter,
 )
+from baselines.adapters.program.output import ChunkReader, find_newest_match
+from baselines.adapters.program.placeholders import (
+    NUMERIC_PLACEHOLDERS,
+    PLACEHOLDER_PATTERN,
+    PLACEHOLDERS,
+    STARTUP_PLACEHOLDERS,
+    check_placeholders,
+    fill_placeholders,
+    find_free_port,
+)
 from baselines.adapters.program.process_group import (
-    ProcessGroup,
     ProgramError,
     build_environment,
-    read_log_tail,
+    describe_failure,
     redact_errors,
+    run_program,
 )
 from baselines.adapters.program.served import ProgramTiming, ServedProgram, UnreadRequestError
 from baselines.adapters.program.work_folder import WorkFolder
@@ -60,24 +68,13 @@ from generators.api import (
 )
 from generators.frames import resize
 from generators.pipelines import check_option
+from generators.supervision.output_log import OutputLog
+from generators.supervision.redaction import find_secrets
+from generators.supervision.video_context import get_video_context
 from generators.video_files import write_clip, write_images
 from generators.weights import MissingWeightsError
 
 __all__ = ["Command"]
-
-PLACEHOLDERS = (
-    "prompt", "prompt_file", "start_video", "start_image", "start_dir", "num_frames", "new_frames", "latents",
-    "rollouts", "seed", "height", "width", "fps", "out", "out_dir", "work",
-)  # fmt: skip
-"""Placeholder names, in addition to {file:NAME}. {json:NAME} inserts a value as a JSON string, which is valid YAML."""
-
-NUMERIC_PLACEHOLDERS = frozenset({"num_frames", "new_frames", "latents", "rollouts", "seed", "height", "width", "fps"})
-"""Placeholders whose values are numbers."""
-
-_PLACEHOLDER_PATTERN = re.compile(r"\{([a-z_]+(?::[^{}\s]+)?)\}")
-
-PART_FRAMES = 16
-"""Maximum number of output frames held in memory at once."""
 
 CONDITIONING_TYPES = ("nothing", "image", "video")
 PLACEHOLDER_UNITS = ("frames", "latents")
@@ -86,9 +83,6 @@ LATENT_FRAMES = 4
 
 PartInfo = tuple[ChunkTiming | None, bool]
 """The timing of a batch of frames, and whether the program saved them with lossy compression."""
-
-STARTUP_PLACEHOLDERS = ("work", "port")
-"""Placeholders that are available when a program with `serve = true` starts. {port} is a free TCP port."""
 
 
 def continues_start(section: Mapping[str, Any]) -> bool:
@@ -146,8 +140,8 @@ class Command:
         max_frames: The most frames that the program can generate per call; 0 for no limit. Longer videos are skipped.
         timeout: Time limit per call in seconds. With `serve`, it also applies to loading.
         timeout_per_frame: Seconds that are added to `timeout` for each frame of a call.
-        logs: Folder for the program's console output, with one file per call (with `serve`, per start). If empty, only
-            the last lines of a failed call are kept.
+        logs: Folder for a copy of the program's console output, with one file per call (with `serve`, per start).
+            Unlike the logs in the results folder, it has no size limit.
         serve: Start the program once and send it one request per call on its standard input.
         follows_prompts: The program reads the prompt changes in a request and generates the whole video in one call.
         pad: When to set the padding to black: "once" or "every_chunk".
@@ -182,6 +176,8 @@ class Command:
     repository: str = field(default="", metadata={"affects_frames": False})
     requires: list[dict[str, str]] = field(default_factory=list, metadata={"affects_frames": False})
     _program: ServedProgram | None = field(default=None, init=False, repr=False, compare=False)
+    _served_log: Path | None = field(default=None, init=False, repr=False, compare=False)
+    _initial_problems: list[Problem] | None = field(default=None, init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
         if not self.argv:
@@ -221,10 +217,13 @@ class Command:
         if missing_clone := self._describe_missing_clone():
             yield Problem(missing_clone, is_fatal=True)
         (program, *_), _ = select_interpreter(self.argv, {}, self.python, self.cwd)
-        if self.executable is None and not _PLACEHOLDER_PATTERN.search(program):
+        if self.executable is None and not PLACEHOLDER_PATTERN.search(program):
             message = f"{program} was not found or is not executable: correct the setting python, or argv"
             yield Problem(message, is_fatal=True)
-        yield from find_missing_files(self.argv, list(self.files.values()), parse_requirements(self.requires), self.cwd)
+        yield from self._find_missing_files()
+
+    def _find_missing_files(self) -> Iterator[Problem]:
+        return find_missing_files(self.argv, list(self.files.values()), parse_requirements(self.requires), self.cwd)
 
     def _describe_missing_clone(self) -> str:
         if not self.cwd or has_clone(self.cwd):
@@ -236,6 +235,8 @@ class Command:
         """Yield the new frames in small batches. Each call is one chunk, unless the program reports its own chunks."""
         if missing_clone := self._describe_missing_clone():
             raise MissingWeightsError(missing_clone)
+        if self._initial_problems is None:
+            self._initial_problems = list(self.find_problems())
         initial_frames = start.frames if self.needs_start else start.frames[:0]
         if not self.needs_start:
             keep = 0
@@ -269,17 +270,18 @@ class Command:
     ) -> Iterator[Frames]:
         """Call the program once and yield its new frames at native resolution; append each timing to `part_infos`."""
         drop = self.repeated(len(context))
-        with WorkFolder() as work:
+        log_path = get_video_context().log_path
+        with (
+            WorkFolder() as work,
+            contextlib.closing(OutputLog(*filter(None, [log_path]), secrets=self._secrets)) as log,
+            redact_errors(self._secrets),
+            explain_errors(work, log, parse_requirements(self.requires), self._list_lost_parts),
+        ):
             segments = request.prompt_segments(request.num_frames - num_requested) if self.follows_prompts else []
             first_prompt = segments[0].text if segments else prompt
             values = self._write_inputs(work, first_prompt, request, context, seed, num_requested + drop)
             changes = [{"at": later.first - segments[0].first + drop, "text": later.text} for later in segments[1:]]
-            timeout = self.timeout + self.timeout_per_frame * int(values["num_frames"])
-            with redact_errors(self.env):
-                if self.serve:
-                    timing = self._request_video({**self._as_json(values), "changes": changes}, seed, timeout)
-                else:
-                    timing = self._run_once(values, work, seed, timeout)
+            timing = self._call(values, changes, seed, log)
             output = ProgramOutput(find_newest_match(work, fill_placeholders(self.result, values)))
             reader = ChunkReader(output.frames(), timing)
             for frames, chunk_timing in reader.new_frames(drop, num_requested):
@@ -334,160 +336,92 @@ class Command:
             **{f"file:{name}": str(work / name) for name in self.files},
         }
 
-    def _run_once(self, values: Mapping[str, str], work: Path, seed: int, timeout: float) -> ProgramTiming:
-        """Run the program until it exits. Raise ValueError if it fails or times out."""
-        log = self._log_path(f"{seed:016x}", work)
+    def _call(
+        self, values: Mapping[str, str], changes: list[dict[str, Any]], seed: int, log: OutputLog
+    ) -> ProgramTiming:
+        """Let the program generate a video. Raise ProgramError if it fails or times out."""
+        timeout = self.timeout + self.timeout_per_frame * int(values["num_frames"])
+        try:
+            if self.serve:
+                return self._request_video({**self._as_json(values), "changes": changes}, seed, log, timeout)
+            return self._run_once(values, seed, log, timeout)
+        except ProgramError as error:
+            name = get_video_context().method
+            if error.timed_out and name:
+                options = f"--set methods.{name}.timeout={math.ceil(2 * timeout)} --redo failed"
+                raise error.with_message(f"{error}. To allow more time, add {options}") from None
+            raise
+
+    def _run_once(self, values: Mapping[str, str], seed: int, log: OutputLog, timeout: float) -> ProgramTiming:
+        """Run the program until it exits."""
+        launch = self._prepare_launch(values)
+        record_call(launch, int(values["seed"]), {}, self._secrets, log)
+        log.unbounded_copy = self._create_log_copy(f"{seed:016x}")
         start_time = time.perf_counter()
-        with log.open("wb") as stream:
-            code = run_program(*self._prepare_launch(values, work), stream, timeout)
+        code = run_program(launch.argv, launch.cwd, launch.env, log, timeout)
         if code != 0:
             problem = f"timed out after {timeout:g} s" if code is None else f"ended with exit code {code}"
-            raise ProgramError(
-                f"{self.argv[0]} {problem}; last output: {read_log_tail(log)}", code, timed_out=code is None
-            )
+            raise describe_failure(f"{self.argv[0]} {problem}", log, code, timed_out=code is None)
         return ProgramTiming([(time.perf_counter() - start_time, 0)], None, cold=True)
 
-    def _request_video(self, request: Mapping[str, Any], seed: int, timeout: float) -> ProgramTiming:
+    def _request_video(self, request: Mapping[str, Any], seed: int, log: OutputLog, timeout: float) -> ProgramTiming:
         """Request a video from the persistent program, starting the program first if it is not running."""
         if self._program is not None and self._program.prepare_for_request():
-            with contextlib.suppress(UnreadRequestError):
-                return self._program.make(request, timeout)
+            log.unbounded_copy = self._served_log
+            record_call(self._program.launch, request["seed"], request, self._secrets, log)
+            try:
+                return self._program.make(request, log, timeout)
+            except UnreadRequestError:
+                del get_video_context().calls[-1:]
+        self._program = None  # Its folder is removed now.
         folder = WorkFolder()
         work = folder.path
-        values = {"work": str(work), **{f"file:{name}": str(work / name) for name in self.files}}
-        log = self._log_path(f"served_{seed:016x}", work)
-        self._program = ServedProgram(*self._prepare_launch(values, work), log, self.timeout, folder)
-        return self._program.make(request, timeout)
+        launch = self._prepare_launch({"work": str(work), **{f"file:{name}": str(work / name) for name in self.files}})
+        log.unbounded_copy = self._served_log = self._create_log_copy(f"served_{seed:016x}")
+        record_call(launch, request["seed"], request, self._secrets, log)
+        self._program = ServedProgram(launch, log, folder)
+        return self._program.make(request, log, timeout)
 
     def _as_json(self, values: Mapping[str, str]) -> dict[str, Any]:
         """Convert placeholder values to a JSON request: numbers become numeric, and unwritten files are omitted."""
         names = [name for name in PLACEHOLDERS if self.takes != "nothing" or not name.startswith("start_")]
         return {name: json.loads(values[name]) if name in NUMERIC_PLACEHOLDERS else values[name] for name in names}
 
-    def _prepare_launch(self, values: Mapping[str, str], work: Path) -> tuple[list[str], str, dict[str, str]]:
-        """Write the files in `files`, and return the program's arguments, working directory and environment."""
+    def _prepare_launch(self, values: Mapping[str, str]) -> Launch:
+        """Write the files in `files`, and return what the program is started with."""
         values = {**values, "port": str(find_free_port())}
-        for name, template in self.files.items():
-            (work / name).write_text(fill_placeholders(template, values), encoding="utf-8")
+        work = Path(values["work"])
+        files = {name: fill_placeholders(template, values) for name, template in self.files.items()}
+        for name, content in files.items():
+            (work / name).write_text(content, encoding="utf-8")
+        if "prompt_file" in values:
+            files["prompt.txt"] = Path(values["prompt_file"]).read_text(encoding="utf-8")
         cwd = str(Path(self.cwd).expanduser()) if self.cwd else str(work)
         env = build_environment({name: fill_placeholders(value, values) for name, value in self.env.items()})
+        public_env = {name: env[name] for name, value in self.env.items() if PLACEHOLDER_PATTERN.fullmatch(value)}
         env.setdefault("PYTHONUTF8", "1")  # The prompt file is UTF-8, whatever the locale.
+        env.setdefault("PYTHONUNBUFFERED", "1")  # Otherwise the last output is lost if the program is killed.
         argv = [fill_placeholders(word, values) for word in self.argv]
         argv, env = select_interpreter(argv, env, self.python, self.cwd)
-        return argv, cwd, env
+        return Launch(argv, cwd, env, public_env, files, work)
 
-    def _log_path(self, name: str, work: Path) -> Path:
-        """Return the path of the log file for the program's console output."""
-        folder = Path(self.logs) if self.logs else work
-        folder.mkdir(parents=True, exist_ok=True)
-        return folder / f"{name}.log"
+    @property
+    def _secrets(self) -> dict[str, str]:
+        """The values that must not be stored, by name: those of `env`, and others whose names suggest a secret."""
+        own = {name: value for name, value in self.env.items() if not PLACEHOLDER_PATTERN.fullmatch(value)}
+        return find_secrets(os.environ, self.argv) | own
 
+    def _list_lost_parts(self) -> list[str]:
+        """Return the parts of the installation that have vanished, and the required files that are missing."""
+        new_problems = [problem for problem in self.find_problems() if problem not in (self._initial_problems or ())]
+        required = [problem for problem in self._find_missing_files() if problem.is_fatal]
+        return [problem.message for problem in (*new_problems, *required)]
 
-def find_free_port() -> int:
-    """Return a TCP port that is unused at this moment, so that parallel workers get different ones."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
-
-
-def run_program(argv: Sequence[str], cwd: str, env: Mapping[str, str], log: IO[bytes], timeout: float) -> int | None:
-    """Run a program and return its exit code, or None on timeout. Terminate all processes that it started."""
-    program = ProcessGroup(argv, cwd, env, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
-    try:
-        return program.process.wait(timeout)
-    except subprocess.TimeoutExpired:
-        return None
-    finally:
-        program.terminate()
-
-
-class ChunkReader:
-    """A reader that splits a program's output into the chunks that the program reported.
-
-    Attributes:
-        length: Number of frames read so far.
-    """
-
-    def __init__(self, frames: Iterator[Frames], timing: ProgramTiming) -> None:
-        self._frames = frames
-        self._timing = timing
-        self.length = 0
-
-    def new_frames(self, drop: int, wanted: int) -> Iterator[tuple[Frames, ChunkTiming | None]]:
-        """Skip `drop` frames, then yield up to `wanted` frames in batches [t, H, W, 3], each with a timing.
-
-        Only the first batch of a chunk carries the chunk's timing; later batches carry None. The output is always read
-        to its end, so that its length can be checked.
-        """
-        previous_seconds = 0.0
-        loading_seconds = self._timing.loading_seconds
-        for seconds, count in self._timing.chunks:
-            timing: ChunkTiming | None = ChunkTiming(seconds - previous_seconds, loading_seconds, self._timing.cold)
-            for part in self._read_parts(count):
-                offset = self.length - len(part)
-                frames = part[max(0, drop - offset) : max(0, drop + wanted - offset)]
-                if frames:
-                    yield np.stack(frames), timing
-                    timing = None
-                    previous_seconds = seconds
-                    loading_seconds = None
-        self.length += sum(1 for _ in self._frames)
-        reported = sum(count for _, count in self._timing.chunks) or self.length
-        if reported != self.length:
-            raise ValueError(f"the program reported {reported} frames, but its output has {self.length}")
-
-    def _read_parts(self, count: int) -> Iterator[list[Frames]]:
-        """Yield the next `count` frames in small batches; 0 reads all remaining frames."""
-        chunk = islice(self._frames, count or None)
-        while part := list(islice(chunk, PART_FRAMES)):
-            self.length += len(part)
-            yield part
-
-
-def find_newest_match(work: Path, pattern: str) -> Path:
-    """Return the most recently modified file or folder in `work` that matches a glob pattern."""
-    relative = Path(pattern).relative_to(work) if Path(pattern).is_absolute() else Path(pattern)
-    matches = sorted(work.glob(str(relative)), key=lambda path: (path.stat().st_mtime_ns, path.name))
-    if not matches:
-        files = sorted(str(path.relative_to(work)) for path in work.rglob("*") if path.is_file())
-        listing = ", ".join(files[:10]) or "none"
-        raise ValueError(f"no output matches result = {relative}; files in the working folder: {listing}")
-    return matches[-1]
-
-
-def fill_placeholders(template: str, values: Mapping[str, str]) -> str:
-    """Replace all placeholders in a template. Other braces are left unchanged."""
-
-    def substitute(match: re.Match[str]) -> str:
-        name = match[1]
-        if name.startswith("json:") and name[5:] in values:
-            return json.dumps(values[name[5:]], ensure_ascii=False)
-        return values.get(name, match[0])
-
-    return _PLACEHOLDER_PATTERN.sub(substitute, template)
-
-
-def check_placeholders(templates: Iterable[str], files: Iterable[str], names: Sequence[str] = PLACEHOLDERS) -> None:
-    """Raise ValueError for an unknown placeholder, or for a name in `files` that is not a plain file name.
-
-    Args:
-        templates: Strings that may contain placeholders.
-        files: Names that are valid in {file:NAME}.
-        names: Placeholders that are available in these templates.
-    """
-    file_placeholders = [f"file:{name}" for name in files]
-    valid = {*names, *(f"json:{name}" for name in names), *file_placeholders}
-    for name in files:
-        if not re.fullmatch(r"[A-Za-z0-9_.-]+", name) or name.startswith("."):
-            raise ValueError(f"files.{name} is invalid: use a plain file name, without a folder or a leading dot")
-    for template in templates:
-        for name in _PLACEHOLDER_PATTERN.findall(template):
-            if name.removeprefix("json:") in PLACEHOLDERS and name not in valid:
-                raise ValueError(
-                    f"{{{name}}} differs from video to video, so it cannot be used with serve = true: the program must "
-                    "read it from each request"
-                )
-            if name not in valid:
-                raise ValueError(
-                    f"unknown placeholder {{{name}}}; available: {', '.join((*names, *file_placeholders))}"
-                )
+    def _create_log_copy(self, name: str) -> Path | None:
+        """Create an empty file in the folder `logs` and return it, or None without that setting."""
+        if not self.logs:
+            return None
+        path = Path(self.logs, f"{name}.log").absolute()
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(b"")
+        return path

@@ -1,89 +1,109 @@
-"""Starting external programs, and terminating them together with their child processes."""
+"""Start external programs, pass on their output, and terminate them together with all processes that they started."""
 
 from __future__ import annotations
 
 import contextlib
 import os
-import signal
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence
-from pathlib import Path
-from typing import Any
+from typing import IO, Any
+
+from generators.supervision.deadline import Deadline
+from generators.supervision.output_log import OutputLog, OutputReader
+from generators.supervision.process_tree import ProcessTree
+from generators.supervision.redaction import redact
 
 GRACE_SECONDS = 5.0
 """Seconds that a program is given to exit by itself, and again between SIGTERM and SIGKILL."""
 
-LOG_TAIL_LINES = 15
-"""Number of lines of a program's output that an error message quotes."""
-
-MIN_SECRET_LENGTH = 6
-"""Minimum length of an environment value that is redacted from error messages."""
-
 PYTHON_VARIABLES = ("PYTHONPATH", "PYTHONHOME", "VIRTUAL_ENV")
 """Environment variables that are not passed on, since the program may run in another Python environment."""
 
-WATCHDOG_SCRIPT = 'read -r _; kill -TERM "-$0" && sleep "$1" && kill -KILL "-$0"'
-"""Shell script that kills a process group when the script's standard input closes, that is, when its parent dies."""
-
 
 class ProgramError(ValueError):
-    """A program gave no video. `returncode` is its exit code if it has ended, as in `subprocess.CalledProcessError`."""
+    """A program gave no video.
 
-    def __init__(self, message: str, returncode: int | None = None, *, timed_out: bool = False) -> None:
+    Attributes:
+        returncode: Its exit code if it has ended by itself, as in `subprocess.CalledProcessError`.
+        evidence: The text from which the cause may be inferred. Unlike the message, it has no hints or warnings.
+    """
+
+    def __init__(
+        self, message: str, returncode: int | None = None, *, timed_out: bool = False, evidence: str | None = None
+    ) -> None:
         super().__init__(message)
         self.timed_out = timed_out
         self.returncode = returncode
+        self.evidence = message if evidence is None else evidence
+
+    def with_message(self, message: str) -> ProgramError:
+        """Return the same failure with another message."""
+        return ProgramError(message, self.returncode, timed_out=self.timed_out, evidence=self.evidence)
+
+
+def describe_failure(problem: str, log: OutputLog, returncode: int | None, *, timed_out: bool = False) -> ProgramError:
+    """Finish the log of a program that has ended, and return an error that quotes the first real error in it."""
+    log.close()
+    message = f"{problem}; {log.errors.describe()}"
+    return ProgramError(message, returncode, timed_out=timed_out, evidence=log.errors.evidence())
 
 
 class ProcessGroup:
-    """A program in its own process group, which is terminated when this process exits, even after SIGKILL.
+    """A program in its own session. It is terminated when this process exits, even after SIGKILL.
 
     Args:
         streams: `stdin`, `stdout` and `stderr`, as for `subprocess.Popen`.
     """
 
     def __init__(self, argv: Sequence[str], cwd: str, env: Mapping[str, str], **streams: Any) -> None:
+        self._tree = ProcessTree()
+        variables = {**env, **self._tree.variables}
         try:
-            self.process = subprocess.Popen(argv, cwd=cwd, env=env, start_new_session=True, **streams)  # noqa: S603
-        except OSError as cause:
-            raise ValueError(f"{argv[0]} cannot be started ({cause.strerror}): check argv and cwd") from cause
-        self._ended = False
-        # A worker can be killed at any moment. Without the watchdog, the program would stay alive and hold the GPU.
-        self._watchdog = subprocess.Popen(  # noqa: S603
-            ["/bin/sh", "-c", WATCHDOG_SCRIPT, str(self.process.pid), f"{GRACE_SECONDS:g}"],
-            stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True,
-        )  # fmt: skip
+            self.process = subprocess.Popen(argv, cwd=cwd, env=variables, start_new_session=True, **streams)  # noqa: S603
+        except (OSError, ValueError) as cause:  # A null character in an argument gives a ValueError.
+            self._tree.end()
+            reason = cause.strerror if isinstance(cause, OSError) else cause
+            raise ValueError(f"{argv[0]} cannot be started ({reason}): check argv and cwd") from cause
+        self._tree.adopt(self.process.pid)
 
     def is_running(self) -> bool:
         """Return whether the program itself is still running. Its child processes may outlive it."""
         return self.process.poll() is None
 
+    def wait(self, seconds: float) -> int | None:
+        """Wait for the program to exit. Return its exit code, or None once it has run for `seconds` more."""
+        deadline = Deadline(seconds)
+        while self.is_running() and not deadline.has_expired():
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self.process.wait(deadline.poll_seconds())
+        return self.process.poll()
+
     def finish(self) -> int:
         """Close the program's standard input, wait briefly for it to exit, then terminate it. Return its exit code."""
         if self.process.stdin is not None:
             self.process.stdin.close()
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            self.process.wait(GRACE_SECONDS)
+        self.wait(GRACE_SECONDS)
         return self.terminate()
 
     def terminate(self) -> int:
         """Terminate the program and all processes that it started. Return its exit code."""
-        if self._ended:
-            return self.process.wait()
-        if self.is_running():
-            # Launchers such as torchrun forward the signal to their own process groups.
-            self._send_signal(signal.SIGTERM)
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                self.process.wait(GRACE_SECONDS)
-        self._send_signal(signal.SIGKILL)
-        self._watchdog.kill()
-        self._watchdog.communicate()
-        self._ended = True
+        # Launchers such as docker and ssh need the time to stop what they have started elsewhere.
+        self._tree.end(GRACE_SECONDS if self.is_running() else 0.0)
         return self.process.wait()
 
-    def _send_signal(self, number: signal.Signals) -> None:
-        with contextlib.suppress(ProcessLookupError, PermissionError):
-            os.killpg(self.process.pid, number)
+
+def run_program(
+    argv: Sequence[str], cwd: str, env: Mapping[str, str], log: OutputLog | IO[bytes], timeout: float
+) -> int | None:
+    """Run a program and return its exit code, or None on timeout. Terminate all processes that it started."""
+    program = ProcessGroup(argv, cwd, env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    assert program.process.stdout is not None
+    reader = OutputReader(program.process.stdout, log.write)
+    try:
+        return program.wait(timeout)
+    finally:
+        program.terminate()
+        reader.drain()
 
 
 def build_environment(changes: Mapping[str, str]) -> dict[str, str]:
@@ -93,10 +113,9 @@ def build_environment(changes: Mapping[str, str]) -> dict[str, str]:
 
 @contextlib.contextmanager
 def redact_errors(variables: Mapping[str, str]) -> Iterator[None]:
-    """Replace the values of environment variables with their names in any ValueError raised in this context.
+    """Replace the values of variables with their names in any ValueError raised in this context.
 
-    Error messages are stored in the results, and variables may hold secrets. Values shorter than `MIN_SECRET_LENGTH`
-    are not replaced.
+    Error messages are stored in the results, and variables may hold secrets.
 
     Example:
         >>> with redact_errors({"API_KEY": "sk-0123"}):
@@ -107,16 +126,7 @@ def redact_errors(variables: Mapping[str, str]) -> Iterator[None]:
     try:
         yield
     except ValueError as error:
-        text = str(error)
-        for name, value in sorted(variables.items(), key=lambda item: -len(item[1])):
-            if len(value) >= MIN_SECRET_LENGTH:
-                text = text.replace(value, f"${name}")
+        text = redact(str(error), variables)
         if isinstance(error, ProgramError):
-            raise ProgramError(text, error.returncode, timed_out=error.timed_out) from None
+            raise error.with_message(text) from None
         raise ValueError(text) from None
-
-
-def read_log_tail(log: Path, since: int = 0) -> str:
-    """Return the last lines of a log file as one line, ignoring the first `since` bytes."""
-    text = log.read_bytes()[since:][-8000:].decode("utf-8", "replace")
-    return " | ".join(line.strip() for line in text.splitlines()[-LOG_TAIL_LINES:] if line.strip()) or "nothing"

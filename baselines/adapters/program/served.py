@@ -5,7 +5,10 @@ The program reads one JSON request per line from its standard input and writes J
     {"ready": true}         The weights are loaded. Sent once, before the first video.
     {"frames": 12}          Twelve more frames are ready. Sent after each chunk, if the program generates several.
     {"done": true}          The video has been written.
-    {"error": "no memory"}  The video failed. The program waits for the next request.
+    {"error": "no memory"}  The video failed. The next video gets a new process.
+
+No error message tells reliably whether the process is intact. After a failed CUDA assert, every later call fails, and
+after any exception a cache may still hold the previous video.
 
 All other lines on standard output, and all of standard error, go to the log.
 
@@ -23,16 +26,18 @@ import queue
 import re
 import struct
 import subprocess
-import threading
 import time
 import weakref
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
-from typing import IO, Any
+from typing import Any
 
-from baselines.adapters.program.process_group import ProcessGroup, ProgramError, read_log_tail
+from baselines.adapters.program.calls import Launch
+from baselines.adapters.program.process_group import ProcessGroup, describe_failure
 from baselines.adapters.program.work_folder import WorkFolder
+from generators.supervision.deadline import Deadline
+from generators.supervision.first_error import remove_hints
+from generators.supervision.output_log import OutputLog, OutputReader
 
 MESSAGE_KEYS = frozenset({"ready", "frames", "done", "error"})
 """A JSON object is a protocol message if it has one of these keys."""
@@ -73,67 +78,98 @@ class NoVideoError(Exception):
     """The program reported that it could not generate the video."""
 
 
+class _Listener:
+    """Queues the messages in a program's output, and logs all other output. An empty message marks the end.
+
+    Attributes:
+        log: The log of the latest video.
+    """
+
+    def __init__(self, process: subprocess.Popen[bytes], log: OutputLog) -> None:
+        assert process.stdout is not None
+        assert process.stderr is not None
+        self.log = log
+        self.messages = queue.SimpleQueue[dict[str, Any]]()
+        self._unfinished_line = b""
+        self._output = OutputReader(process.stdout, self._read_output)
+        self._errors = OutputReader(process.stderr, lambda output: self.log.write(output))
+
+    def is_open(self) -> bool:
+        """Return whether the program can still send messages."""
+        return self._output.is_open()
+
+    def flush(self) -> None:
+        """Write all output so far to the log, and close its files."""
+        self._output.drain()
+        self._errors.drain()
+        self.log.close()
+
+    def _read_output(self, output: bytes) -> None:
+        *lines, self._unfinished_line = (self._unfinished_line + output).split(b"\n")
+        if self._unfinished_line and (not output or len(self._unfinished_line) > MAX_LINE_BYTES):
+            lines.append(self._unfinished_line)
+            self._unfinished_line = b""
+        for line in lines:
+            message = parse_message(line)
+            if "error" in message:
+                self.log.write_note(line.decode("utf-8", "replace"))
+            if message:
+                self.messages.put(message)
+            else:
+                self.log.write(line + b"\n")
+        if not output:
+            self.messages.put({})
+
+
 class ServedProgram:
     """A persistent program that generates one video per request.
 
     The constructor starts the program. It is shut down when this object is garbage collected.
 
     Args:
-        timeout: Default time limit in seconds for loading, and again for each video.
+        log: The log of the first video, which also gets the output of loading.
         folder: Temporary folder with the program's files. It is removed when the program is shut down.
+
+    Attributes:
+        launch: What the program was started with.
     """
 
-    def __init__(
-        self,
-        argv: Sequence[str],
-        cwd: str,
-        env: Mapping[str, str],
-        log: Path,
-        timeout: float,
-        folder: WorkFolder,
-    ) -> None:
-        self._name = argv[0]
-        self._log_path = log
-        self._timeout = timeout
+    def __init__(self, launch: Launch, log: OutputLog, folder: WorkFolder) -> None:
+        self.launch = launch
+        self._name = launch.argv[0]
         self._start_time = time.perf_counter()
         self._loaded = False
-        self._messages = queue.SimpleQueue[dict[str, Any]]()
-        log.write_bytes(b"")
-        with log.open("ab") as errors:  # The program and the listener thread both append to the log.
-            self._group = ProcessGroup(argv, cwd, env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors)
-        process = self._group.process
-        assert process.stdin is not None
-        self._input = process.stdin.fileno()
-        self._listener = threading.Thread(
-            target=_read_messages, args=(process.stdout, log.open("ab", buffering=0), self._messages), daemon=True
-        )
-        self._listener.start()
-        weakref.finalize(self, _shut_down, self._group, folder)
+        pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
+        self._group = ProcessGroup(launch.argv, launch.cwd, launch.env, **pipes)
+        assert self._group.process.stdin is not None
+        self._input = self._group.process.stdin.fileno()
+        self._listener = _Listener(self._group.process, log)
+        weakref.finalize(self, _shut_down, self._group, self._listener, folder)
 
     def prepare_for_request(self) -> bool:
         """Discard messages left over from the previous video, and return whether the program is still running."""
-        while not self._messages.empty():
-            self._messages.get()
-        return self._group.is_running() and self._listener.is_alive()
+        self._listener.flush()
+        while not self._listener.messages.empty():
+            self._listener.messages.get()
+        return self._group.is_running() and self._listener.is_open()
 
-    def make(self, request: Mapping[str, Any], timeout: float | None = None) -> ProgramTiming:
-        """Send a request, wait up to `timeout` seconds until the video is done, and return its timing.
+    def make(self, request: Mapping[str, Any], log: OutputLog, timeout: float) -> ProgramTiming:
+        """Send a request, and return the video's timing. Loading and the video may each take `timeout` seconds.
 
         Raises:
-            ValueError: If the video failed. The program is terminated, unless it reported the failure itself.
+            ValueError: If the video failed. The program is terminated.
             UnreadRequestError: If the program must be restarted for this request.
         """
-        timeout = timeout or self._timeout
         was_loaded = self._loaded
-        log_offset = self._log_path.stat().st_size if was_loaded else 0
+        self._listener.log = log
         code = None
         timed_out = False
+        reported = ""
         try:
             return self._exchange(json.dumps(request).encode() + b"\n", timeout)
         except (EOFError, BrokenPipeError) as error:
             unread = isinstance(error, BrokenPipeError) or self._has_unread_input()
             code = self._group.finish()
-            self._listener.join(POLL_SECONDS)
             if unread and was_loaded:
                 raise UnreadRequestError from None
             problem = f"ended with exit code {code} before " + ("it read a request" if unread else "the video was done")
@@ -143,17 +179,22 @@ class ServedProgram:
             expected = '{"done": true}' if self._loaded else '{"ready": true} or {"done": true}'
             problem = f"timed out after {timeout:g} s without printing {expected}"
         except NoVideoError as error:
-            problem = f"reported an error ({error})"
+            self._group.finish()
+            reported = str(error)
+            problem = f"reported an error ({reported})"
         except BaseException:  # For example Ctrl-C. The program would otherwise keep generating this video.
             self._group.terminate()
             raise
-        last_output = read_log_tail(self._log_path, log_offset)
-        raise ProgramError(f"{self._name} {problem}; last output: {last_output}", code, timed_out=timed_out)
+        finally:
+            self._listener.flush()
+        failure = describe_failure(f"{self._name} {problem}", log, code, timed_out=timed_out)
+        failure.evidence = f"{remove_hints(reported)} {failure.evidence}".strip()
+        raise failure
 
     def _exchange(self, request: bytes, timeout: float) -> ProgramTiming:
         """Send a request and read messages until the video is done."""
         start_time = time.perf_counter()
-        deadline = start_time + timeout
+        deadline = Deadline(timeout)
         loading_seconds = None
         chunks: list[tuple[float, int]] = []
         os.write(self._input, request)
@@ -166,7 +207,7 @@ class ServedProgram:
                 self._loaded = True
                 loading_seconds = now - self._start_time
                 start_time = now
-                deadline = now + timeout
+                deadline = Deadline(timeout)
             if "frames" in message:
                 chunks.append((now - start_time, self._validate_frame_count(message["frames"])))
             if "error" in message or "done" in message:
@@ -181,14 +222,15 @@ class ServedProgram:
             return frames
         raise ValueError(f'{self._name} sent "frames": {frames!r}; expected the number of new frames, at least 1')
 
-    def _next_message(self, deadline: float) -> dict[str, Any]:
+    def _next_message(self, deadline: Deadline) -> dict[str, Any]:
         """Return the next message, or an empty one if the program has exited or closed its standard output."""
-        while time.perf_counter() < deadline:
+        while not deadline.has_expired():
             has_exited = not self._group.is_running()
             if has_exited:
                 self._group.terminate()  # Stop its child processes too, so that the output pipe closes.
+                self._listener.flush()
             with contextlib.suppress(queue.Empty):
-                return self._messages.get(timeout=POLL_SECONDS)
+                return self._listener.messages.get(timeout=POLL_SECONDS)
             if has_exited:
                 return {}
         raise TimeoutError
@@ -202,19 +244,9 @@ class ServedProgram:
         return bool(count)
 
 
-def _read_messages(output: IO[bytes], log: IO[bytes], messages: queue.SimpleQueue[dict[str, Any]]) -> None:
-    """Queue the messages in a program's output and log all other lines. An empty message marks the end."""
-    with output, log:
-        while line := output.readline(MAX_LINE_BYTES):
-            if message := parse_message(line):
-                messages.put(message)
-            else:
-                log.write(line)
-    messages.put({})
-
-
-def _shut_down(program: ProcessGroup, folder: WorkFolder) -> None:
+def _shut_down(program: ProcessGroup, listener: _Listener, folder: WorkFolder) -> None:
     program.finish()
+    listener.flush()
     folder.cleanup()
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import secrets
 import shutil
 import tempfile
@@ -11,6 +12,9 @@ from pathlib import Path
 from filelock import FileLock
 
 PREFIX = "bench_command_"
+
+PROBE_BYTES = 2**18
+"""A disk counts as full if a file of this size does not fit."""
 
 
 class WorkFolder:
@@ -40,6 +44,16 @@ class WorkFolder:
         """Remove the folder and its lock."""
         _remove(self.path.with_suffix(".lock"))
         self._lock.release()
+
+
+def is_disk_full(folder: Path) -> bool:
+    """Return whether a folder's disk is full. Only an attempt to write also reveals a quota or a lack of inodes."""
+    try:
+        with tempfile.TemporaryFile(dir=folder) as probe:
+            probe.write(secrets.token_bytes(PROBE_BYTES))  # A file system may compress zeros.
+    except OSError as error:
+        return error.errno in (errno.ENOSPC, errno.EDQUOT)
+    return False
 
 
 def _lock(path: Path) -> FileLock:
