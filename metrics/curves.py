@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pandas as pd
 
+from metrics.aggregation.pair_windows import extend_start
 from metrics.api import Metric, MetricInfo, Series
 from metrics.cards import load_cards
 from metrics.errors import SettingError
@@ -70,13 +71,21 @@ def _list_candidates(metric: Metric, series: Series, num_frames: int) -> Iterato
         yield {start: float(metric.windows(columns, start, start + metric.compares)[0]) for start in starts}
     sampled = [int(frame) for frame in series.get("frame", ()) if frame is not None]
     yield {start: metric.window(series, start, stop) for start, stop in pairwise([*sampled, num_frames])}
-    windows = list(pairwise(range(0, num_frames + 1, WINDOW_FRAMES)))
-    yield {start: metric.window(series, start, stop) for start, stop in windows}
-    yield {stop - 1: metric.window(series, 0, stop) for _, stop in windows}  # for comparisons with the first frame
+    starts = range(0, num_frames - WINDOW_FRAMES + 1, WINDOW_FRAMES)
+    windows = pairwise([*starts, num_frames])  # The last window also gets the remaining frames.
+    yield {start: metric.window(series, extend_start(metric, series, start), stop) for start, stop in windows}
+    stops = [start + WINDOW_FRAMES for start in starts]
+    yield {stop - 1: metric.window(series, 0, stop) for stop in stops}  # for comparisons with the first frame
 
 
 def _count_values(points: Mapping[int, float | None]) -> int:
     return int(np.isfinite(np.array(list(points.values()), float)).sum())
+
+
+def align_curves(curves: Sequence[pd.DataFrame]) -> pd.DataFrame:
+    """Return a table with one column per curve, interpolated at the seconds at which any curve has a sample."""
+    table = pd.concat([curve.set_index("seconds")["value"] for curve in curves], axis=1, ignore_index=True)
+    return table.sort_index().interpolate(method="index", limit_area="inside")
 
 
 def plot_curves(curves: Mapping[str, Sequence[pd.DataFrame]], info: MetricInfo, ax: Axes | None) -> Axes:
@@ -86,8 +95,7 @@ def plot_curves(curves: Mapping[str, Sequence[pd.DataFrame]], info: MetricInfo, 
 
         _, ax = plt.subplots(layout="constrained")
     for label, videos in curves.items():
-        table = pd.concat([video.set_index("seconds")["value"] for video in videos], axis=1).sort_index()
-        mean = table.interpolate(method="index", limit_area="inside").mean(axis=1)
+        mean = align_curves(videos).mean(axis=1)
         ax.plot(mean.index, mean.to_numpy(), label=label.replace("$", r"\$"))
     ax.set_xlabel("time (s)")
     card = load_cards().get(info.name)

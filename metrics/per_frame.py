@@ -87,6 +87,10 @@ class SeriesMean(WindowedMetric):
         """Return the slice of the series that covers frames start <= i < stop."""
         return slice(start, max(stop - self.compares + 1, start))
 
+    def get_pair_distance(self, series: Series) -> int:
+        """Return the distance from the first to the last frame of one value. See `metrics.aggregation.pair_windows`."""
+        return self.compares - 1
+
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
         return self.scaled(row_means(series[self.column][:, self.inside(start, stop)]))
 

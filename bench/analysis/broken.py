@@ -4,7 +4,8 @@ A blank video has no cuts, no drift and no warp error, so its measured scores wo
 that wherever scores are aggregated. Stored records keep the measured values.
 
 1. A broken video has collapsed at 0 s: its `degradation` is 3 and its `stable_time` is 0.
-2. On every ranking metric, it counts as no better than the worst intact video of any model in the table.
+2. On every ranking metric, it counts as no better than the worst intact video of any model in the table. Over
+   time, this holds in each window.
 """
 
 from __future__ import annotations
@@ -26,9 +27,6 @@ from metrics.content import KINDS
 
 if TYPE_CHECKING:
     import pandas as pd
-
-MEASURED_READINGS = ("sliding", "seam")
-"""Readings that rank nothing and show the course of single videos. They keep the measured values."""
 
 MAX_NAMED_VIDEOS = 5
 
@@ -59,8 +57,10 @@ def fail_if_broken(record: Record) -> Record:
 def penalize_broken(scores: pd.DataFrame, records: Sequence[Record], metrics: Sequence[MetricInfo]) -> pd.DataFrame:
     """Return the `scores` DataFrame in which no broken video is better than the worst intact video.
 
-    An undefined score is replaced too, so that a broken video cannot drop out of its model's mean.
+    An undefined score is replaced too, so that a broken video cannot drop out of its model's mean. The column
+    `measured` keeps the values from before, for outputs that show single videos.
     """
+    scores = scores.assign(measured=scores["value"])
     is_broken = np.array([bool(record.broken) for record in records], dtype=bool)[scores["video"].to_numpy()]
     if not is_broken.any():
         return scores
@@ -78,7 +78,7 @@ def _loss_signs(scores: pd.DataFrame, metrics: Sequence[MetricInfo]) -> pd.Serie
     """Return for each row 1 if a higher value is worse, -1 if a lower value is worse, and 0 if it ranks nothing."""
     signs = {"lower": 1.0, "higher": -1.0, "neither": 0.0}
     by_metric = {metric.name: signs[metric.better] for metric in metrics}
-    by_reading = {name: signs[drift.better] for name, drift in DRIFTS.items()} | dict.fromkeys(MEASURED_READINGS, 0.0)
+    by_reading = {name: signs[drift.better] for name, drift in DRIFTS.items()}
     reading_signs = scores["reading"].map(by_reading).astype(float)
     return reading_signs.fillna(scores["metric"].map(by_metric).astype(float)).fillna(0.0)
 

@@ -60,6 +60,10 @@ class ChunkDiscontinuity(VBenchFlow):
     def begin(self, prompt: str, fps: float) -> _MotionAccumulator:
         return _MotionAccumulator(self, self.network)
 
+    def get_pair_distance(self, series: Series) -> int:
+        """Return 1, because consecutive frames are compared."""
+        return 1
+
     def window(self, series: Series, start: int, stop: int) -> float | None:
         """Compute the score of the pairs within frames start <= i < stop. k is scaled to the window's length."""
         motion = np.array(series["motion"], dtype=np.float64)

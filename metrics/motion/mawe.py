@@ -31,7 +31,7 @@ from typing import Literal
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.api import Part, Prefix, Score, metric, row_means
+from metrics.api import Part, Prefix, Score, Series, metric, row_means
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.flow_statistics import FlowSettings
@@ -77,6 +77,10 @@ class Mawe(FlowSettings, WindowedMetric, FeatureReader):
 
     def features(self) -> tuple[Feature, ...]:
         return (self.flow_feature(),)
+
+    def get_pair_distance(self, series: Series) -> int:
+        """Return 1, because consecutive frames are compared."""
+        return 1
 
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
         names = ("warp_error", "motion", "motion_squared")

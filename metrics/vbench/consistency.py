@@ -21,7 +21,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.alignment.clip import ZERO_NORM_REASON, l2_normalize
-from metrics.api import Part, Score, metric, row_means
+from metrics.api import Part, Score, Series, metric, row_means
 from metrics.appearance.directional_change import directional_change
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.clip import ClipFeatures, ClipSettings
@@ -46,6 +46,10 @@ class _Consistency(WindowedMetric, FeatureReader):
 
     def features(self) -> tuple[Feature, ...]:
         return (self._feature(),)
+
+    def get_pair_distance(self, series: Series) -> int:
+        """Return 1, because consecutive frames are compared."""
+        return 1
 
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
         """Return the consistency of the frame pairs in the window.

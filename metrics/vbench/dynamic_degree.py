@@ -180,9 +180,13 @@ class DynamicDegree(VBenchFlow, ClipwiseSettings):
             return _SampledClips(self, self.network, ClipFormat.for_video(self.clip_seconds, fps))
         return _SampledFlow(self, self.network, sampling_step(fps))
 
+    def get_pair_distance(self, series: Series) -> int:
+        """Return the number of frames from one sampled frame to the next."""
+        return int(series["step"][0] or 1)
+
     def window(self, series: Series, start: int, stop: int) -> float | None:
         """Return the score of the sampled pairs within frames start <= i < stop, or None if there are none."""
-        step = series["step"][0] or 1.0
+        step = self.get_pair_distance(series)
         inside = [
             top
             for top, frame in zip(series["top5"], series["frame"], strict=True)

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.api import Score, metric
+from metrics.api import Score, Series, metric
 from metrics.features.base import Arrays, Feature, VideoFacts
 from metrics.features.networks import InterpolationErrors
 from metrics.vbench.clip_average import ClipwiseMean
@@ -57,6 +57,10 @@ class MotionSmoothness(ClipwiseMean, ResizingReader):
 
     def scaled(self, mean: NDArray[np.float64]) -> NDArray[np.float64]:
         return (255 - mean) / 255
+
+    def get_pair_distance(self, series: Series) -> int:
+        """Return 2, because a frame is predicted from its two neighbors."""
+        return 2
 
     def inside(self, start: int, stop: int) -> slice:
         """Return the slice of predictions whose frame and both neighbors are in the window."""

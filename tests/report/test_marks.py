@@ -13,9 +13,9 @@ from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.stats.significance import fewest_prompts
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from tests.report.paper.test_table_1 import TWO_MODELS, build_report
-from tests.report.paper.test_table_1_curves import build_report as build_curves_report
-from tests.report.paper.test_table_1_curves import make_video
 from tests.report.test_ranking import CLIP, MAWE, data_of
+from tests.support.curve_runs import build_report as build_curves_report
+from tests.support.curve_runs import make_video
 
 SIGNIFICANT, INSIGNIFICANT = 0.001, 0.5
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+import numpy as np
 import pandas as pd
 
 from bench.analysis.broken import fail_if_broken
@@ -18,7 +19,7 @@ from bench.errors import ConfigError
 from bench.store.records import read_record
 from bench.store.store import Store
 from metrics.api import MetricInfo
-from metrics.curves import compute_curve, plot_curves
+from metrics.curves import align_curves, compute_curve, plot_curves
 from metrics.errors import SettingError
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
@@ -36,12 +37,28 @@ def tabulate_curves(rows: pd.DataFrame, stores: Sequence[Store]) -> pd.DataFrame
 
 
 def plot_model_curves(rows: pd.DataFrame, stores: Sequence[Store], ax: Axes | None) -> Axes:
-    """Plot the mean curve of each model in the rows of one metric, under the title that the report uses."""
+    """Plot the mean curve of each model in the rows of one metric, with the report's titles and penalties."""
     metric_class = _find_metric_class(rows, stores)
     by_title: dict[str, list[pd.DataFrame]] = {}
-    for curve in _compute_curves(rows, metric_class):
+    for curve in _penalize_broken_curves(_compute_curves(rows, metric_class), metric_class.info):
         by_title.setdefault(curve["title"].iloc[0], []).append(curve)
     return plot_curves(by_title, metric_class.info, ax)
+
+
+def _penalize_broken_curves(curves: Sequence[pd.DataFrame], metric: MetricInfo) -> Iterator[pd.DataFrame]:
+    """Yield the curves, of which no broken video's is better than the worst intact video at the same time."""
+    is_broken = np.array([curve["broken"].iloc[0] for curve in curves], dtype=bool)
+    if metric.better == "neither" or not is_broken.any():
+        yield from curves
+        return
+    sign = 1.0 if metric.better == "lower" else -1.0
+    worst_losses = (sign * align_curves(curves).loc[:, ~is_broken]).max(axis=1)
+    for curve, is_penalized in zip(curves, is_broken, strict=True):
+        if is_penalized:
+            losses = np.fmax(sign * curve["value"].to_numpy(), worst_losses.loc[curve["seconds"]].to_numpy())
+            yield curve.assign(value=sign * losses)
+        else:
+            yield curve
 
 
 def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]:
@@ -60,7 +77,7 @@ def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]
 
 
 def _compute_curves(rows: pd.DataFrame, metric_class: type[Any]) -> list[pd.DataFrame]:
-    """Return the curve of each video that has one, with the columns `VIDEO_COLUMNS` added."""
+    """Return the curve of each video that has one, with the columns `VIDEO_COLUMNS` and `broken` added."""
     try:
         with use_modules_of(metric_class):
             curves = [curve for curve in _read_curves(rows, metric_class) if len(curve)]
@@ -85,4 +102,5 @@ def _read_curves(rows: pd.DataFrame, metric_class: type[Any]) -> Iterator[pd.Dat
                 f"{record.title} again, or use `series({info.name!r})`."
             )
         metric = restore_metric(score, metric_class)
-        yield compute_curve(metric, score.series, record.num_frames, record.fps).assign(**video)
+        curve = compute_curve(metric, score.series, record.num_frames, record.fps)
+        yield curve.assign(**video, broken=bool(record.broken))

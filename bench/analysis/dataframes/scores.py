@@ -16,6 +16,7 @@ Columns:
 - reading: one of `bench.analysis.temporal.windows.READINGS`.
 - window, start, stop: the index of the window within the reading, and its frame range. All are 0 for a whole video.
 - value: the score, or NaN if it is undefined. Broken videos are penalized; see `bench.analysis.broken`.
+- measured: the score without this penalty.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ import pandas as pd
 
 from bench.analysis.broken import fail_if_broken, penalize_broken
 from bench.analysis.dataframes.score_blocks import ScoreBlock, join_blocks
-from bench.analysis.dataframes.window_scores import describe_unreadable_series, score_windows
+from bench.analysis.dataframes.window_scores import describe_unreadable_series, score_time_windows, score_windows
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.temporal.windows import VBENCH, VIDEO, WINDOW_READINGS, Window
 from bench.analysis.titles import display_title
@@ -79,6 +80,30 @@ def build_scores_table(
 
     scores = join_blocks(blocks, records, [*names, SEAMS])
     return penalize_broken(scores, records, metrics), tuple(notes)
+
+
+def build_curve_scores_table(
+    records: Sequence[Record], metric: MetricInfo, metric_class: type[Any], windows: Mapping[int, Sequence[Window]]
+) -> pd.DataFrame:
+    """Return the whole-video rows of the `scores` DataFrame for one metric, restricted to consecutive time windows.
+
+    The same videos count as in a table: one without a score has none in any window, and a broken one is penalized.
+
+    Args:
+        records: The records of the run.
+        metric: The metric.
+        metric_class: Its class.
+        windows: The windows of each finished video, by the index of its record. Equal numbers mean the same time.
+
+    Raises:
+        PluginError: The metric fails on its own series.
+    """
+    blocks = []
+    with wrap_errors(PluginError, f"metric {metric.name} on its own series"):
+        for video, video_windows in windows.items():
+            values = score_time_windows(records[video].scores.get(metric.name), metric_class, video_windows)
+            blocks.append(ScoreBlock(metric.name, "segment", [video], video_windows, values))
+    return penalize_broken(join_blocks(blocks, records, [metric.name]), records, [metric])
 
 
 def _score_whole_videos(

@@ -8,13 +8,16 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Any, NamedTuple
 
+import numpy as np
+
 from bench.analysis.dataframes.score_blocks import ScoreBlock
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.stats.intervals import DECIBELS
+from bench.analysis.stats.intervals import DECIBELS, Array
 from bench.analysis.temporal.windows import (
     DIFFERENCES,
     Layout,
     Reading,
+    Window,
     WindowReader,
     can_read_series,
     first_seconds,
@@ -27,6 +30,7 @@ from bench.analysis.titles import display_title
 from bench.config.importing.scopes import use_modules_of
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
+from metrics.continuity.scuts import SceneCuts
 from metrics.packed_series import count_values, is_complete
 from metrics.reference.fidelity import IDENTICAL_PSNR
 
@@ -56,6 +60,21 @@ def score_windows(
             batch_readings = _score_batch(batch, scores, metric_class, prefixes, readings)
         for reading, windows, values in batch_readings:
             yield ScoreBlock(metric, reading, videos, windows, values)
+
+
+def score_time_windows(score: StoredScore | None, metric_class: type[Any], windows: Sequence[Window]) -> Array:
+    """Return one video's scores in consecutive windows, with shape [windows, 1]. All are NaN if it has no score.
+
+    Every frame, frame pair and cut counts in exactly one window: a pair and a cut in the window of their later frame.
+    """
+    if score is None or score.value is None or not score.series or not can_read_series(metric_class.info, score):
+        return np.full((len(windows), 1), np.nan)
+    if issubclass(metric_class, SceneCuts):  # Its `window` counts a cut two frames late, when the detector reports it.
+        cuts = np.array(score.series["cuts"], dtype=np.float64)
+        return np.array([[np.sum((start <= cuts) & (cuts < stop))] for _, start, stop in windows], dtype=np.float64)
+    with use_modules_of(metric_class):
+        reader = WindowReader(restore_metric(score, metric_class), [score.series], all_defined=False)
+        return reader.read_over_time(windows)
 
 
 def _choose_prefixes(records: Sequence[Record]) -> list[int]:

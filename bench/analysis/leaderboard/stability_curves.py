@@ -1,32 +1,37 @@
-"""The numbers of Table 1's curves and of its drift column: mean scores in time windows that do not overlap."""
+"""The numbers of Table 1's curves and of its drift column: the table's means, restricted to time windows."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
 from itertools import pairwise
 from statistics import median_low, mode
 
-import numpy as np
 import pandas as pd
 
-from bench.analysis.dataframes.score_blocks import ScoreBlock, join_blocks
+from bench.analysis.dataframes.scores import build_curve_scores_table
 from bench.analysis.dataframes.summary import summarize_scores
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.timelines import choose_axis_end, list_durations
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
-from bench.analysis.temporal.windows import Window, WindowReader, can_read_series, restore_metric
-from bench.errors import PluginError, wrap_errors
+from bench.analysis.temporal.windows import Window
+from bench.errors import PluginError
 from bench.store.records import Record
+from metrics.api import MetricInfo
 
 COLUMNS = ("method", "metric", "start_seconds", "stop_seconds", "mean", "low", "high", "videos")
 """`low` and `high` bound the 95% confidence interval. `videos` counts the videos that have a value in the window."""
 
 CUT_METRIC = "scuts"
+"""The metric whose counts become cuts per minute, because the windows differ in length."""
+
+DRIFT_METRIC = "clip"
+"""The metric of Table 1's drift column. CLIP falls when a video drifts away from its prompt."""
 
 WINDOWS_BY_VIDEOS = {1: 3, 10: 4, 30: 6}
-"""The number of windows, by the least number of videos per model. With few videos, short windows show only noise."""
+"""The number of windows after the first chunk, by the least number of videos per model. Few videos make them noisy."""
 
 WINDOW_FACTORS = {"mawe": 1, "scuts": 1, "clip": 2}
 """CLIP gets twice as many windows, because it varies far less within a video."""
@@ -48,88 +53,140 @@ def tabulate_drawn_curves(report: Report) -> pd.DataFrame:
     return drawn.sort_values("method", key=lambda methods: methods.map(positions), kind="stable", ignore_index=True)
 
 
+def list_drift_curves(report: Report) -> dict[str, tuple[float, ...]]:
+    """Return each model's means of `DRIFT_METRIC` after the shared first chunk, by method, if it has at least two.
+
+    All models start at the same time, so that their drifts are comparable. A window that most of a model's videos do
+    not reach is left out, because its mean would differ by its prompts.
+    """
+    points = summarize_curves(report, [DRIFT_METRIC], intervals=False)
+    own_points = points[points["start_seconds"] >= find_shared_seconds(report.results)]
+    curves = {}
+    for method, windows in own_points.groupby("method"):
+        has_most_videos = 2 * windows["videos"] > windows["videos"].max()
+        if has_most_videos.sum() > 1:
+            curves[str(method)] = tuple(windows.loc[has_most_videos, "mean"])
+    return curves
+
+
 def summarize_curves(report: Report, metrics: Collection[str], *, intervals: bool = True) -> pd.DataFrame:
     """Return the curves of all rows for some metrics of Table 1, with the columns `COLUMNS`.
 
-    A window in which no video of a model has a value has no row. Videos that are too short for two windows give no
-    rows at all.
+    Videos that are too short for two windows give no rows.
     """
     results = report.results
     num_videos = median_low([row.ok for row in select_curve_rows(report)] or [1])
     num_windows = max(count for fewest, count in WINDOWS_BY_VIDEOS.items() if num_videos >= fewest)
+    run_metrics = {metric.name: metric for metric in results.info.metrics}
     tables = []
-    for metric in metrics:
-        edges = choose_window_edges(results, num_windows * WINDOW_FACTORS[metric])
+    for name in metrics:
+        edges = choose_window_edges(results, num_windows * WINDOW_FACTORS[name])
+        if not edges or name not in run_metrics or name not in results.classes:
+            continue
         try:
-            with wrap_errors(PluginError, f"metric {metric} on its own series"):
-                blocks = list(_score_videos(results, metric, edges))
+            table = summarize_windows(results, run_metrics[name], edges, intervals=intervals)
         except PluginError:  # `Results.series_errors` puts this error into the report's notes.
             continue
-        scores = join_blocks(blocks, results.records, [metric])
-        if scores["value"].count() == 0:
-            continue
-        summary = summarize_scores(scores, results.info.metrics, intervals=intervals).dropna(subset=["mean"])
-        table = summary.assign(
-            method=summary["method"].astype(str),
-            metric=metric,
-            start_seconds=np.take(edges, summary["window"]),
-            stop_seconds=np.take(edges, summary["window"] + 1),
-            videos=summary["n"],
-        )
-        tables.append(table[[*COLUMNS]])
+        if not table.empty:
+            tables.append(table)
     return pd.concat(tables, ignore_index=True) if tables else pd.DataFrame(columns=[*COLUMNS])
 
 
-def choose_window_edges(results: Results, num_windows: int) -> list[float]:
-    """Return the seconds that divide the time axis into at most `num_windows`, or [] if fewer than two fit.
+def summarize_windows(
+    results: Results, metric: MetricInfo, edges: Mapping[str, Sequence[float]], *, intervals: bool = True
+) -> pd.DataFrame:
+    """Return each model's mean in each of its windows, with the columns `COLUMNS`. A window without a value has no row.
 
-    Each edge is the time of a frame at the most common frame rate, so windows can differ in length by one frame.
+    Args:
+        results: The results of the run.
+        metric: A metric of the run.
+        edges: The seconds at which each model's windows start, followed by the end of its longest video, by method.
+        intervals: False skips the confidence intervals.
     """
-    durations = list_durations(results)
-    if not durations:
-        return []
-    fps = mode(record.fps for record in results.records if record.status == "ok" and record.fps)
-    num_frames = round(choose_axis_end(durations) * fps)
-    num_windows = min(num_windows, num_frames // MIN_WINDOW_FRAMES)
-    if num_windows < 2:
-        return []
-    return [round(num_frames * index / num_windows) / fps for index in range(num_windows + 1)]
-
-
-def _score_videos(results: Results, metric: str, edges: Sequence[float]) -> Iterator[ScoreBlock]:
-    """Yield the scores of each video that has a readable series. A broken video keeps its measured scores."""
-    metric_class = results.classes.get(metric)
-    if metric_class is None:
-        return
+    windows = {}
     for video, record in enumerate(results.records):
-        score = record.scores.get(metric)
-        if record.status != "ok" or score is None or not score.series or not can_read_series(metric_class.info, score):
-            continue
-        windows = _list_windows(record, edges)
-        if metric == CUT_METRIC:
-            values = np.array([[_count_cuts_per_minute(record, window)] for window in windows])
-        else:
-            reader = WindowReader(restore_metric(score, metric_class), [score.series], all_defined=False)
-            values = reader.read(windows)
-        yield ScoreBlock(metric, "segment", [video], windows, values)
+        if record.status == "ok" and record.fps:
+            windows[video] = _list_windows(record, edges[record.method])
+    scores = build_curve_scores_table(results.records, metric, results.classes[metric.name], windows)
+    scores = _drop_windows_of_broken_videos(scores, results.records)
+    summary = summarize_scores(scores, [metric], intervals=intervals).dropna(subset=["mean"])
+    places = list(zip(summary["method"], summary["window"], strict=True))
+    if metric.name == CUT_METRIC:
+        minutes = _average_minutes(scores, results.records).loc[places].to_numpy()
+        summary = summary.assign(**{name: summary[name] / minutes for name in ("mean", "low", "high")})
+    table = summary.assign(
+        method=summary["method"].astype(str),
+        metric=metric.name,
+        start_seconds=[edges[method][window] for method, window in places],
+        stop_seconds=[edges[method][window + 1] for method, window in places],
+        videos=summary["n"],
+    )
+    return table[[*COLUMNS]]
 
 
 def _list_windows(record: Record, edges: Sequence[float]) -> list[Window]:
-    """Return a video's frames in each window. The window in which it ends counts if it fills at least half of it."""
-    windows = []
-    for number, (start_seconds, stop_seconds) in enumerate(pairwise(edges)):
-        start, stop = round(start_seconds * record.fps), round(stop_seconds * record.fps)
-        if start < stop and 2 * (record.num_frames - start) >= stop - start:
-            windows.append(Window(number, start, min(stop, record.num_frames)))
-    return windows
+    """Return the windows in which a video has frames."""
+    frames = [min(round(seconds * record.fps), record.num_frames) for seconds in edges]
+    return [Window(number, start, stop) for number, (start, stop) in enumerate(pairwise(frames)) if start < stop]
 
 
-def _count_cuts_per_minute(record: Record, window: Window) -> float:
-    """Return the rate of the cuts whose new scene starts in a window.
+def _drop_windows_of_broken_videos(scores: pd.DataFrame, records: Sequence[Record]) -> pd.DataFrame:
+    """Drop the windows after the end of all intact videos, where no score is left to penalize a broken one with."""
+    intact_videos = [video for video, record in enumerate(records) if not record.broken]
+    intact_windows = scores.loc[scores["video"].isin(intact_videos) & scores["value"].notna(), "window"]
+    if intact_windows.empty:
+        return scores
+    return scores[scores["window"] <= intact_windows.max()]
 
-    `SceneCuts.window` would move a cut in the last two frames to the next window, as the detector reports it late.
+
+def _average_minutes(scores: pd.DataFrame, records: Sequence[Record]) -> pd.Series[float]:
+    """Return how long the counted videos last in a window on average, by method and window. Some may end within it."""
+    counted = scores.dropna(subset=["value"])
+    frame_rates = [records[video].fps for video in counted["video"]]
+    minutes = (counted["stop"] - counted["start"]) / frame_rates / 60
+    return minutes.groupby([counted["method"], counted["window"]], observed=True).mean()
+
+
+def find_shared_seconds(results: Results) -> float:
+    """Return the duration of the shared first chunk, or 0 if no video has one. Of several, it is the longest."""
+    durations = [0.0]
+    for record in results.records:
+        if record.status == "ok" and record.fps:
+            seams = (*record.seams, record.num_frames)  # A video that ends with the first chunk has no seam.
+            durations.append(results.shared_frames(replace(record, seams=seams)) / record.fps)
+    return max(durations)
+
+
+def choose_window_edges(results: Results, num_windows: int) -> dict[str, list[float]]:
+    """Return the seconds that divide each model's videos into windows, by method. Empty if fewer than two windows fit.
+
+    The shared first chunk is one window, and at most `num_windows` of equal length follow. All models have the same
+    edges, except that a model's last window ends with its longest video.
     """
-    cuts = record.scores[CUT_METRIC].series["cuts"]
-    count = sum(window.start <= cut < window.stop for cut in cuts if cut is not None)
-    minutes = (window.stop - window.start) / record.fps / 60
-    return count / minutes
+    durations: dict[str, float] = {}
+    for record in results.records:
+        if record.status == "ok" and record.fps:
+            durations[record.method] = max(durations.get(record.method, 0.0), record.num_frames / record.fps)
+    if not durations:
+        return {}
+    fps = mode(record.fps for record in results.records if record.status == "ok" and record.fps)
+    num_frames = round(choose_axis_end(list_durations(results)) * fps)
+    if num_frames < 2 * MIN_WINDOW_FRAMES:
+        return {}
+
+    shared_seconds = find_shared_seconds(results)
+    if round(shared_seconds * fps) >= num_frames:
+        shared_seconds = 0.0
+    shared_frames = round(shared_seconds * fps)
+    own_frames = num_frames - shared_frames
+    num_windows = max(1, min(num_windows, own_frames // MIN_WINDOW_FRAMES))
+    window_frames = own_frames / num_windows
+    stops = [round(shared_frames + window_frames * number) / fps for number in range(1, num_windows + 1)]
+
+    edges = {}
+    for method, duration in durations.items():
+        chunk_edge = [shared_seconds] if 0 < shared_seconds < duration else []
+        # A remainder of less than half a window would give a noisy point, so it extends the window before it.
+        later_edges = [stop for stop in stops if round((duration - stop) * fps) >= window_frames / 2]
+        edges[method] = [0.0, *chunk_edge, *later_edges, duration]
+    return edges

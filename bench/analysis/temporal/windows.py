@@ -35,6 +35,7 @@ from metrics.aggregation.drift import (
     theil_sen,
     window_value,
 )
+from metrics.aggregation.pair_windows import extend_start
 from metrics.api import Metric, MetricInfo, Series, SupportsBatchedWindows
 from metrics.packed_series import to_array
 from metrics.per_frame import WindowedMetric
@@ -211,6 +212,11 @@ class WindowReader:
         rows = [self.values(window.start, window.stop) for window in windows]
         return np.array(rows).reshape(len(windows), len(self._series))
 
+    def read_over_time(self, windows: Sequence[Window]) -> Array:
+        """Like `read`, but a frame pair that crosses the start of a window belongs to that window."""
+        starts = [extend_start(self._metric, self._series[0], window.start) for window in windows]
+        return self.read([window._replace(start=start) for window, start in zip(windows, starts, strict=True)])
+
     def for_video(self, index: int) -> WindowValue:
         """Return a function that gives one video's score on any window, as drift definitions expect."""
 
@@ -243,6 +249,8 @@ def read_windows(
     - "segment": each segment of the layout.
     - Each drift definition in `metrics.aggregation.drift.DRIFTS`, under its name.
 
+    In sliding windows and in segments, a frame pair belongs to the windows of its later frame.
+
     Args:
         reader: The reader of the metric.
         videos: The number of videos.
@@ -262,16 +270,18 @@ def read_windows(
         prefix_windows = [Window(number, 0, stop) for number, stop in enumerate(prefixes)]
         prefix_values = [reader.values(0, stop) if stop <= frames else missing for stop in prefixes]
         yield "prefix", prefix_windows, np.array(prefix_values)
-    for name, windows in (("sliding", sliding), ("own", [Window(0, layout.shared, frames)])):
-        if name in readings:
-            yield name, windows, reader.read(windows)
+    if "sliding" in readings:
+        yield "sliding", sliding, reader.read_over_time(sliding)
+    if "own" in readings:
+        own = [Window(0, layout.shared, frames)]
+        yield "own", own, reader.read(own)
     if any(name in readings for name in ("first", "last", "change")):
         yield from _read_ends(reader, layout, missing)
     if "slope" in readings:
         middles = np.array(starts) + SLIDING_FRAMES / 2
-        yield "slope", whole, _fit_slopes(middles, reader.read(sliding))[None]
+        yield "slope", whole, _fit_slopes(middles, reader.read_over_time(sliding))[None]
     if "segment" in readings:
-        yield "segment", segments, reader.read(segments)
+        yield "segment", segments, reader.read_over_time(segments)
     for name, definition in DRIFTS.items():
         if name in readings:
             drifts = [definition.read(reader.for_video(index), frames, layout.fps) for index in range(videos)]

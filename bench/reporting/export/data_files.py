@@ -237,6 +237,7 @@ def tabulate_worst_windows(report: Report) -> pd.DataFrame:
     results = report.results
     shared_frames = np.array([results.shared_frames(record) for record in results.records], dtype=int)
     scores = results.scores_with(["sliding"])
+    scores = scores.assign(value=scores["measured"])
     windows = scores[(scores["reading"] == "sliding") & scores["value"].notna()]
     windows = windows[windows["start"] >= shared_frames[windows["video"]]]
     worst = [windows[:0]]  # The empty table supplies the columns if no metric has a window.

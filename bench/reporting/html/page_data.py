@@ -88,7 +88,7 @@ def _build_curves(report: Report, keys: Collection[str]) -> dict[str, VideoCurve
     windows = windows.sort_values(["video", "metric", "start"])
     metrics = report.by_name
     curves: dict[str, VideoCurves] = {}
-    for video, metric, start, value in windows[["video", "metric", "start", "value"]].itertuples(index=False):
+    for video, metric, start, value in windows[["video", "metric", "start", "measured"]].itertuples(index=False):
         is_gap = math.isnan(value) or is_identical(value, metrics[metric].unit)
         score = None if is_gap else _round_significant(value)
         video_curves = curves.setdefault(records[video].key, {})

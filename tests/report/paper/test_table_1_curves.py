@@ -5,7 +5,6 @@ from __future__ import annotations
 import io
 from dataclasses import replace
 from itertools import combinations, pairwise
-from pathlib import Path
 
 import numpy as np
 import pandas as pd
@@ -14,49 +13,13 @@ from matplotlib.text import Text
 
 from bench.analysis.leaderboard.stability_curves import tabulate_drawn_curves
 from bench.analysis.leaderboard.table_1 import build_table_1
-from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures import table_1_curves
 from bench.reporting.figures.style import shorten_titles
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.drift import format_drift
-from bench.store.records import StoredScore
-from generators.api import MethodInfo
-from tests.report.sample import PROMPTS, record, run_info
-from tests.support.reports import make_report
-
-NUM_FRAMES, FPS = 240, 10.0
-METRICS = {name: find_plugins().metrics[name] for name in ("mawe", "scuts", "clip")}
-
-
-def make_video(method, *, error=5.0, clip=(0.8, 0.8), cuts=(), num_frames=NUM_FRAMES, fps=FPS, prompt=PROMPTS[0]):
-    """Return a record whose CLIP score changes linearly. `error` is one warp error, or one per frame pair."""
-    ones = [1.0] * (num_frames - 1)
-    series = {
-        "mawe": {"warp_error": (error * np.array(ones)).tolist(), "motion": ones, "motion_squared": ones},
-        "scuts": {"cuts": [float(cut) for cut in cuts]},
-        "clip": {"cosine": np.linspace(*clip, num_frames).tolist()},
-    }
-    scores = {}
-    for name, plugin in METRICS.items():
-        value = plugin.cls().window(series[name], 0, num_frames)
-        scores[name] = StoredScore(value, {}, series[name], plugin.info.version)
-    return record(method, prompt, 0.0, scores=scores, num_frames=num_frames, fps=fps)
-
-
-def describe_run(videos):
-    return replace(
-        run_info(tuple(dict.fromkeys(video.method for video in videos)), Path()),
-        metrics=tuple(plugin.info for plugin in METRICS.values()),
-        prompts=tuple(dict.fromkeys(video.prompt for video in videos)),
-        cells=tuple(f"{video.method}/{video.key}" for video in videos),
-        method_infos={"still": MethodInfo("still", "Still", "", "none", True, "floor")},
-    )
-
-
-def build_report(*videos):
-    return make_report(describe_run(videos), videos, {name: plugin.cls for name, plugin in METRICS.items()})
+from tests.support.curve_runs import FPS, METRICS, NUM_FRAMES, build_report, make_video
 
 
 @pytest.fixture
@@ -86,17 +49,17 @@ def make_random_videos(method, count, *, num_frames=NUM_FRAMES, fps=FPS):
 
 
 def score_by_hand(video, metric, start_seconds, stop_seconds):
-    """Return a video's score in a window, without any code of the product. None if it fills less than half of it."""
+    """Return a video's score in a window, without any code of the product. None if the video has failed."""
     start, stop = round(start_seconds * video.fps), round(stop_seconds * video.fps)
-    if video.status != "ok" or video.num_frames < (start + stop) / 2:
+    if video.status != "ok":
         return None
-    stop = min(stop, video.num_frames)
     series = video.scores[metric].series
     if metric == "clip":
         return 100 * np.mean(series["cosine"][start:stop])
     if metric == "scuts":
         return sum(cut in range(start, stop) for cut in series["cuts"]) * 60 * video.fps / (stop - start)
-    return np.mean([series["warp_error"][pair] / series["motion"][pair] / 9.5 for pair in range(start, stop - 1)])
+    pairs = range(max(0, start - 1), stop - 1)
+    return np.mean([series["warp_error"][pair] / series["motion"][pair] / 9.5 for pair in pairs])
 
 
 @pytest.mark.parametrize(("num_prompts", "num_windows"), [(4, 3), (12, 4), (30, 6)])
@@ -138,20 +101,6 @@ def test_every_drawn_point_is_in_the_csv_file_and_follows_from_the_stored_series
     assert build_table_1(report).drift_curves["whole"] == pytest.approx(clip)
 
 
-def test_a_video_counts_in_the_window_in_which_it_ends_if_it_fills_half_of_it():
-    videos = [make_random_videos("a", 3, num_frames=length)[index] for index, length in enumerate((240, 200, 199))]
-    points = tabulate_drawn_curves(build_report(*videos)).query("metric == 'scuts'")
-    assert points["videos"].tolist() == [3, 3, 2]
-    assert points["mean"].iloc[-1] == pytest.approx(
-        np.mean([score_by_hand(video, "scuts", 16, 24) for video in videos[:2]])
-    )
-
-
-def test_a_window_without_a_cut_shows_none():
-    points = tabulate_drawn_curves(build_report(make_video("a", cuts=[79, 160])))
-    assert points.query("metric == 'scuts'")["mean"].tolist() == pytest.approx([7.5, 0, 7.5])
-
-
 def test_the_drift_is_the_change_from_the_first_window_to_the_last():
     table = build_table_1(build_report(make_video("a", clip=(0.9, 0.6)), make_video("b")))
     assert {method: format_drift(curve) for method, curve in table.drift_curves.items()} == {"a": "-25", "b": "0.0"}
@@ -164,7 +113,7 @@ def test_neither_a_trivial_baseline_nor_an_outlier_flattens_the_axis(draw):
     mawe, _, _ = draw(report).axes
     low, high = mawe.get_ylim()
     assert 1 < high / low < 2
-    assert mawe.get_title("right") == "off scale: up to 133.9"
+    assert mawe.get_title("right") == "off scale: up to 132.2"
 
 
 def test_the_axis_grows_for_an_outlier_just_above_the_intervals(draw):

@@ -3,12 +3,14 @@
 import numpy as np
 import pytest
 
-from bench.analysis.temporal.windows import WindowReader
+from bench.analysis.temporal.windows import Window, WindowReader
 from metrics.alignment.clip import ClipScore
 from metrics.api import SupportsBatchedWindows
 from metrics.appearance.exposure import Exposure
 from metrics.continuity.repetition import SinkCollapse
+from metrics.motion.chunk_discontinuity import ChunkDiscontinuity
 from metrics.motion.mawe import Mawe
+from metrics.motion.mawe_fast import MaweFast
 from metrics.motion.stillness import Stillness
 from metrics.stability.degradation import Degradation
 from metrics.stability.severity import build_series
@@ -16,6 +18,7 @@ from metrics.stability.stable_time import StableTime
 from metrics.stability.stagnation import Stagnation
 from metrics.stability.subject_drift import SubjectDrift
 from metrics.vbench.consistency import SubjectConsistency
+from metrics.vbench.dynamic_degree import DynamicDegree
 from metrics.vbench.flickering import Flickering
 from metrics.vbench.quality import AestheticQuality, ImagingQuality
 from metrics.vbench.smoothness import MotionSmoothness
@@ -87,3 +90,34 @@ def test_batched_stability_windows_equal_single_windows(metric, omitted, rates) 
     for start, stop in ((0, end), (0, end // 2), (end // 3, end), (9, 25), (3, 4), (7, 7), (end, end + 5)):
         alone = np.array([metric.window(video, start, stop) for video in videos], float)
         np.testing.assert_array_equal(metric.windows(columns, start, stop), alone)
+
+
+@pytest.mark.parametrize(
+    ("metric", "name", "later_frames", "constants"),
+    [
+        (Mawe(), "warp_error", range(1, 25), {"motion": [1.0] * 24, "motion_squared": [1.0] * 24}),
+        (
+            MaweFast(),
+            "warp_error",
+            [4, 8, 9, 16, 20],
+            {"pair": [3, 7, 8, 15, 19], **{name: [1.0] * 5 for name in ("weight", "motion", "motion_squared")}},
+        ),
+        (DynamicDegree(), "top5", range(3, 25, 3), {"frame": [*range(0, 22, 3)], "step": [3.0], "threshold": [1.0]}),
+        (SubjectConsistency(), "previous", range(1, 25), {"first": [1.0] * 24}),
+        (ChunkDiscontinuity(), "motion", range(1, 25), {"jumps": [1.0]}),
+        (Stillness(), "frozen", range(1, 25), {}),
+        (Flickering(), "difference", range(1, 25), {}),
+        (MotionSmoothness(), "error", range(2, 25, 2), {}),
+        (ClipScore(), "cosine", range(25), {}),
+    ],
+    ids=lambda value: value.info.name if hasattr(value, "info") else "",
+)
+def test_over_time_each_value_counts_only_in_the_window_of_its_last_frame(metric, name, later_frames, constants):
+    windows = [Window(0, 0, 8), Window(1, 8, 16), Window(2, 16, 25)]
+
+    def read(changed_frame):
+        series = {name: [1.0 if frame == changed_frame else 0.5 for frame in later_frames], **constants}
+        return WindowReader(metric, [series], all_defined=False).read_over_time(windows)[:, 0]
+
+    for frame in later_frames:
+        assert (read(frame) != read(None)).tolist() == [start <= frame < stop for _, start, stop in windows]
