@@ -30,12 +30,15 @@ def list_(kind: str, name: str, plugins: tuple[str, ...], profile: str) -> None:
     """
     from bench.cli import listing
     from bench.config.catalog import find_plugins
-    from bench.config.profile import load_profile, packaged_sections
+    from bench.config.presets import PRETRAINED_PROFILE, load_presets
+    from bench.config.profile import load_profile
     from bench.reporting.terminal.screen import detect_screen
 
     def list_all_methods() -> listing.Rows:
         selected = load_profile(profile or "mini")
-        selected = msgspec.structs.replace(selected, methods=packaged_sections() | dict(selected.methods))
+        pretrained = load_profile(PRETRAINED_PROFILE).methods
+        presets = {name: section for name, section in pretrained.items() if name in load_presets()}
+        selected = msgspec.structs.replace(selected, methods=presets | dict(selected.methods))
         return listing.list_methods(find_plugins(plugins).with_sections(selected.methods), selected)
 
     if name:

@@ -18,9 +18,8 @@ import dataclasses
 import difflib
 import hashlib
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cache
 from importlib.metadata import EntryPoint
 from pathlib import Path
 from typing import Any, Generic, TypeVar
@@ -31,15 +30,10 @@ from bench.config.discovery import UserModule, list_user_modules
 from bench.config.environment import PACKAGE_ROOT
 from bench.config.importing.loading import import_entry_point, import_plugin_file, import_user_module
 from bench.config.importing.scopes import forget_outdated_modules
-from bench.config.profile import (
-    Profile,
-    Settings,
-    convert_setting,
-    load_profile,
-    merge_tables,
-    packaged_profiles,
-    packaged_sections,
-)
+from bench.config.presets import MODERN_PROFILE, load_presets
+from bench.config.profile import Profile, convert_setting
+from bench.config.sections import CLASS_KEY as CLASS_KEY
+from bench.config.sections import Settings, as_section, inherit_section
 from bench.errors import ConfigError, PluginError
 from generators.api import NAME_PATTERN, MethodInfo
 from metrics.api import MetricInfo
@@ -50,9 +44,6 @@ DEFAULT_GROUPS = ("table", "floor")
 """The method groups that `all` selects in every profile: the compared models and the trivial baselines."""
 
 Info = TypeVar("Info", MethodInfo, MetricInfo)
-
-CLASS_KEY = "class"
-"""The key that makes a section of a profile define a method."""
 
 DESCRIPTION_KEYS = ("title", "paper", "licence", "group", "note")
 """The keys in such a section that describe the method and are not settings."""
@@ -75,6 +66,7 @@ class Plugin(Generic[Info]):
         files: Those Python files.
         code: The content of a method's plugin file.
         parent: The method that a section names with `class`. The section's method has the parent's code and origin.
+        is_preset: Whether the method is a preset; see `bench.config.presets`.
     """
 
     cls: type[Any]
@@ -85,11 +77,17 @@ class Plugin(Generic[Info]):
     files: tuple[Path, ...] = ()
     code: bytes = field(default=b"", repr=False)
     parent: Plugin[Info] | None = None
+    is_preset: bool = False
 
     @property
     def is_built_in(self) -> bool:
         """True if the benchmark itself registers this method or metric."""
         return self.parent is None and not self.digest and self.origin.startswith(BUILT_IN_PREFIXES)
+
+    @property
+    def kind(self) -> str:
+        """The table of a profile that has the plugin's section: "methods" or "metrics"."""
+        return "methods" if isinstance(self.info, MethodInfo) else "metrics"
 
     @property
     def root(self) -> Plugin[Info]:
@@ -105,32 +103,17 @@ class Plugin(Generic[Info]):
 def find_section(plugin: Plugin[Any], profile: Profile) -> Settings:
     """Return the section of a profile that configures a method or metric.
 
-    Packaged profiles configure built-in methods and metrics. A plugin that took one of their names gets only the
-    settings that the user added. A method with a parent inherits the parent's section.
+    A plugin that has the name of a preset, or of a built-in method or metric, gets only the settings that the user has
+    set. A method with a parent inherits the parent's section.
     """
-    name = plugin.info.name
-    kind = "methods" if isinstance(plugin.info, MethodInfo) else "metrics"
-    section: Settings = getattr(profile, kind).get(name, {})
+    section = as_section(getattr(profile, plugin.kind).get(plugin.info.name, {}))
+    root = plugin.root
+    is_defined_by_section = root.origin == f"[methods.{root.info.name}]"
+    if not root.is_built_in and not is_defined_by_section:
+        section = section.without_built_in()
     if plugin.parent is not None:
         return inherit_section(find_section(plugin.parent, profile), section)
-    if not section or plugin.is_built_in or plugin.digest == section.get(CLASS_KEY):
-        return section
-    packaged = [getattr(other, kind).get(name, {}) for other in _load_packaged_profiles()]
-    # The section extends a packaged one only if it has all of its keys.
-    inherited = [other for other in packaged if other.keys() <= section.keys()]
-    return {key: value for key, value in section.items() if all(other.get(key) != value for other in inherited)}
-
-
-def inherit_section(parent: Settings, section: Settings) -> Settings:
-    """Merge a section over the section of the method that it names with `class`. The title is not inherited."""
-    inherited = {key: value for key, value in parent.items() if key != "title"}
-    own = {key: value for key, value in section.items() if key != CLASS_KEY}
-    return {CLASS_KEY: section[CLASS_KEY], **merge_tables(inherited, own)}
-
-
-@cache
-def _load_packaged_profiles() -> tuple[Profile, ...]:
-    return tuple(map(load_profile, packaged_profiles()))
+    return section
 
 
 def strip_description(section: Settings) -> Settings:
@@ -142,7 +125,8 @@ def strip_description(section: Settings) -> Settings:
     """
     if CLASS_KEY not in section:
         return section
-    return {key: value for key, value in section.items() if key not in (CLASS_KEY, *DESCRIPTION_KEYS)}
+    settings = {key: value for key, value in section.items() if key not in (CLASS_KEY, *DESCRIPTION_KEYS)}
+    return as_section(section).with_values(settings)
 
 
 RESERVED_NAMES = frozenset(
@@ -169,25 +153,33 @@ class Catalog:
     Attributes:
         broken: The reasons why entry points or modules cannot be used, by "method NAME" or "metric NAME".
         classes: The classes that a section of a profile can name with `class`.
+        unusable_methods: The names that the user's broken methods declare. No preset runs in their place.
+        joins_preset_groups: Whether a user's method can join a group of presets. Otherwise its group replaces theirs.
     """
 
     methods: Mapping[str, Plugin[MethodInfo]]
     metrics: Mapping[str, Plugin[MetricInfo]]
     broken: Mapping[str, str]
     classes: Mapping[str, type[Any]] = field(default_factory=dict)
+    unusable_methods: frozenset[str] = frozenset()
+    joins_preset_groups: bool = False
 
     def with_sections(self, sections: Mapping[str, Settings]) -> Catalog:
         """Return a copy of the catalog that includes the methods which `[methods.NAME]` sections define."""
-        definitions = {name: section for name, section in sections.items() if CLASS_KEY in section}
+        definitions = {name: as_section(section) for name, section in sections.items() if CLASS_KEY in section}
+        extends_modern = any(section.extends_modern for section in definitions.values())
         for name in sorted(definitions.keys() & self.methods.keys()):
             existing = self.methods[name]
-            if name in RESERVED_NAMES or not (existing.is_built_in or name in packaged_sections()):
+            if name in RESERVED_NAMES or not (existing.is_built_in or name in load_presets()):
                 raise ConfigError(f"[methods.{name}]: the name is taken by {existing.origin}; choose another")
             if not existing.is_built_in:
-                del definitions[name]  # A plugin takes precedence over a method of a built-in profile.
+                del definitions[name]  # A plugin takes precedence over a preset.
+        for name in definitions.keys() & self.unusable_methods:
+            if definitions[name].is_preset:
+                del definitions[name]
         methods = {**self.methods, **{name: self._resolve_section(name, definitions)[0] for name in definitions}}
         _check_group_names(methods)
-        return replace(self, methods=methods)
+        return replace(self, methods=methods, joins_preset_groups=extends_modern)
 
     def hashes(self, files: Sequence[str]) -> dict[str, str]:
         """Return the SHA-256 that each plugin file had when it was imported, by path."""
@@ -233,7 +225,7 @@ class Catalog:
             description = convert_setting(dict[str, str], given, f"methods.{name}")
             description["title"] = to_one_line(description.get("title", "")) or name
             info = _validate_info(replace(parent.info, name=name, **description), f"[methods.{name}]")
-        return replace(parent, info=info, parent=parent), section
+        return replace(parent, info=info, parent=parent, is_preset=False), section
 
     def _define_method(self, name: str, section: Settings) -> Plugin[MethodInfo]:
         where = f"methods.{name}"
@@ -251,7 +243,8 @@ class Catalog:
             follows_prompts=follows(section) if callable(follows) else follows and continues,
             note=description["note"],
         )
-        return Plugin(cls, _validate_info(info, f"[{where}]"), f"[{where}]", section[CLASS_KEY])
+        is_preset = as_section(section).is_preset
+        return Plugin(cls, _validate_info(info, f"[{where}]"), f"[{where}]", section[CLASS_KEY], is_preset=is_preset)
 
     def choose_methods(self, selection: str, also: Sequence[str] = ()) -> list[str]:
         """Return the names of the selected methods, in order and without duplicates.
@@ -262,14 +255,28 @@ class Catalog:
         """
         if not self.methods:
             raise ConfigError("no methods found: install this package, for example with `pip install -e .`")
-        groups: dict[str, list[str]] = {"all": []}
-        for name, plugin in self.methods.items():
-            groups.setdefault(plugin.info.group, []).append(name)
-            if plugin.info.group in DEFAULT_GROUPS or name in also:
-                groups["all"].append(name)
         if not split_commas(selection):
             raise ConfigError("no method selected. Pass comma-separated names, or all.")
-        return self._expand_selection(split_commas(selection), self.methods, "method", groups)
+        groups = self._list_groups(also)
+        # A user's group takes precedence over a preset of its name.
+        names = [name for name, plugin in self.methods.items() if not (plugin.is_preset and name in groups)]
+        chosen = _expand_groups(split_commas(selection), names, groups)
+        for name in chosen:
+            self._require(name, self.methods, "method", [*groups])
+        return chosen
+
+    def _list_groups(self, also: Sequence[str]) -> dict[str, list[str]]:
+        """Return the names of the methods in each group, including "all"."""
+        own_groups = {plugin.info.group for plugin in self.methods.values() if not plugin.root.is_preset}
+        replaced_groups = set() if self.joins_preset_groups else own_groups
+        groups: dict[str, list[str]] = {"all": []}
+        for name, plugin in self.methods.items():
+            group = plugin.info.group
+            if not (plugin.is_preset and group in replaced_groups and group == load_presets()[name].section["group"]):
+                groups.setdefault(group, []).append(name)
+            if group in DEFAULT_GROUPS or name in also:
+                groups["all"].append(name)
+        return groups
 
     def note_unusable_methods(self) -> list[str]:
         """Return a note for each entry point or module whose methods cannot be selected."""
@@ -278,21 +285,15 @@ class Catalog:
 
     def choose_metrics(self, names: Iterable[str]) -> list[str]:
         """Expand metric names, groups in `metrics.GROUPS` and "all" into names, in order and without duplicates."""
-        return self._expand_selection(names, self.metrics, "metric", {**GROUPS, "all": tuple(self.metrics)})
+        groups = {**GROUPS, "all": tuple(self.metrics)}
+        chosen = _expand_groups(names, self.metrics, groups)
+        for name in chosen:
+            self._require(name, self.metrics, "metric", [*groups])
+        return chosen
 
     def named_metrics(self, named: Iterable[str]) -> tuple[str, ...]:
         """Return the metrics that were requested by their own name, not through a group."""
         return tuple(word for word in dict.fromkeys(named) if word in self.metrics)
-
-    def _expand_selection(
-        self, named: Iterable[str], known: Mapping[str, Any], kind: str, groups: Mapping[str, Sequence[str]]
-    ) -> list[str]:
-        """Expand group names and drop repeats. A method or metric takes precedence over a group of the same name."""
-        expanded = [(word,) if word in known else groups.get(word, (word,)) for word in named]
-        chosen = list(dict.fromkeys(name for names in expanded for name in names))
-        for name in chosen:
-            self._require(name, known, kind, [*groups])
-        return chosen
 
     def _require(self, name: str, known: Mapping[str, Any], kind: str, groups: Sequence[str]) -> None:
         """Raise an error with the reason or with suggestions if `name` is not in `known`."""
@@ -300,6 +301,11 @@ class Catalog:
             return
         if f"{kind} {name}" in self.broken:
             raise PluginError(f"{kind} {name!r} cannot be used: {self.broken[f'{kind} {name}']}")
+        if kind != "metric" and name in {*load_presets(), *_list_preset_groups()} - {*groups}:
+            raise ConfigError(
+                f"unknown {kind} {name!r} in this profile. Presets need a profile for pretrained models, such as "
+                f"{MODERN_PROFILE}, table1 or a file that extends one"
+            )
         available = ", ".join([*groups, *sorted(known)]) or "none (install this package with `pip install -e .`)"
         message = f"unknown {kind} {name!r}. Available: {available}"
         if similar := difflib.get_close_matches(name, [*groups, *known], 1):
@@ -311,6 +317,16 @@ class Catalog:
             if kind == "method":
                 message += f", or put the file into {PACKAGE_ROOT / 'baselines'}"
         raise ConfigError(message)
+
+
+def _expand_groups(words: Iterable[str], names: Collection[str], groups: Mapping[str, Sequence[str]]) -> list[str]:
+    """Replace groups with their members, and drop repeats. One of `names` takes precedence over a group."""
+    expanded = [(word,) if word in names else groups.get(word, (word,)) for word in words]
+    return list(dict.fromkeys(name for members in expanded for name in members))
+
+
+def _list_preset_groups() -> set[str]:
+    return {preset.section["group"] for preset in load_presets().values()}
 
 
 @withhold_stdin()
@@ -336,18 +352,20 @@ def find_plugins(files: Sequence[str] = (), *, user_methods: bool = True) -> Cat
     methods = _load_plugins("method", entries, MethodInfo, broken)
     metrics = _load_plugins("metric", metric_entry_points(), MetricInfo, broken)
     classes = _load_entry_points("method class", find_method_entries("bench.method_classes"), broken)
+    unusable_methods = entries.keys() - methods.keys()
     if user_methods:
-        _add_user_modules(methods, broken)
+        unusable_methods |= _add_user_modules(methods, broken)
     for file in files:
         found_methods, found_metrics = load_plugin_file(file)
         _add_plugins(methods, found_methods, file)
         _add_plugins(metrics, found_metrics, file)
     _check_group_names(methods)
-    return Catalog(methods, metrics, broken, classes)
+    return Catalog(methods, metrics, broken, classes, frozenset(unusable_methods))
 
 
-def _add_user_modules(methods: dict[str, Plugin[MethodInfo]], broken: dict[str, str]) -> None:
-    """Add the methods that the user put into `baselines/`. Record each unusable module in `broken`."""
+def _add_user_modules(methods: dict[str, Plugin[MethodInfo]], broken: dict[str, str]) -> set[str]:
+    """Add the user's methods in `baselines/`, and return the names of those that fail. Record reasons in `broken`."""
+    unusable: set[str] = set()
     modules = []
     for path in list_user_modules():
         if path.name.startswith("_"):
@@ -362,6 +380,7 @@ def _add_user_modules(methods: dict[str, Plugin[MethodInfo]], broken: dict[str, 
         except PluginError as error:
             free = [name for name in module.declared_names if name not in methods and f"method {name}" not in broken]
             broken.update({f"method {name}": str(error) for name in free or [module.name]})
+            unusable.update(free)
             continue
         methods.update(found)
         if module.sources and not found and not any(other.imports(module) for other in modules):
@@ -369,6 +388,7 @@ def _add_user_modules(methods: dict[str, Plugin[MethodInfo]], broken: dict[str, 
                 f"{module.origin}: has no class with @method; see baselines/README.md. "
                 "If it is not a method, start its name with an underscore"
             )
+    return unusable
 
 
 def _load_user_module(module: UserModule, known: Mapping[str, Plugin[MethodInfo]]) -> dict[str, Plugin[MethodInfo]]:
@@ -541,8 +561,9 @@ def _check_group_names(methods: Mapping[str, Plugin[MethodInfo]]) -> None:
     }
     user_groups = set(groups)
     if user_groups & methods.keys():
-        user_groups -= {"sections", *(section.get("group") for section in packaged_sections().values())}
-    names = {name for name, plugin in methods.items() if name in RESERVED_NAMES or not plugin.is_built_in}
+        user_groups -= {"sections", *_list_preset_groups()}
+    own_names = {name for name, plugin in methods.items() if not plugin.is_built_in and not plugin.is_preset}
+    names = own_names | (RESERVED_NAMES & methods.keys())
     taken = [
         (methods[name].origin, "method", name) for name in names & {*user_groups, *RESERVED_GROUPS, *RESERVED_WORDS}
     ]

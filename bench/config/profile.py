@@ -15,7 +15,7 @@ import copy
 import json
 import re
 import tomllib
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from datetime import date, time
 from functools import lru_cache
 from importlib import resources
@@ -25,11 +25,11 @@ from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
 import msgspec
 from msgspec import Meta, Struct
 
+from bench.config.presets import MODERN_PROFILE, PRETRAINED_PROFILE, defines_method, select_presets
 from bench.config.provenance import current_release
+from bench.config.sections import CLASS_KEY, Section, find_table, merge_tables
+from bench.config.sections import Settings as Settings
 from bench.errors import ConfigError
-
-Settings = Mapping[str, Any]
-"""The settings of a method, a metric or the first chunk, by name. Values have types that TOML and JSON share."""
 
 Overrides = Mapping[str, object] | Sequence[str]
 """Changes to a profile: values by dotted key, or "dotted.key=value" strings as given to `--set`."""
@@ -152,9 +152,6 @@ _ADAPTER_ALIASES = {"conditioning": "takes", "drop_leading_frames": "drop"}
 CLASS_ALIASES = {"command": _ADAPTER_ALIASES, "diffusers_video": _ADAPTER_ALIASES}
 """Clearer spellings of keys in sections that define a method, by the value of `class`."""
 
-LATER_PRESETS = ("causal_forcing", "reward_forcing", "cosmos3_nano", "echo", "minimax_h3")
-"""Presets that 0.11.0 added. An older profile may define a method of the same name, which inherits nothing."""
-
 
 def packaged_profiles() -> list[str]:
     """Return the names of the built-in profiles."""
@@ -162,23 +159,32 @@ def packaged_profiles() -> list[str]:
     return sorted(entry.name.removesuffix(".toml") for entry in files if entry.name.endswith(".toml"))
 
 
-def packaged_sections() -> dict[str, Settings]:
-    """Return the sections of all built-in profiles that define a method with `class = "..."`, by method name."""
-    sections: dict[str, Settings] = {}
-    for name in packaged_profiles():
-        sections |= {method: section for method, section in load_profile(name).methods.items() if "class" in section}
-    return sections
-
-
-def load_profile(source: str, overrides: Overrides = ()) -> Profile:
+def load_profile(source: str, overrides: Overrides = (), *, inherited_presets: Collection[str] = ()) -> Profile:
     """Load a built-in profile by name, or a profile from a .toml file, and apply overrides.
+
+    A section that defines its own method inherits from the preset of its name only if that is in `inherited_presets`.
 
     Raises:
         ConfigError: The profile cannot be read, or a key or value is invalid.
     """
-    raw = _read_with_parents(source, children=())
-    _apply_overrides(raw, overrides)
-    return _validate_profile(raw, f"profile {source}")
+    files = _read_with_parents(source, children=())
+    built_in_names = packaged_profiles()
+    built_in = [raw for name, raw in files.items() if name in built_in_names]
+    user_files = [raw for name, raw in files.items() if name not in built_in_names]
+    own_methods = find_table(_merge_layers(user_files, overrides), ["methods"])
+
+    extends_modern = MODERN_PROFILE in files
+    presets = {}
+    if PRETRAINED_PROFILE in files:
+        presets = select_presets(own_methods, extends_modern=extends_modern, inherited=inherited_presets)
+
+    profile = _build_profile([*built_in, {"methods": presets}], user_files, overrides, f"profile {source}")
+    for name, section in profile.methods.items():
+        assert isinstance(section, Section)
+        has_preset_class = name in presets and section.get(CLASS_KEY) == presets[name][CLASS_KEY]
+        section.is_preset = has_preset_class and not defines_method(section.own)
+        section.extends_modern = extends_modern
+    return profile
 
 
 def is_profile_file(source: str) -> bool:
@@ -187,22 +193,11 @@ def is_profile_file(source: str) -> bool:
 
 
 def is_set_by_user(key: str, source: str | None, overrides: Overrides) -> bool:
-    """Return whether an override or a profile file sets a key such as "run.executor". Built-in profiles do not count.
-
-    The profile must have been loaded before, which checks its chain of `extends`.
-    """
+    """Return whether an override or a user's profile file sets a key such as "run.executor"."""
     section, name = key.split(".")
-    raw: dict[str, Any] = {}
-    _apply_overrides(raw, overrides)
-    if name in raw.get(section, {}):
-        return True
-    while source and source not in packaged_profiles():
-        raw = _read_toml(source)
-        if name in raw.get(section, {}):
-            return True
-        parent = raw.get(EXTENDS, "")
-        source = str(Path(source).parent / parent) if is_profile_file(parent) else None
-    return False
+    files = _read_with_parents(source, children=()) if source else {}
+    user_files = [raw for file, raw in files.items() if file not in packaged_profiles()]
+    return name in find_table(_merge_layers(user_files, overrides), [section])
 
 
 def merge_overrides(*layers: Overrides) -> dict[str, Any]:
@@ -253,31 +248,53 @@ def _to_plain_value(value: object, key: str) -> object:
     raise ConfigError(f"{key}: a setting must be a string, number, boolean, list or dictionary, got {value!r}")
 
 
-def _read_with_parents(source: str, children: tuple[str, ...]) -> dict[str, Any]:
-    """Read a profile and merge it over its ancestors. `children` are the profiles that led here, to detect cycles."""
+def _read_with_parents(source: str, children: tuple[str, ...]) -> dict[str, dict[str, Any]]:
+    """Read a profile and its ancestors, the oldest first. `children` led here, and reveal cycles."""
     raw = _read_toml(source)
     if EXTENDS not in raw:
-        _resolve_aliases(raw, raw)
-        return raw
+        return {source: raw}
     parent = convert_setting(str, raw.pop(EXTENDS), f"profile {source}: {EXTENDS}")
     if is_profile_file(parent):
         parent = str(Path(source).parent / parent)
     if parent in (*children, source):
         raise ConfigError(f"profile {source}: {EXTENDS} = {parent!r} leads back to itself. Extend another profile.")
-    inherited = _read_with_parents(parent, (*children, source))
-    if parent in packaged_profiles():
-        _drop_redefined_presets(inherited, raw)
-    merged = merge_tables(inherited, raw)
-    _resolve_aliases(merged, raw)
+    return {**_read_with_parents(parent, (*children, source)), source: raw}
+
+
+def _merge_layers(layers: Sequence[dict[str, Any]], overrides: Overrides) -> dict[str, Any]:
+    """Merge parsed profiles, each over the ones before it, and apply overrides to the result."""
+    merged: dict[str, Any] = {}
+    for layer in layers:
+        merged = merge_tables(merged, copy.deepcopy(layer))
+        _resolve_aliases(merged, layer)
+    _apply_overrides(merged, overrides)
     return merged
 
 
-def _drop_redefined_presets(inherited: dict[str, Any], child: Settings) -> None:
-    """Remove those of the `LATER_PRESETS` from a built-in profile that its child defines completely, in place."""
-    for name in LATER_PRESETS:
-        section = _find_table(child, ("methods", name))
-        if "class" in section and section.keys() & {"argv", "pipeline"}:
-            _find_table(inherited, ("methods",)).pop(name, None)
+def _build_profile(
+    built_in: Sequence[dict[str, Any]], user_files: Sequence[dict[str, Any]], overrides: Overrides, where: str
+) -> Profile:
+    """Merge and validate the layers of a profile. `where` prefixes error messages."""
+    raw = _merge_layers([*built_in, *user_files], overrides)
+    try:
+        profile: Profile = convert_setting(Profile, raw, "")
+    except ConfigError as error:
+        raise ConfigError(f"{where}: {error}") from None
+    own = _merge_layers(user_files, overrides)
+    own_layers = [*user_files]
+
+    def trace_section(values: Settings, *path: str) -> Section:
+        section = Section(values, [find_table(layer, path) for layer in (*built_in, *own_layers)])
+        section.own_layers = section.layers[len(built_in) :]
+        section.own = find_table(own, path)
+        return section
+
+    return msgspec.structs.replace(
+        profile,
+        first_chunk=trace_section(profile.first_chunk, "first_chunk"),
+        methods={name: trace_section(values, "methods", name) for name, values in profile.methods.items()},
+        metrics={name: trace_section(values, "metrics", name) for name, values in profile.metrics.items()},
+    )
 
 
 def _resolve_aliases(merged: dict[str, Any], newest: Settings) -> None:
@@ -288,43 +305,23 @@ def _resolve_aliases(merged: dict[str, Any], newest: Settings) -> None:
         newest: The layer that was merged last. It may use only one spelling of each key.
     """
     aliases_by_path: dict[tuple[str, ...], dict[str, str]] = {(): PROFILE_ALIASES, ("run",): RUN_ALIASES}
-    method_paths = [("methods", name) for name in _find_table(merged, ("methods",))]
+    method_paths = [("methods", name) for name in find_table(merged, ("methods",))]
     for path in [("first_chunk",), *method_paths]:
-        class_name = str(_find_table(merged, path).get("class"))
+        class_name = str(find_table(merged, path).get(CLASS_KEY))
         for _ in method_paths:  # `class` may name another section. The bound ends a cycle.
-            if class_name not in CLASS_ALIASES:
-                class_name = str(_find_table(merged, ("methods", class_name)).get("class"))
+            parent = find_table(merged, ("methods", class_name))
+            if class_name in CLASS_ALIASES or not parent:
+                break
+            class_name = str(parent.get(CLASS_KEY))
         aliases_by_path[path] = CLASS_ALIASES.get(class_name, {})
     for path, aliases in aliases_by_path.items():
-        table = _find_table(merged, path)
+        table = find_table(merged, path)
         for alias, key in aliases.items():
             if alias not in table:
                 continue
-            if key in _find_table(newest, path):
+            if key in find_table(newest, path):
                 raise ConfigError(f"{'.'.join((*path, alias))} and {key} are the same setting. Remove one of them.")
             table[key] = table.pop(alias)
-
-
-def _find_table(raw: Settings, path: Sequence[str]) -> dict[str, Any]:
-    """Return the nested table at `path`, or an empty one if there is none."""
-    table: Any = raw
-    for name in path:
-        table = table.get(name) if isinstance(table, dict) else None
-    return table if isinstance(table, dict) else {}
-
-
-def merge_tables(parent: dict[str, Any], child: dict[str, Any]) -> dict[str, Any]:
-    """Merge two tables recursively. The child's values win, and a section with another `class` inherits nothing."""
-    if "class" in child and child["class"] != parent.get("class"):
-        return child
-    merged = dict(parent)
-    for key, value in child.items():
-        inherited = merged.get(key)
-        if isinstance(inherited, dict) and isinstance(value, dict):
-            merged[key] = merge_tables(inherited, value)
-        else:
-            merged[key] = value
-    return merged
 
 
 @lru_cache(maxsize=32)
@@ -362,8 +359,11 @@ def restore_profile(settings: Mapping[str, Any], overrides: Overrides, where: st
     sections = ("name", "video", "run", "first_chunk", "metrics", "table", "published", "about")
     raw: dict[str, Any] = json.loads(json.dumps({name: settings[name] for name in sections if name in settings}))
     raw.get("run", {}).pop("address", None)  # An untrusted results folder must not send work to its author's cluster.
-    _apply_overrides(raw, overrides)
-    return _validate_profile(raw, where)
+    # The caller may have added the built-in profile's sections for the metrics that the run lacks.
+    packaged = load_profile(raw["name"]).metrics if raw.get("name") in packaged_profiles() else {}
+    stored = find_table(raw, ["metrics"])
+    built_in = {name: stored.pop(name) for name, section in packaged.items() if stored.get(name) == section}
+    return _build_profile([{"metrics": built_in}], [raw], overrides, where)
 
 
 def _apply_overrides(raw: dict[str, Any], overrides: Overrides) -> None:
@@ -377,14 +377,6 @@ def _apply_overrides(raw: dict[str, Any], overrides: Overrides) -> None:
                 raise ConfigError(f"cannot set {key}: {section} is a value, not a section")
         table[name] = value
         _resolve_aliases(raw, newest={})
-
-
-def _validate_profile(raw: dict[str, Any], where: str) -> Profile:
-    try:
-        profile: Profile = convert_setting(Profile, raw, "")
-    except ConfigError as error:
-        raise ConfigError(f"{where}: {error}") from None
-    return profile
 
 
 def convert_setting(kind: Any, value: Any, where: str) -> Any:

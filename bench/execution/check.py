@@ -16,6 +16,7 @@ from bench.config.catalog import Plugin, find_plugins, find_section, strip_descr
 from bench.config.discovery import find_origin
 from bench.config.importing.scopes import list_plugin_folders, use_modules_of
 from bench.config.method_source import locate_method
+from bench.config.presets import list_defined_methods
 from bench.config.profile import Profile, Settings, VideoSettings, is_profile_file
 from bench.config.settings import construct, resolve_settings, shared_settings, with_local_weights
 from bench.errors import (
@@ -83,7 +84,7 @@ def check_plugins(file: str, profile: Profile, num_frames: int = NUM_FRAMES) -> 
     """
     if is_profile_file(file):
         catalog = find_plugins().with_sections(profile.methods)
-        origins = {f"[methods.{name}]" for name in profile.methods}
+        origins = {f"[methods.{name}]" for name in list_defined_methods(profile.methods)}
     elif origin := find_origin(file):
         catalog = find_plugins()
         if not any(plugin.origin == origin for plugin in catalog.methods.values()):

@@ -11,6 +11,7 @@ from bench._system.devices import check_device_name, describe_device_problem, ge
 from bench.config.catalog import Catalog
 from bench.config.environment import OUR_PACKAGES
 from bench.config.profile import Overrides, Profile, RunSettings, Settings, merge_overrides
+from bench.config.sections import as_section
 from bench.errors import ConfigError
 from bench.planning.grid import Grid, first_chunk_class, metric_settings
 from bench.planning.readiness import list_torch_networks, missing_weights
@@ -94,7 +95,7 @@ def without_unusable_device(profile: Profile, catalog: Catalog) -> Profile:
         return profile
     log_message(f"warning: scoring on the CPU, because these metrics run no network. {device} is unusable: {problem}")
     sections = {
-        name: {**section, "device": "cpu"} if section.get("device") == device else section
+        name: as_section(section) | {"device": "cpu"} if section.get("device") == device else section
         for name, section in profile.metrics.items()
     }
     return _with_run_settings(msgspec.structs.replace(profile, metrics=sections), device="cpu", gpus_per_worker=0.0)

@@ -37,7 +37,7 @@ FAST_SETTINGS: dict[str, dict[str, Any]] = {"opensora_plan": {"num_frames": 13}}
 """Settings that make the tests faster."""
 
 PAPER = load_profile("paper").methods
-PAPER_MODELS = [name for name in PAPER if not name.startswith("streaming_t2v_")]
+PAPER_MODELS = [name for name in PAPER if not name.startswith("streaming_t2v_") and not PAPER[name].is_preset]
 ABLATIONS = find_plugins().choose_methods("ablations")
 
 

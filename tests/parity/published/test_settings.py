@@ -166,6 +166,9 @@ PROFILE_ONLY = {"device", "dtype", "variant", "refiner", "refiner_dtype", "per_f
 """Settings whose defaults suit a CPU or the toy models."""
 
 
+PAPER_MODELS = [name for name, section in PAPER.methods.items() if not section.is_preset]
+
+
 def build_metric(name, profile=PAPER):
     metric_class = find_plugins().metrics[name].cls
     settings = resolve_settings(metric_class, profile.metrics[name], shared_settings(profile.run), name)
@@ -173,7 +176,7 @@ def build_metric(name, profile=PAPER):
 
 
 def test_every_section_of_the_profile_is_checked():
-    assert set(PUBLISHED_SETTINGS) == {"first_chunk", *PAPER.methods}
+    assert set(PUBLISHED_SETTINGS) == {"first_chunk", *PAPER_MODELS}
 
 
 @pytest.mark.parametrize("name", PUBLISHED_SETTINGS)
@@ -202,7 +205,7 @@ def test_a_variant_has_the_settings_of_its_model(variant, name):
 
 
 def test_padding_is_cropped_away_as_streaming_t2v_crops_it():
-    assert all(getattr(build_method(name), "unpad", True) for name in PAPER.methods)
+    assert all(getattr(build_method(name), "unpad", True) for name in PAPER_MODELS)
 
 
 def test_frames_are_resized_with_pillows_default_filter_as_streaming_t2v_resizes_them():

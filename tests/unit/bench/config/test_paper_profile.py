@@ -21,7 +21,7 @@ from bench.store.store import Store
 from generators.api import InitialChunk
 
 PROFILE = load_profile("paper")
-METHODS = sorted(PROFILE.methods)
+METHODS = sorted(name for name, section in PROFILE.methods.items() if not section.is_preset)
 UNRELEASED = "streaming_opensora"
 """Models from section 6 of the paper that have no released weights."""
 

@@ -55,7 +55,10 @@ def test_a_gpu_that_is_too_small_is_named() -> None:
     assert not [r for r in reasons("svd", "paper", LARGE) if "GPU" in r]
 
 
-@pytest.mark.parametrize("name", [name for name in load_profile("paper").methods if name != "streaming_opensora"])
+PAPER_MODELS = [name for name, section in load_profile("paper").methods.items() if not section.is_preset]
+
+
+@pytest.mark.parametrize("name", [name for name in PAPER_MODELS if name != "streaming_opensora"])
 def test_every_model_of_the_paper_profile_fits_24_gb_but_not_6(name: str) -> None:
     assert not [reason for reason in reasons(name, "paper", Machine((24.0,), 1e6)) if "GPU" in reason]
     assert [reason for reason in reasons(name, "paper", Machine((6.0,), 1e6)) if "(simulated)" in reason]
