@@ -20,7 +20,7 @@ import difflib
 import hashlib
 import json
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from enum import Enum
 from functools import cache
 from pathlib import Path
@@ -32,9 +32,9 @@ from bench.config.catalog import DESCRIPTION_KEYS, Plugin
 from bench.config.importing.file_versions import SETTLING_NS, FileState, read_state
 from bench.config.importing.scopes import use_modules_of
 from bench.config.pretrained_weights import find_weight_files, resolve_weights_path
-from bench.config.profile import RunSettings, Settings, convert_setting
+from bench.config.profile import Profile, RunSettings, Settings, convert_setting
 from bench.config.provenance import installed_version
-from bench.config.relative_paths import with_absolute_paths
+from bench.config.relative_paths import describe_relative_paths, with_absolute_paths
 from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.weights import MissingWeightsError, resolve_weights
 from metrics._compat.signatures import rename_arguments
@@ -230,8 +230,19 @@ def resolve_key_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict
 def construct(cls: type[Any], settings: Settings, where: str) -> Any:
     """Instantiate a method or metric. This is cheap, because plugins load their weights on first use."""
     with withhold_stdin(), use_modules_of(cls), wrap_errors(ConfigError, f"{where}: its settings"):
-        defaults = {field.name: _get_default(field) for field in dataclasses.fields(cls)}
-        return cls(**_restore_custom_types(cls, with_absolute_paths(cls, settings, defaults)))
+        return cls(**_restore_custom_types(cls, with_absolute_paths(cls, settings, _get_defaults(cls))))
+
+
+def review_settings(plugin: Plugin[Any], profile: Profile, settings: Settings) -> Iterator[str]:
+    """Yield the notes and warnings on how a plugin receives its resolved settings."""
+    where = f"{plugin.kind}.{plugin.info.name}"
+    with use_modules_of(plugin.cls):
+        path_notes = describe_relative_paths(plugin.cls, settings, _get_defaults(plugin.cls))
+    yield from (f"note: {where}.{note}" for note in path_notes)
+
+
+def _get_defaults(cls: type[Any]) -> Settings:
+    return {field.name: _get_default(field) for field in dataclasses.fields(cls)}
 
 
 def _restore_custom_types(cls: type[Any], settings: Settings) -> Settings:
