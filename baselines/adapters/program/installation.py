@@ -88,11 +88,31 @@ def find_executable(program: str, env: Mapping[str, str], cwd: str) -> str | Non
     return shutil.which(program, path=os.pathsep.join(str(folder / entry) for entry in os.get_exec_path(env)))
 
 
+def select_used_templates(files: Mapping[str, str], argv: Sequence[str], env: Mapping[str, str]) -> list[str]:
+    """Return the templates in `files` that a program receives. A section may inherit others from a preset.
+
+    Example:
+        >>> files = {"a.yaml": "base: {file:b.yaml}", "b.yaml": "b", "c.yaml": "c"}
+        >>> select_used_templates(files, ["python", "{file:a.yaml}"], {})
+        ['base: {file:b.yaml}', 'b']
+    """
+    used: dict[str, str] = {}
+    pending = [*argv, *env.values()]
+    while pending:
+        text = pending.pop()
+        for name, template in files.items():
+            if name not in used and (f"{{file:{name}}}" in text or f"{{work}}/{name}" in text):
+                used[name] = template
+                pending.append(template)
+    return list(used.values())
+
+
 def find_missing_files(
     argv: Sequence[str], templates: Sequence[str], requirements: Sequence[Requirement], cwd: str
 ) -> Iterator[Problem]:
     """Yield a problem for each missing requirement, and for each other script or checkpoint that `argv` names."""
-    words = [*argv, *(word.strip("\"',") for template in templates for word in template.split())]
+    lines = [line.partition("#")[0] for template in templates for line in template.splitlines()]  # Without comments.
+    words = [*argv, *(word.strip("\"',") for line in lines for word in line.split())]
     # Another first word, such as docker or ssh, may run the program on a file system that differs from this one.
     is_local = Path(argv[0]).name.startswith((*PYTHON_COMMANDS, *LAUNCHERS))
     for requirement in requirements:
