@@ -21,7 +21,7 @@ from bench.planning.downloads import Downloads, find_downloads
 from bench.planning.grid import FIRST_CHUNK, Grid
 from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import NO_TORCH, Machine, estimate_gpu_gb, simulated_gpu_memory, video_gb
-from bench.planning.schedule import GPU_MINUTES
+from bench.planning.schedule import ESTIMATED_GPU, GPU_MINUTES
 from bench.planning.task import PendingWork, TaskPlanner
 from bench.planning.time_estimate import TimeEstimate, estimate_scoring_seconds
 from bench.reporting.terminal.screen import detect_screen
@@ -29,8 +29,8 @@ from bench.store.cell import Cell
 from generators.weights import fetch_command
 from generators.weights.gpu_memory import SAME_NETWORKS
 
-FIRST_CHUNK_MINUTES = 1
-"""Estimated, like `GPU_MINUTES`: the time to generate and refine one first chunk."""
+FIRST_CHUNK_MINUTES = 1.5
+"""Estimated like `GPU_MINUTES`, from 6 PFLOP: the time to generate and refine one first chunk."""
 
 LOADING_MINUTES = 1
 """Estimated likewise: the time to read the weights of one model from disk."""
@@ -124,7 +124,7 @@ class PretrainedPlan:
             return "unknown until the first videos are finished"
         basis = "from the finished videos"
         if self._assumed_hours.keys() - self._measured_hours.keys():
-            basis = "estimated for the paper's settings on an 80 GB GPU"
+            basis = f"estimated for the paper's settings on {ESTIMATED_GPU}"
         hours = sum(self._hours.values()) + self._assume_overhead_hours(self._unfinished)
         text = f"about {_format_hours(hours)} on one worker, {basis}"
         if self._assumed_hours:

@@ -22,19 +22,25 @@ PAPER_MODELS = (
 """The methods of StreamingT2V's Table 1, in its order."""
 
 GPU_MINUTES = {
-    "dynamicrafter_xl": 19,
-    "freenoise": 10,
-    "freenoise_animatediff": 10,
-    "i2vgen_xl": 25,
-    "naive": 2,
-    "opensora": 5,
-    "opensora_plan": 30,
-    "seine": 25,
-    "sparsectrl": 6,
-    "streaming_t2v": 21,
-    "svd": 10,
+    "dynamicrafter_xl": 19,  # 80 PFLOP. Its README: 75 s for each of the 15 clips, which is 70 TFLOP/s.
+    "freenoise": 5,  # 19 PFLOP
+    "freenoise_animatediff": 4,  # 18 PFLOP
+    "i2vgen_xl": 32,  # 134 PFLOP
+    "naive": 21,  # 87 PFLOP, nearly all in the refiner
+    "opensora": 9,  # 32 PFLOP. Its README: 68 s for a clip of 720p on an H100.
+    "opensora_plan": 50,  # 256 PFLOP. Its README: 3,400 s for a clip of 720p on an H100.
+    "seine": 25,  # 104 PFLOP
+    "sparsectrl": 5,  # 23 PFLOP
+    "streaming_t2v": 27,  # 140 PFLOP. Its authors report this time.
+    "svd": 12,  # 49 PFLOP
 }
-"""Estimated, not measured: the minutes per video with the `paper` profile, without offloading on an 80 GB GPU."""
+"""Estimated, not measured: the minutes per video with the `paper` profile, without offloading on `ESTIMATED_GPU`.
+
+A published time is scaled to the operations of our video, and doubled if it was measured on an H100. Without one, the
+operations are divided by DynamiCrafter's 70 TFLOP/s.
+"""
+
+ESTIMATED_GPU = "an A100 (80 GB)"
 
 FIRST_TABLE = "the paper's models"
 """The `Task.part` of the first videos of `PAPER_MODELS`, if a run has all of these."""

@@ -44,7 +44,9 @@ def test_one_fetch_command_covers_table_1(bench):
     assert "(100 GB are free; --out selects another disk)" in plan
     assert "about 20 GB with automatic offloading" in plan
     assert "about 29 GB of RAM per worker" in plan
-    assert re.search(r"time: about 14\d\.\d hours .* with loading, first chunks and scoring", plan)
+    assert re.search(r"time: about 1[7-9]\d\.\d hours .* on an A100 .* with loading, first chunks and scoring", plan)
+    hours = {name: float(value) for name, value in re.findall(r"^(\w+) .* ([\d.]+)$", plan, re.MULTILINE)}
+    assert hours["naive"] > hours["streaming_t2v"] / 2  # It has 62% of the operations.
     assert re.search(r"first pass: every model has one video after an estimated [23]\.\d hours", plan)
     assert not Path("results").exists()
 
@@ -53,12 +55,12 @@ def test_the_plan_follows_the_selection(bench):
     plan = bench("run --profile table1 --dry-run --methods svd --prompts 24 --frames 120 --shard 1/2 --metrics scuts")
     assert "`python -m bench fetch first_chunk svd`" in plan
     assert "12 videos to generate" in plan
-    assert "about 1.2 hours" in plan
+    assert "about 1.5 hours" in plan
 
 
 def test_a_short_video_takes_at_least_one_chunk_and_has_no_first_pass(bench):
     plan = bench("run --profile table1 --dry-run --methods opensora_plan --prompts 1 --frames 24 --metrics scuts")
-    assert "time: about 13 minutes" in plan  # One of three chunks, the first chunk, and loading both models.
+    assert "time: about 20 minutes" in plan  # One of three chunks, the first chunk, and loading both models.
     assert "first pass" not in plan
 
 
@@ -109,7 +111,7 @@ def test_the_plan_remains_after_the_download(bench):
     write_weights()
     plan = bench("run --profile table1 --dry-run --methods svd --metrics scuts --weights-dir weights")
     assert "fetch" not in plan
-    assert "about 9.2 hours" in plan
+    assert "about 11.3 hours" in plan
 
 
 def test_the_prompts_of_the_protocol_are_recognized(bench):
