@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeGuard
+from typing import TYPE_CHECKING, Any, TypeGuard, cast
 
 import numpy as np
 
 from generators.api import Frames
 
 if TYPE_CHECKING:
-    from metrics.decoding import ChunkConverter
+    from metrics.decoding import ChunkConverter, ColorConversion
 
 
 class InvalidFramesError(ValueError):
@@ -86,13 +86,20 @@ def _describe_output(output: object) -> str:
 class ProgramOutput:
     """A video file or a folder of images that a program wrote.
 
+    Its attributes are known once the first frame has been read.
+
     Attributes:
-        lossy: Whether the frames were saved with lossy compression. It is known once the first frame has been read.
+        lossy: Whether the frames were saved with lossy compression.
+        size: The height and width of the frames.
+        fps: The frame rate, or 0 if the output states none.
     """
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, color_conversion: str = "exact") -> None:
         self._path = path
+        self._color_conversion = color_conversion
         self.lossy = False
+        self.size = (0, 0)
+        self.fps = 0.0
 
     def frames(self) -> Iterator[Frames]:
         """Yield the frames one at a time, as uint8 RGB [H, W, 3].
@@ -103,8 +110,13 @@ class ProgramOutput:
         from metrics.decoding import VideoError, VideoReader
 
         try:
-            reader = VideoReader(self._path, max_damaged=0)
-            self.lossy = bool(reader.probe().lossy)
+            reader = VideoReader(
+                self._path, max_damaged=0, color_conversion=cast("ColorConversion", self._color_conversion)
+            )
+            properties = reader.probe()
+            self.lossy = bool(properties.lossy)
+            self.size = (properties.height, properties.width)
+            self.fps = float(properties.fps) if properties.fps_known else 0.0
             for chunk in reader.frames(chunk=1):
                 yield chunk[0]
         except VideoError as error:

@@ -15,6 +15,7 @@ from typing import Any
 
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
 from generators.api import method
+from generators.native_format import NativeFormat
 
 __all__ = ["Svd"]
 
@@ -54,3 +55,7 @@ class Svd(DiffusersVideo):
     width: int = 1024
     fps: float = 7.0
     arguments: dict[str, Any] = field(default_factory=_default_arguments)
+
+    def get_native_format(self, height: int, width: int) -> NativeFormat:
+        """State no frame rate, like the other models of Table 1, which the paper compares frame by frame."""
+        return NativeFormat()

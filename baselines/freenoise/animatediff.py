@@ -20,6 +20,7 @@ from baselines.padding import unletterbox
 from generators.api import Frames, InitialChunk, Request, method
 from generators.frames import to_frames
 from generators.load_times import loading_weights, timed_imports
+from generators.native_format import NativeFormat
 from generators.pipelines import check_sides, cpu_generator, move_to_device, quiet_libraries
 from generators.seeds import chunk_seed
 
@@ -54,6 +55,10 @@ class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
     guidance_scale: float = 7.5
     negative_prompt: str = "worst quality, low quality"
     decode_chunk_size: int = 16
+
+    def get_native_format(self, height: int, width: int) -> NativeFormat:
+        """Return the model's own format in a video of this resolution."""
+        return self._describe_picture((self.height or height, self.width or width), (height, width))
 
     def check_resolution(self, height: int, width: int) -> None:
         """Raise ValueError if the model cannot generate a video of this resolution. Planning calls this."""

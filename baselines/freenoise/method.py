@@ -19,6 +19,7 @@ from baselines.latent_video import VideoCrafterModel
 from baselines.padding import unletterbox
 from generators.api import Frames, InitialChunk, Request, method
 from generators.load_times import timed_imports
+from generators.native_format import NativeFormat, cropped_fraction
 from generators.pipelines import PipelineSettings, check_option, check_sides, check_steps, cpu_generator
 from generators.seeds import chunk_seed
 
@@ -60,6 +61,13 @@ class FreeNoiseSettings(PipelineSettings):
     @property
     def needs_start(self) -> bool:
         return self.shared_start != "none"
+
+    def _describe_picture(self, size: tuple[int, int], target: tuple[int, int]) -> NativeFormat:
+        """Return the model's own picture if a video crops or stretches it. Scaling is part of the paper's protocol."""
+        cropped = cropped_fraction(size, target)
+        if self.needs_start or not cropped:
+            return NativeFormat()
+        return NativeFormat(*size, cropped=cropped if self.unpad else 0.0)
 
 
 def round_up_to_windows(num_frames: int, window: int, stride: int) -> int:
@@ -109,6 +117,10 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
                 'schedule = "trailing" starts from pure noise, which would erase the first chunk: '
                 'set shared_start = "none"'
             )
+
+    def get_native_format(self, height: int, width: int) -> NativeFormat:
+        """Return the model's own format in a video of this resolution."""
+        return self._describe_picture((self.height or height, self.width or width), (height, width))
 
     def check_resolution(self, height: int, width: int) -> None:
         """Raise ValueError if the model cannot generate a video of this resolution. Planning calls this."""

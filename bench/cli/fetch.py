@@ -142,7 +142,7 @@ def _make_default_variant(variant: str, weights_dir: str) -> None:
 
     marker = record_fetch(weights_dir, variant)
     log_message(
-        f"`score` now measures degradation with {LABELS[variant]} in new results folders. "
+        f"`run` and `score` now measure degradation with {LABELS[variant]} in new results folders. "
         f"To return to the bundled detector, delete {marker}."
     )
 

@@ -26,7 +26,7 @@ from bench.planning.readiness import (
     methods_without_torch,
     simulated_gpu_memory,
 )
-from bench.planning.scoring_settings import DEFAULT_PROFILE
+from bench.planning.scoring_settings import has_default_metrics
 from bench.planning.unusable_metrics import find_unusable_metrics, lacks_network
 from bench.planning.variants import select_variant, with_dinov2_metrics
 from bench.reporting.terminal.scores_table import suggest_substitutes
@@ -44,7 +44,7 @@ def describe_scoring(catalog: Catalog, profile: Profile, overrides: Overrides = 
     weights_dir = profile.run.weights_dir
     with_all_metrics = profile.with_metrics(tuple(catalog.metrics))
     everything = metric_settings(catalog, select_variant(with_all_metrics, catalog, None, overrides, use_fetched=True))
-    if profile.name == DEFAULT_PROFILE:
+    if has_default_metrics(profile, None, overrides):
         profile = select_variant(profile, catalog, None, overrides, use_fetched=True)
         profile = with_dinov2_metrics(profile, catalog, None)
     defaults = {name: everything[name] for name in catalog.choose_metrics(profile.run.metrics)}

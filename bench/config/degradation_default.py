@@ -1,4 +1,4 @@
-"""Record per user that `fetch degradation` was run. This makes the downloaded model the default variant of `score`.
+"""Record per user that `fetch degradation` was run. This makes the downloaded model the default variant.
 
 The presence of the weights is deliberately not enough. They may be in the hub cache for another purpose, and that must
 not change anybody's scores.
@@ -29,7 +29,7 @@ def record_fetch(weights_dir: str, variant: str = DINOV2) -> Path:
         ConfigError: The marker file cannot be written.
     """
     marker = marker_path(variant)
-    problem = f"{LABELS[variant]} was downloaded, but could not be made the default of `score`"
+    problem = f"{LABELS[variant]} was downloaded, but could not be made the default"
     advice = "Set XDG_CACHE_HOME to a writable directory and run the command again."
     if marker is None:
         raise ConfigError(f"{problem}: this user has no home directory. {advice}")

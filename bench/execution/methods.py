@@ -29,6 +29,7 @@ from bench.planning.readiness import explain_skipped_method
 from bench.store.ffv1 import frames_digest
 from bench.store.records import ChunkTime, Failure
 from generators.api import Frames, InitialChunk, Request, UnsupportedRequestError
+from generators.native_format import NativeFormat, find_native_format
 from generators.pipelines import OFFLOADS
 from generators.weights import MissingWeightsError
 from metrics.runtime.cpu_memory import trim_heap
@@ -63,6 +64,7 @@ class Generation:
         cost, chunks, lossy, fingerprints: As in a record.
         first_chunk: The generated first chunk, if the attempt had no `start`.
         has_changed_start: Whether the method wrote into `start`.
+        native_format: As in a record.
     """
 
     cost: Mapping[str, float | None]
@@ -71,6 +73,7 @@ class Generation:
     fingerprints: Mapping[str, str]
     first_chunk: InitialChunk | None = None
     has_changed_start: bool = False
+    native_format: NativeFormat | None = None
 
 
 class AttemptFailed(Exception):
@@ -178,7 +181,9 @@ class LoadedMethod:
                 break
             meter.add(chunk)
             write(np.asarray(chunk))  # An ndarray subclass could override arithmetic.
-        return replace(self._finish(meter), has_changed_start=frames_digest(start.frames) != start_digest)
+        native_format = find_native_format(self._instance, attempt.request.height, attempt.request.width)
+        has_changed_start = frames_digest(start.frames) != start_digest
+        return replace(self._finish(meter), has_changed_start=has_changed_start, native_format=native_format)
 
     def _draw_first_chunk(self, attempt: Attempt) -> Generation:
         meter = self.meter()

@@ -11,6 +11,7 @@ from bench.errors import StoreError, TransientStorageError
 from bench.execution.executors.pool import Pool
 from bench.execution.slow_tasks import RunningTasks
 from bench.failures.policy import RepeatedFailures, decide
+from bench.planning.conversions.native_formats import UnplannedConversions
 from bench.planning.grid import FIRST_CHUNK, Grid
 from bench.planning.schedule import FIRST_PASS, Schedule, expect_seconds, has_large_models
 from bench.planning.task import Outcome, Task, TaskPlanner, store_failure
@@ -61,6 +62,7 @@ class Phases:
             working_models.add(FIRST_CHUNK)
         self._repeated = RepeatedFailures(working_models)
         self._running = RunningTasks(expect_seconds(grid, finished), progress.log) if has_large_models(grid) else None
+        self._conversions = UnplannedConversions(grid)
         self._failed_starts: dict[str, Failure] = {}
         self._outcomes: list[Outcome] = []
         self._outage: TransientStorageError | None = None
@@ -134,6 +136,8 @@ class Phases:
             outcome = replace(self._store_failure(task, outcome.failure), seconds=outcome.seconds)
         elif outcome.record is not None:
             log_tracebacks([outcome.record], self._store)
+        if outcome.record is not None and (note := self._conversions.describe_if_new(outcome.record)):
+            self._progress.log(f"note: {note}")
         self._progress.done(outcome)
         self._outcomes.append(replace(outcome, record=None))
         # `--redo failed` tries every video, so that no number of failing prompts can hide the others.

@@ -206,6 +206,7 @@ class Worker:
             cost=generation.cost,
             chunks=generation.chunks,
             lossy=generation.lossy,
+            native_format=generation.native_format,
             follows_prompts=info.follows_prompts,
             fingerprints=generation.fingerprints,
         )

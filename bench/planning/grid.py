@@ -49,6 +49,7 @@ from bench.store.run_info import (
 )
 from generators.api import MethodInfo
 from generators.first_chunk import FirstChunk
+from generators.native_format import NativeFormat
 from generators.seeds import LARGEST_SEED
 
 FIRST_CHUNK = "first_chunk"
@@ -99,6 +100,7 @@ class Grid:
         folders: The folder of each model that is named after it.
         renames: The stored models that get another name before the command starts.
         unsupported_sizes: Why a method cannot generate the requested resolution, by method name.
+        native_formats: The own format of each method that states one, or that has a finished video.
         versions: For each generated method, a hash of all that determines its videos, except their prompts and seeds.
         related_keys: The keys of stored videos that have these versions, but that run.json assigns to no version yet.
         earlier_paths: The paths that have moved, for each method and `FIRST_CHUNK`. See `bench.planning.moved_project`.
@@ -133,6 +135,7 @@ class Grid:
     sources: Mapping[str, MethodSource] = field(default_factory=dict)
     placement: Placement = field(default_factory=Placement)
     redo_id: str = ""
+    native_formats: Mapping[str, NativeFormat] = field(default_factory=dict)
 
 
 def content_key(parts: Settings) -> str:

@@ -34,6 +34,7 @@ from bench.planning.changed_files import (
     ignore_new_folders,
     note_changed_packages,
 )
+from bench.planning.conversions.native_formats import with_native_formats
 from bench.planning.devices import (
     SCORE_ON_CPU,
     apply_worker_options,
@@ -51,13 +52,13 @@ from bench.planning.programs import describe_incomplete_programs
 from bench.planning.references import ReferencePairs, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
 from bench.planning.scoring_settings import (
-    DEFAULT_PROFILE,
+    has_default_metrics,
     keep_color_conversion,
     scoring_profile,
     with_flow,
     without_absent_metrics,
 )
-from bench.planning.variants import select_variant, with_dinov2_metrics
+from bench.planning.variants import select_variant, with_dinov2_metrics, with_usable_detector_device
 from bench.store.records import Record
 from bench.store.renaming import rename_in_run_info
 from bench.store.run_info import RunInfo, list_aliases
@@ -134,7 +135,10 @@ def prepare_run(options: RunOptions) -> PreparedWork:
 
     # 2. Open the results folder, whose default name depends on the grid, and keep the settings of its scores.
     store = open_store(out) if out else find_moved_folder(grid, catalog, open_store(default_folder(grid, catalog)))
-    settings = select_variant(grid.profile, catalog, store.info_or_none(), options.overrides)
+    settings = select_variant(settings, catalog, store.info_or_none(), options.overrides, use_fetched=True)
+    if not metrics and has_default_metrics(settings, options.profile, options.overrides):
+        settings = with_dinov2_metrics(settings, catalog, store.info_or_none())
+    settings = with_usable_detector_device(settings, catalog)
     settings, _ = keep_color_conversion(settings, store.info_or_none(), options.profile, options.overrides)
     grid = replace(grid, profile=settings, metrics=metric_settings(catalog, settings))
 
@@ -148,7 +152,8 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     check_device_names(grid, catalog)
     notes += note_changed_packages(grid, catalog, store)
     reuse_notes = note_reusable_run(grid, store) if not out and redo != "all" else ()
-    for note in (*notes, *note_if_too_short(grid, catalog), *release_notes, *reuse_notes):
+    grid, format_notes = with_native_formats(grid, catalog, store)
+    for note in (*format_notes, *notes, *note_if_too_short(grid, catalog), *release_notes, *reuse_notes):
         log_message(f"note: {note}")
     grid = replace(grid, unsupported_sizes=find_unsupported_sizes(grid, catalog))
     for warning in (*describe_unsupported_sizes(grid), *describe_unknown_words(grid, catalog)):
@@ -217,8 +222,7 @@ def _choose_scoring_profile(
     settings = with_flow(catalog, settings, options.flow, options.flow_weights, options.overrides)
     settings = with_fidelity(settings, catalog, options.reference)
     settings = select_variant(settings, catalog, run, options.overrides, use_fetched=use_fetched)
-    chose_metrics = bool(metrics) or is_set_by_user("run.metrics", profile, options.overrides)
-    if use_fetched and not chose_metrics and settings.name == DEFAULT_PROFILE:
+    if use_fetched and not metrics and has_default_metrics(settings, profile, options.overrides):
         settings = with_dinov2_metrics(settings, catalog, run)
     return settings, [*kept_conversion, *absent, *left_out]
 

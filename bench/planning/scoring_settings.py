@@ -155,6 +155,13 @@ def without_absent_metrics(profile: Profile, catalog: Catalog) -> tuple[Profile,
     return profile.with_metrics(kept), notes
 
 
+def has_default_metrics(profile: Profile, source: str | None, overrides: Overrides) -> bool:
+    """Return whether a profile, which `source` names, has its metrics from `DEFAULT_PROFILE` and not from the user."""
+    if is_set_by_user("run.metrics", source, overrides):
+        return False
+    return profile.name == DEFAULT_PROFILE or set(load_profile(DEFAULT_PROFILE).run.metrics) <= set(profile.run.metrics)
+
+
 def read_prompt_requirements(profile: str | None, out: str) -> VideoRequirements:
     """Return the requirements of the protocol that `score` uses: from `profile`, or else from the results folder."""
     if profile is not None:

@@ -5,10 +5,10 @@ The first rule that applies decides:
 1. The command sets the model with `--set`, or its profile names a model that needs a download.
 2. The results folder already uses a variant.
 3. The profile names a bundled variant, as `gate` and `mini` do.
-4. The user has run `fetch degradation`, and uses `score` or asks for `time_to_failure` by name: the fetched model.
+4. The user has run `fetch degradation`, and uses `run` or `score`, or asks for `time_to_failure`: the fetched model.
 5. Otherwise `texture`.
 
-If `score` uses DINOv2 and its default metrics, it also scores the metrics that share the network's pass.
+If a command uses DINOv2 and the default metrics, it also scores the metrics that share the network's pass.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from importlib.util import find_spec
 import msgspec
 
 from bench._system.console import join_words, log_message
+from bench._system.devices import describe_device_problem, is_device_name
 from bench.config.catalog import Catalog
 from bench.config.degradation_default import read_fetched
 from bench.config.profile import Overrides, Profile, merge_overrides
@@ -49,7 +50,7 @@ def select_variant(
         catalog: The available metrics. A plugin that replaces one of these metrics keeps its own settings.
         run: The run that is already in the results folder, or None.
         overrides: The `--set` options of the command.
-        use_fetched: Whether `fetch degradation` changes the default. True only for `score`.
+        use_fetched: Whether `fetch degradation` changes the default. True for `run` and `score`.
 
     Raises:
         ConfigError: The overrides set different models for the two metrics.
@@ -64,6 +65,23 @@ def select_variant(
         if name in chosen:
             profile = _share_dinov2(profile, name, names)
     return profile
+
+
+def with_usable_detector_device(profile: Profile, catalog: Catalog) -> Profile:
+    """Move a downloaded detector to the CPU if the profile's device does not work here.
+
+    External programs bring their own PyTorch, so their run must not begin to need ours after `fetch degradation`.
+    """
+    device = profile.run.device
+    chosen = catalog.choose_metrics(profile.run.metrics)
+    names = [name for name in _select_built_in((*VARIANT_METRICS, *DINOV2_METRICS), catalog) if name in chosen]
+    is_downloaded = any(_profile_model(profile, [name]) not in BUNDLED for name in names)
+    if not is_downloaded or device == "cpu" or profile.run.executor == "ray" or not is_device_name(device):
+        return profile
+    if not describe_device_problem(device):
+        return profile
+    sections = {name: {"device": "cpu", **profile.metrics[name]} for name in names}
+    return msgspec.structs.replace(profile, metrics={**profile.metrics, **sections})
 
 
 def with_dinov2_metrics(profile: Profile, catalog: Catalog, run: RunInfo | None) -> Profile:

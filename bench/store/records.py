@@ -29,6 +29,7 @@ from bench._system.portability import localize_stored_path
 from bench.config.prompt import Prompt
 from bench.store.cell import Positional
 from bench.store.files import check_format, nan_to_none, parse_as, parse_json, read_bytes, schema_error, write_text
+from generators.native_format import NativeFormat
 from generators.seeds import LARGEST_SEED
 from metrics.api import Score, check_switches
 from metrics.content import CHECK_VERSION, BrokenKind, ContentFindings, SuspectKind
@@ -182,6 +183,7 @@ class Record:
         refused: Whether the video was skipped because the method does not support the request.
         lossy: Whether an external video, or the output of an external program, was compressed with loss. None if
             unknown or not applicable.
+        native_format: The format in which the model generated the video, or None if it states none.
         release: The release that generated the video, or that first scored an external one.
         chunks: The time at which each chunk was ready, or () if unknown, as in records of earlier releases.
         timed_on: The hardware on which an external video's chunk times were measured, or "" if unknown.
@@ -244,6 +246,7 @@ class Record:
     failure: Failure | None = None
     failed_rescoring: Mapping[str, StoredScore] = field(default_factory=dict)
     redo_id: str = ""
+    native_format: NativeFormat | None = None
 
     def find_failure(self) -> Failure | None:
         """Return how the latest attempt at the video failed, or None if it succeeded."""

@@ -51,6 +51,7 @@ from baselines.padding import unletterbox
 from generators.api import Frames, InitialChunk, Request, method_class
 from generators.frames import resize, to_frames
 from generators.load_times import loading_weights
+from generators.native_format import NativeFormat, cropped_fraction
 from generators.pipelines import (
     ImageVaeSettings,
     PipelineSettings,
@@ -125,6 +126,7 @@ class DiffusersVideo(ImageVaeSettings):
         names: The pipeline's argument names for the keys frames, given, context, fps and seed. The last three values
             are passed only if they have a name.
         fps: Frame rate passed to the pipeline; 0 uses the requested frame rate.
+        native_fps: The model's frame rate, if the pipeline accepts none. Only notes use it.
         prompt_suffix: Text appended to every prompt.
         negative_prompt: Negative prompt; empty for the pipeline's default.
         pad: When to set the padding to black: "once" or "every_chunk".
@@ -167,6 +169,7 @@ class DiffusersVideo(ImageVaeSettings):
     compile: bool = field(default=False, metadata={"added": "0.2.0"})
     start_frames: int = 16
     arguments: dict[str, Any] = field(default_factory=dict)
+    native_fps: float = field(default=0.0, metadata={"affects_frames": False})
     _lora_version: int = 1  # Not a setting: `add_stored_settings` uses it to change the cache key.
 
     def __post_init__(self) -> None:
@@ -247,6 +250,15 @@ class DiffusersVideo(ImageVaeSettings):
     def check_resolution(self, height: int, width: int) -> None:
         """Raise ValueError if the pipeline cannot generate a video of this resolution. Planning calls this."""
         check_size(self.pipeline, self.height or height, self.width or width, self.facts)
+
+    def get_native_format(self, height: int, width: int) -> NativeFormat:
+        """Return the pipeline's own format in a video of this resolution."""
+        argument = self.arguments.get(self.facts.names.get("fps", ""))
+        fps = float(argument) if isinstance(argument, int | float) else self.fps or self.native_fps
+        if self.needs_start:
+            return NativeFormat(fps=fps)
+        size = self.height or height, self.width or width
+        return NativeFormat(*size, fps, cropped_fraction(size, (height, width)) if self.unpad else 0.0)
 
     def _native_size(self, request: Request) -> tuple[int, int]:
         self.check_resolution(request.height, request.width)

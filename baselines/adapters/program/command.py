@@ -67,6 +67,7 @@ from generators.api import (
     method_class,
 )
 from generators.frames import resize
+from generators.native_format import NativeFormat, cropped_fraction
 from generators.pipelines import check_option
 from generators.supervision.output_log import OutputLog
 from generators.supervision.redaction import find_secrets
@@ -137,6 +138,10 @@ class Command:
         height: Native height in pixels; 0 uses the requested height.
         width: Native width in pixels; 0 uses the requested width.
         fps: Native frame rate, at which {start_video} is written; 0 uses the requested frame rate.
+        native_fps: The model's frame rate, if neither `fps` nor the output file states it. Only notes use it.
+        lossy_output: Whether the program compresses its output with loss, if that is known. Only the plan uses it.
+        color_conversion: How the output of a program without conditioning is converted to RGB: "exact" or "fast". If
+            empty, `run` uses `run.color_conversion`, as `score` does. Frames that a program reads again are exact.
         max_frames: The most frames that the program can generate per call; 0 for no limit. Longer videos are skipped.
         timeout: Time limit per call in seconds. With `serve`, it also applies to loading.
         timeout_per_frame: Seconds that are added to `timeout` for each frame of a call.
@@ -175,6 +180,10 @@ class Command:
     python: str = field(default="", metadata={"affects_frames": False})
     repository: str = field(default="", metadata={"affects_frames": False})
     requires: list[dict[str, str]] = field(default_factory=list, metadata={"affects_frames": False})
+    native_fps: float = field(default=0.0, metadata={"affects_frames": False})
+    lossy_output: bool | None = field(default=None, metadata={"affects_frames": False})
+    color_conversion: str = field(default="", metadata={"affects_frames": False})
+    _output: ProgramOutput | None = field(default=None, init=False, repr=False, compare=False)
     _program: ServedProgram | None = field(default=None, init=False, repr=False, compare=False)
     _served_log: Path | None = field(default=None, init=False, repr=False, compare=False)
     _initial_problems: list[Problem] | None = field(default=None, init=False, repr=False, compare=False)
@@ -184,6 +193,7 @@ class Command:
             raise ValueError('argv is missing: set the program and its arguments, such as argv = ["program", "{out}"]')
         check_option("takes", self.takes, CONDITIONING_TYPES)
         check_option("unit", self.unit, PLACEHOLDER_UNITS)
+        check_option("color_conversion", self.color_conversion or "exact", ("exact", "fast"))
         if not (self.drop in (None, "context") or (type(self.drop) is int and self.drop >= 0)):
             raise ValueError(f'drop = {self.drop!r} is invalid: use a number of frames or "context"')
         if min(self.frame_step, self.block) < 1 or self.timeout <= 0:
@@ -259,6 +269,25 @@ class Command:
         )
         return (TimedFrames(part, *part_infos.pop()) for part in parts)
 
+    def get_native_format(self, height: int, width: int) -> NativeFormat:
+        """Return the program's own format in a video of this resolution. Its latest output overrides its settings."""
+        output = self._output
+        fps = self.native_fps or (output.fps if output else 0.0) or self.fps
+        if self.needs_start and (self.height or self.width):
+            return NativeFormat(fps=fps)
+        stated_size = self.height or height, self.width or width
+        size = output.size if output else stated_size
+        if self.needs_start:
+            return NativeFormat(*size, fps)
+        is_cropped = self.unpad and size != (height, width)
+        cropped = cropped_fraction(stated_size, (height, width)) if is_cropped else 0.0
+        return NativeFormat(*size, fps, cropped, self._color_conversion)
+
+    @property
+    def _color_conversion(self) -> str:
+        """The conversion of the output. The fast one darkens frames slightly, which would add up from call to call."""
+        return "exact" if self.needs_start else self.color_conversion or "exact"
+
     def repeated(self, context: int) -> int:
         """Return the number of leading output frames to discard, given the number of conditioning frames."""
         if self.drop is None:
@@ -282,11 +311,13 @@ class Command:
             values = self._write_inputs(work, first_prompt, request, context, seed, num_requested + drop)
             changes = [{"at": later.first - segments[0].first + drop, "text": later.text} for later in segments[1:]]
             timing = self._call(values, changes, seed, log)
-            output = ProgramOutput(find_newest_match(work, fill_placeholders(self.result, values)))
+            path = find_newest_match(work, fill_placeholders(self.result, values))
+            output = self._output = ProgramOutput(path, self._color_conversion)
             reader = ChunkReader(output.frames(), timing)
             for frames, chunk_timing in reader.new_frames(drop, num_requested):
                 part_infos.append((chunk_timing, output.lossy))
-                yield resize(frames, *context.shape[1:3])
+                is_final = not self.needs_start and output.size == (request.height, request.width)
+                yield frames if is_final else resize(frames, *context.shape[1:3])
         if reader.length - drop < (1 if self.num_frames else num_requested):
             dropped = f", of which the first {drop} are dropped as repeats" if drop else ""
             drop_hint = ", or set drop = 0 if all frames are new" if drop else ""

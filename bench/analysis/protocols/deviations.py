@@ -16,13 +16,13 @@ from typing import Any
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.hardware import hardware_name, includes_loading
 from bench.analysis.temporal.derived_scores import source_metric
-from bench.config.catalog import find_plugins
-from bench.config.profile import load_profile, packaged_profiles
+from bench.config.catalog import Catalog, find_plugins
+from bench.config.profile import Settings, load_profile, packaged_profiles
 from bench.config.prompt import DIMENSION_PREFIX, Prompt
 from bench.config.protocol import Protocol, VideoRequirements
 from bench.config.settings import get_added_defaults, get_color_conversion, resolve_key_settings
 from bench.inputs.known_lists import fingerprint_prompt_list
-from bench.planning.grid import metric_settings
+from bench.planning.grid import Grid, metric_settings
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
@@ -51,23 +51,48 @@ def find_deviations(
         records: The model's finished videos.
         values: The model's values, by column of the protocol.
     """
-    yield from _prompt_deviations(protocol.asked, info, records)
+    used = {record.prompt.text_hash for record in records}
+    prompts = [prompt for prompt in info.prompts if prompt.text_hash in used]
+    yield from _prompt_deviations(protocol.asked, prompts, Counter(record.prompt_key for record in records))
     shapes = [(record.num_frames, stated_rate(record), (record.width, record.height)) for record in records]
     yield from _all_video_deviations(protocol, shapes)
     yield from protocol.differs
-    if protocol.own_prompts and not any(has_dimension_tags(record.prompt) for record in records):
-        yield (
-            "every dimension is the mean over all videos, while VBench uses only that dimension's prompts; "
-            "pass VBench_full_info.json as --prompts"
-        )
+    yield from _dimension_deviations(protocol, [record.prompt for record in records])
     yield from _column_deviations(protocol, records, values)
     yield from _speed_deviations(protocol, records, values)
-    yield from _setting_deviations(protocol, records)
+    yield from _color_deviations(protocol, _list_color_conversions(protocol, records))
+    yield from _setting_deviations(protocol, _list_used_settings(records))
+
+
+def predict_deviations(protocol: Protocol, grid: Grid, catalog: Catalog) -> Iterator[str]:
+    """Yield the clauses of `find_deviations` that follow from a run's options, before it has any video.
+
+    The ways in which our computation always differs from the source are left out, because no option changes them.
+    """
+    video = grid.profile.video
+    counts = Counter(prompt.text_hash for prompt in grid.prompts for _ in grid.seeds)
+    yield from _prompt_deviations(protocol.asked, grid.prompts, counts)
+    yield from _all_video_deviations(protocol, [(video.num_frames, video.fps, (video.width, video.height))])
+    yield from _dimension_deviations(protocol, grid.prompts)
+    columns = [column for column in protocol.columns.values() if column.metric]
+    if unmeasured := [column.title for column in columns if source_metric(column.metric) not in grid.metrics]:
+        yield f"not measured: {', '.join(unmeasured)}"
+    yield from _color_deviations(protocol, {native.color_conversion for native in grid.native_formats.values()})
+    used = {name: [resolve_key_settings(catalog.metrics[name], settings)] for name, settings in grid.metrics.items()}
+    yield from _setting_deviations(protocol, used, verb="is")
 
 
 def has_dimension_tags(prompt: Prompt) -> bool:
     """Return whether a prompt is tagged with the VBench dimensions that it is meant for."""
     return any(tag.startswith(DIMENSION_PREFIX) for tag in prompt.tags)
+
+
+def _dimension_deviations(protocol: Protocol, prompts: Sequence[Prompt]) -> Iterator[str]:
+    if protocol.own_prompts and not any(map(has_dimension_tags, prompts)):
+        yield (
+            "every dimension is the mean over all videos, while VBench uses only that dimension's prompts; "
+            "pass VBench_full_info.json as --prompts"
+        )
 
 
 def _column_deviations(protocol: Protocol, records: Sequence[Record], values: Mapping[str, float]) -> Iterator[str]:
@@ -123,11 +148,10 @@ def _speed_deviations(protocol: Protocol, records: Sequence[Record], values: Map
         yield f"{join_words(titles)}: includes loading the weights"
 
 
-def _prompt_deviations(required: VideoRequirements, info: RunInfo, records: Sequence[Record]) -> Iterator[str]:
-    """Yield how the prompts, and the number of videos of each, deviate from the requirements."""
-    counts = Counter(record.prompt_key for record in records)
+def _prompt_deviations(required: VideoRequirements, prompts: Sequence[Prompt], counts: Counter[str]) -> Iterator[str]:
+    """Yield how the prompts, and the number of videos of each in `counts`, deviate from the requirements."""
     # A matching list needs no count, which may differ because lists repeat prompts.
-    if required.prompts.keys().isdisjoint(_fingerprint_prompts(info, records)):
+    if required.prompts.keys().isdisjoint(_fingerprint_prompts(prompts)):
         list_names = " or ".join(required.prompts.values())
         if required.number and len(counts) != required.number:
             clause = f"{count_noun(len(counts), 'prompt')}, not {required.number}"
@@ -140,15 +164,10 @@ def _prompt_deviations(required: VideoRequirements, info: RunInfo, records: Sequ
         yield f"{_format_numbers(videos_per_prompt)} {noun} of each prompt, not {required.per_prompt}"
 
 
-def _fingerprint_prompts(info: RunInfo, records: Sequence[Record]) -> set[str]:
+def _fingerprint_prompts(prompts: Sequence[Prompt]) -> set[str]:
     """Return the fingerprints of the prompts that the videos were generated with, and that they were scored with."""
-    used = {record.prompt.text_hash for record in records}
-    generation_prompts: list[str] = []
-    scoring_prompts = []
-    for prompt in info.prompts:
-        if prompt.text_hash in used:
-            generation_prompts += prompt.texts
-            scoring_prompts.append(prompt.score_prompt or prompt.text)
+    generation_prompts = [text for prompt in prompts for text in prompt.texts]
+    scoring_prompts = [prompt.score_prompt or prompt.text for prompt in prompts]
     return {fingerprint_prompt_list(generation_prompts), fingerprint_prompt_list(scoring_prompts)}
 
 
@@ -209,41 +228,63 @@ def _format_numbers(numbers: Sequence[float], last: str = "and") -> str:
     return join_words(formatted, last) if len(formatted) <= 4 else f"{formatted[0]} to {formatted[-1]}"
 
 
-def _color_deviations(required: str, metrics: Set[str], records: Sequence[Record]) -> Iterator[str]:
-    """Yield a clause if external videos were scored with another color conversion than the protocol's."""
+def _list_metrics(protocol: Protocol) -> set[str]:
+    return {source_metric(column.metric) for column in protocol.columns.values()}
+
+
+def _list_color_conversions(protocol: Protocol, records: Sequence[Record]) -> set[str]:
+    """Return the color conversions of the external videos and programs' files behind the protocol's columns."""
+    metrics = _list_metrics(protocol)
     conversions = set()
     for record in records:
         for name, score in record.scores.items():
-            is_measured = score.value is not None and "imported" not in score.settings
-            if record.source and name in metrics and is_measured:
+            if name not in metrics or score.value is None or "imported" in score.settings:
+                continue
+            if record.source:
                 conversions.add(get_color_conversion(score.settings))
-    for used in sorted(conversions - {required}):
+            elif record.native_format is not None:
+                conversions.add(record.native_format.color_conversion)
+    return conversions
+
+
+def _color_deviations(protocol: Protocol, conversions: Set[str]) -> Iterator[str]:
+    """Yield a clause for each color conversion that is not the protocol's. "" stands for no conversion."""
+    if protocol.name not in packaged_profiles():
+        return
+    required = load_profile(protocol.name).run.color_conversion
+    for used in sorted(conversions - {required, ""}):
         yield f"videos were decoded with the {used} color conversion, not the {required} one"
 
 
-def _setting_deviations(protocol: Protocol, records: Sequence[Record]) -> Iterator[str]:
-    """Yield a clause for each metric whose settings differ from the protocol's, such as toy weights."""
+def _list_used_settings(records: Sequence[Record]) -> dict[str, list[Settings]]:
+    """Return the settings of every score that has a value, by metric."""
+    used: dict[str, list[Settings]] = {}
+    for record in records:
+        for name, score in record.scores.items():
+            if score.value is not None:
+                used.setdefault(name, []).append(score.settings)
+    return used
+
+
+def _setting_deviations(protocol: Protocol, used: Mapping[str, Sequence[Settings]], verb: str = "was") -> Iterator[str]:
+    """Yield a clause for each metric whose `used` settings differ from the protocol's, such as toy weights."""
     if protocol.name not in packaged_profiles():
         return
     catalog = find_plugins()
-    used_metrics = {source_metric(column.metric) for column in protocol.columns.values()}
-    profile = load_profile(protocol.name)
-    yield from _color_deviations(profile.run.color_conversion, used_metrics, records)
-    for name, settings in metric_settings(catalog, profile).items():
-        if name not in used_metrics:
+    metrics = _list_metrics(protocol)
+    for name, protocol_settings in metric_settings(catalog, load_profile(protocol.name)).items():
+        if name not in metrics:
             continue
-        required = resolve_key_settings(catalog.metrics[name], settings)
+        required = resolve_key_settings(catalog.metrics[name], protocol_settings)
         if name == "mawe":  # Every score contains both formulas, and each column names its own.
             required = {key: value for key, value in required.items() if key != "mode"}
         unrecorded = get_added_defaults(catalog.metrics[name].cls)
         differences: list[str] = []
-        for record in records:
-            score = record.scores.get(name)
-            if score is not None and score.value is not None:
-                used = score.settings if "imported" in score.settings else {**unrecorded, **score.settings}
-                differences.extend(_list_other_settings(used, required))
+        for settings in used.get(name, ()):
+            complete = settings if "imported" in settings else {**unrecorded, **settings}
+            differences.extend(_list_other_settings(complete, required))
         if differences:
-            yield f"{name} was computed with {'; '.join(dict.fromkeys(differences))}"
+            yield f"{name} {verb} computed with {'; '.join(dict.fromkeys(differences))}"
 
 
 def _list_other_settings(settings: Mapping[str, Any], required: Mapping[str, Any]) -> Iterator[str]:

@@ -27,6 +27,7 @@ from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
 from bench.identity.mixtures import describe_mixed_videos
 from bench.planning.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
+from bench.planning.conversions.sentences import describe_converted_videos
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.api import MetricInfo
@@ -34,7 +35,7 @@ from metrics.cards import metrics_with_trait
 from metrics.features.hub_models import HUB_PREFIX
 
 WON_BY_FROZEN_VIDEOS = frozenset(metrics_with_trait("won_by_frozen"))
-"""Metrics on which a frozen video scores best, on any scale. A frozen video also has almost no drift."""
+"""Metrics on which a frozen video scores well, on any scale. A frozen video also has almost no drift."""
 
 MOTION_METRICS = metrics_with_trait("shows_motion")
 """Metrics that expose a frozen video; the notes name those that the run has scored."""
@@ -63,7 +64,7 @@ class _Obstacle(NamedTuple):
 def write_caveats(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record], *, advise: bool = True
 ) -> Iterator[str]:
-    """Yield the warnings shown above the table: toy models, broken or incomparable videos, substitute metrics.
+    """Yield the warnings shown above the table: toy models, converted, broken or incomparable videos, and more.
 
     With `advise=False`, the warnings leave out file names and commands, as the caption in a paper must.
     """
@@ -80,6 +81,7 @@ def warn_about_scores(
     methods = {row.method for row in models}
     finished = [record for record in records if record.status == "ok" and record.method in methods]
     yield from map(without_backticks, describe_mixed_videos(records, advise=advise))
+    yield from map(without_backticks, describe_converted_videos(records))
     broken_sentences = list(describe_broken_videos(records))
     if broken_sentences:
         yield " ".join(broken_sentences) if advise else HOW_BROKEN_VIDEOS_COUNT
@@ -127,7 +129,7 @@ def _warn_of_unchecked_motion(
         if column.name in MOTION_METRICS and any(row.scores[column.name].n for row in models):
             return
     metrics = format_metric_list(affected)
-    warning = f"The videos were not checked for frozen frames, and a frozen video scores best on {metrics}."
+    warning = f"The videos were not checked for frozen frames, and a frozen video scores well on {metrics}."
     if advise:
         warning += " Add `stillness` to `--metrics`."
     yield warning

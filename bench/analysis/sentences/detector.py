@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from functools import cache
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.metric_names import STABILITY_METRICS
@@ -11,7 +12,7 @@ from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.time_to_failure import read_shared_checks
 from bench.analysis.sentences.outcomes import format_length
 from bench.analysis.temporal.onset_breaks import describe_detector_notes
-from bench.planning.scoring_settings import DEFAULT_PROFILE
+from bench.config.profile import load_profile, packaged_profiles
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.failures.accuracy import find_accuracy, sum_accuracy
@@ -94,11 +95,19 @@ def advise_on_detector(records: Sequence[Record]) -> str:
 
 
 def _uses_fallback(record: Record) -> bool:
-    """Return whether `score` would have chosen DINOv2 for a video after the download. A profile may choose its own."""
+    """Return whether a video would have been scored with DINOv2 after the download. A profile may choose its own."""
     score = record.scores.get(DEGRADATION)
-    if score is None or not record.source:
+    if score is None or score.parts.get("variant") != TEXTURE:
         return False
-    return score.parts.get("variant") == TEXTURE and score.profile in ("", DEFAULT_PROFILE)
+    if not score.profile:  # An earlier release.
+        return bool(record.source)
+    return _leaves_detector_open(score.profile)
+
+
+@cache
+def _leaves_detector_open(profile: str) -> bool:
+    """Return whether a profile is built in and names no detector. What a user's profile names is not stored."""
+    return profile in packaged_profiles() and "model" not in load_profile(profile).metrics.get(DEGRADATION, {})
 
 
 def find_detector_accuracies(records: Sequence[Record]) -> dict[str, DetectorAccuracy | None]:

@@ -109,13 +109,10 @@ def test_every_deviation_is_listed(tmp_path: Path) -> None:
 def test_scores_with_the_protocol_settings_do_not_deviate(tmp_path: Path) -> None:
     catalog, profile = find_plugins(), load_profile("longlive-interactive")
     settings = metric_settings(catalog, profile)
-    scores = {
-        name: StoredScore(1.0, settings=score_settings(catalog.metrics[name], settings[name])) for name in settings
-    }
+    used = {name: [score_settings(catalog.metrics[name], settings[name])] for name in settings}
     protocol = packaged_protocols()["longlive-interactive"]
-    assert not [*_setting_deviations(protocol, [replace(record("ours", PROMPTS[0], 0.0), scores=scores)])]
-    scores["clip"] = replace(scores["clip"], settings={"weights": "mini:clip_score#12"})
-    (differs,) = _setting_deviations(protocol, [replace(record("ours", PROMPTS[0], 0.0), scores=scores)])
+    assert not [*_setting_deviations(protocol, used)]
+    (differs,) = _setting_deviations(protocol, used | {"clip": [{"weights": "mini:clip_score#12"}]})
     assert differs == "clip was computed with weights = mini:clip_score, not the pretrained one"
 
 
@@ -129,8 +126,7 @@ def test_scores_with_the_protocol_settings_do_not_deviate(tmp_path: Path) -> Non
     ],
 )
 def test_a_setting_that_a_score_omits_had_its_default(protocol: str, stored: dict, expected: list[str]) -> None:
-    scored = replace(record("ours", PROMPTS[0], 0.0), scores={"aesthetic_quality": StoredScore(0.5, settings=stored)})
-    assert [*_setting_deviations(packaged_protocols()[protocol], [scored])] == expected
+    assert [*_setting_deviations(packaged_protocols()[protocol], {"aesthetic_quality": [stored]})] == expected
 
 
 def test_dimensions_of_vbench_are_means_over_their_own_prompts(tmp_path: Path) -> None:

@@ -1,0 +1,1 @@
+"""Conversions between the models' own formats and the format of a run."""
