@@ -17,6 +17,7 @@ from rich.cells import cell_len
 
 from bench._system.console import abbreviate, count_noun, escape_text
 from bench._system.portability import make_relative
+from bench._system.shortening import shorten_titles
 from bench.config.prompt import Prompt
 from bench.inputs.manifest import VideoEntry
 from bench.planning.grid import Grid
@@ -85,9 +86,10 @@ def _format_models(rows: Sequence[tuple[str, ...]]) -> str:
         return screen.fit_table(table)
     narrow = [table[0][:4]]
     models_by_rule = defaultdict(list)
-    for model, num_videos, num_prompts, path, _, rule in rows:
+    short_titles = shorten_titles([row[0] for row in rows], screen.width // 3)
+    for short_title, (model, num_videos, num_prompts, path, _, rule) in zip(short_titles, rows, strict=True):
         file_name = shorten(PurePath(path).name, screen.width // 4)
-        narrow.append((shorten(model, screen.width // 3), num_videos, num_prompts, file_name))
+        narrow.append((short_title, num_videos, num_prompts, file_name))
         models_by_rule[rule].append(model)
     room = max(screen.count_spare_columns(narrow) or 0, MIN_PROSE_WIDTH)
     lines = [
@@ -163,16 +165,17 @@ def format_pairs(grid: Grid, pairs: ReferencePairs | None = None) -> str:
         del cells[VIDEOS_AT_EACH_END:-VIDEOS_AT_EACH_END]
     screen = detect_screen()
     rows = [("video", "prompt", "model", "seed", "scoring prompt", "compared with")]
+    titles = dict(grid.titles)
+    if screen.width is not None:
+        titles = dict(zip(titles, shorten_titles(list(titles.values()), screen.width // 3), strict=True))
     for cell in cells:
         video = _format_video_label(cell)
-        model = grid.titles[cell.method]
         if screen.width is not None:
             video = shorten_path(video, screen.width // 3)
-            model = shorten(model, screen.width // 3)
         prompt = _format_schedule(cell.prompt)
         scoring_prompt = _shorten_middle(cell.prompt.score_prompt, PROMPT_WIDTH)
         partner = _format_video_label(partners[cell.key]) if cell.key in partners else ""
-        rows.append((video, prompt, model, str(cell.seed), scoring_prompt, partner))
+        rows.append((video, prompt, titles[cell.method], str(cell.seed), scoring_prompt, partner))
     lines = screen.fit_rows(_drop_empty_columns(rows))
     if num_hidden > 0:
         lines.insert(1 + VIDEOS_AT_EACH_END, f"… {num_hidden} more …")
