@@ -51,6 +51,6 @@ def test_tutorial_section_generates_videos_and_a_report(
 
 def test_tutorial_program_can_be_constructed(tmp_path: Path) -> None:
     file = tmp_path / "program.toml"
-    file.write_text(f'extends = "mini"\n{PROGRAM}')
-    section = load_profile(str(file)).methods["longlive"]
+    file.write_text(PROGRAM)
+    section = load_profile(str(file)).methods["mine"]
     assert Command(**strip_description(section)).timeout == 3600

@@ -167,10 +167,11 @@ def _read_all_signals(video: Video, kinds: Collection[str], fps: float) -> dict[
 
 
 def _find_shared_openings(records: Sequence[Record]) -> dict[str, int]:
-    """Return how many first frames an external video shares with another one of its prompt or model, by record key.
+    """Return how many first frames a video shares with another one of its prompt or model, by record key.
 
-    External videos do not declare a first chunk. Videos that agree for most of their length are two versions of one
-    video instead. Of a model's identical files, only the first is read, because only that one is pooled.
+    This concerns external videos and programs, which declare no first chunk. Videos that agree for most of their length
+    are two versions of one video instead. Of a model's identical files, only the first is read, because only that one
+    is pooled.
     """
     by_prompt: dict[tuple[str, int], list[Record]] = defaultdict(list)
     by_model: dict[str, list[Record]] = defaultdict(list)
@@ -180,7 +181,7 @@ def _find_shared_openings(records: Sequence[Record]) -> dict[str, int]:
         originals.setdefault((record.method, record.video_sha256 or record.key), record)
     for record in originals.values():
         series = record.scores[EXPOSURE].series if EXPOSURE in record.scores else {}
-        if record.source and all(has_values(series, name) for name in APPEARANCE_SERIES):
+        if not record.start and all(has_values(series, name) for name in APPEARANCE_SERIES):
             appearances[record.key] = np.array([to_array(series, name) for name in APPEARANCE_SERIES], np.float32)
             by_prompt[record.prompt_key, record.seed].append(record)
             by_model[record.method].append(record)

@@ -13,6 +13,7 @@ from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from generators.weights import find_entry, find_weights
 from metrics.stability.variants import DINOV2, PIXELS, SIGLIP, TEXTURE
+from tests.support.copying_program import write_clip, write_profile
 from tests.support.hub import Hub, accept_mock_files, use_hub
 from tests.support.tiny_grid import call
 
@@ -64,7 +65,7 @@ def score_into(tmp_path):
     return score_video
 
 
-def test_only_fetch_makes_dinov2_the_default_and_only_of_score(tmp_path, score_into):
+def test_only_fetch_makes_dinov2_the_default(tmp_path, score_into):
     assert call("fetch", "stable_time") == 0  # puts the same weights into the hub cache
     assert variants_in(score_into("before")) == {TEXTURE}
     assert call("fetch", "degradation") == 0
@@ -73,6 +74,23 @@ def test_only_fetch_makes_dinov2_the_default_and_only_of_score(tmp_path, score_i
     means = Monitor(tmp_path / "training", metrics=STABILITY).log(1, make_frames())
     assert set(means) == set(STABILITY)
     assert variants_in(tmp_path / "training") == {TEXTURE}
+
+
+def test_run_follows_score_in_a_new_folder_only(tmp_path, monkeypatch):
+    def run_into(folder, **options):
+        scores = run("copy", ["a texture"], profile=profile, out=folder, frames=16, **options)
+        return variants_in(folder), "subject_drift" in set(scores["metric"])
+
+    monkeypatch.setenv("TORCH_HOME", str(tmp_path / "torch"))
+    monkeypatch.chdir(tmp_path)
+    write_clip(tmp_path / "clip.mp4")
+    profile = write_profile(tmp_path / "clip.mp4")  # Its device is "cuda", which a program's run must not need.
+    assert run_into("before") == ({TEXTURE}, False)
+    assert call("fetch", "degradation") == 0
+    assert run_into("before", seeds=[0, 1]) == ({TEXTURE}, False)
+    assert run_into("after") == ({DINOV2}, True)
+    profile = write_profile(tmp_path / "clip.mp4", extends="gate")
+    assert run_into("gate") == ({TEXTURE}, False)
 
 
 def test_siglip_is_downloaded_only_on_request():
