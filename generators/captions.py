@@ -1,145 +1,243 @@
-"""Find the videos of a training set, and read their captions from text files or from a table.
+"""Find the videos of a training set, and read their captions from text files or from tables.
 
-The paths in a table only select among the videos that were found in its folder. They are never opened.
+In a folder, a video's caption comes from the first of these that has one:
 
-`PATH_COLUMNS` and `CAPTION_COLUMNS` list the accepted column names. Links are followed. Text must be UTF-8 or UTF-16.
+1. the CSV or JSON Lines file directly in the folder;
+2. the text file of the video's name;
+3. any other table in or below the folder. See `caption_tables` for the formats.
+
+The paths in a table select among the videos that were found in the folder. Only if a table is passed by itself and its
+own folder has no videos, its paths may lead elsewhere. Links are followed.
 """
 
 from __future__ import annotations
 
-import csv
-import io
-import json
+import os
 import re
 import sys
 import unicodedata
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path, PurePosixPath, PureWindowsPath
 
+from generators.caption_tables import (
+    CSV_EXTENSIONS,
+    EXPECTED_COLUMNS,
+    JSON_LINES_EXTENSIONS,
+    VIDEO_LISTS,
+    NoCaptionsError,
+    read_rows,
+    read_text,
+)
+from generators.skipped_inputs import SkippedInputs
+
 VIDEO_EXTENSIONS = (".avi", ".flv", ".gif", ".m4v", ".mkv", ".mov", ".mp4", ".mpeg", ".mpg", ".ts", ".webm", ".wmv")
-TABLE_EXTENSIONS = (".csv", ".tsv", ".jsonl", ".ndjson")
-PATH_COLUMNS = ("file_name", "filename", "video_path", "media_path", "file_path", "path", "video", "file")
-CAPTION_COLUMNS = ("caption", "prompt", "text", "description")
-EXPECTED_COLUMNS = f"a path ({', '.join(PATH_COLUMNS)}) and a caption ({', '.join(CAPTION_COLUMNS)})"
+TABLE_EXTENSIONS = (*CSV_EXTENSIONS, *JSON_LINES_EXTENSIONS)
+
+MAX_TABLE_DEPTH = 2
+"""How far a table may be below the folder that contains its videos, as `data/train/` is in OpenVid."""
 
 
 def find_captioned_videos(source: Path) -> dict[Path, str]:
     """Return the caption of each video below a folder, or of each video that a table lists. Warn about the others."""
-    folder = source if source.is_dir() else source.parent
+    skipped = SkippedInputs()
+    try:
+        return _read_folder(source, skipped) if source.is_dir() else _read_table(source, skipped)
+    finally:
+        skipped.print_warnings()
+
+
+def _read_folder(folder: Path, skipped: SkippedInputs) -> dict[Path, str]:
     files = list(_list_files(folder, set()))
-    videos = [file for file in files if file.suffix.lower() in VIDEO_EXTENSIONS]
-    text_files = {file.with_suffix(""): file for file in files if file.suffix.lower() == ".txt"}
-    tables = [file for file in files if file.parent == folder and file.suffix.lower() in TABLE_EXTENSIONS]
-    if source.is_dir() and len(tables) > 1:
-        raise ValueError(f"{folder} has several tables, {[table.name for table in tables]}. Pass one of them instead")
-    table = next(iter(tables), None) if source.is_dir() else source
-    listed = _match_rows(table, videos) if table else {}
+    index = _VideoIndex(folder, _select_videos(files))
+    tables = [file for file in files if file.suffix.lower() in TABLE_EXTENSIONS]
+    problems: dict[Path, ValueError] = {}
+    listed = _read_main_table([table for table in tables if table.parent == folder], index, skipped, problems)
+
+    text_files = _find_text_files(index.videos, files)
+    further: dict[Path, str] = {}
+    uncaptioned = [video for video in index.videos if not listed.get(video) and video not in text_files]
+    if uncaptioned:
+        further_tables = [table for table in tables if table.parent != folder]
+        further_tables += [file for file in files if file.suffix.lower() == ".json" or file.name.lower() in VIDEO_LISTS]
+        further = _read_further_tables(further_tables, index, skipped, problems)
+
+    if problems and not (listed or text_files or further):
+        raise next(iter(problems.values()))
+    for table, problem in problems.items():
+        skipped.add("tables without usable captions", table, str(problem))
+    listed |= {video: further[video] for video in uncaptioned if video in further}
+    return _complete_captions(index.videos, listed, text_files, skipped)
+
+
+def _read_main_table(
+    tables: Sequence[Path], index: _VideoIndex, skipped: SkippedInputs, problems: dict[Path, ValueError]
+) -> dict[Path, str]:
+    """Return the captions of the one table that has any. The tables about other things are added to `problems`."""
     captions = {}
-    for video in videos if source.is_dir() else sorted(listed):
-        text_file = text_files.get(video.with_suffix("")) or text_files.get(video)
+    for table in tables:
         try:
-            words = listed.get(video, "").split() or (_read_text(text_file).split() if text_file else [])
+            captions[table] = _match_rows(table, index, skipped)
+        except NoCaptionsError as error:
+            problems[table] = error
+    used = [table for table in captions if any(captions[table].values())]
+    if len(used) > 1:
+        names = [table.name for table in used]
+        raise ValueError(f"{index.folder} has several tables of captions, {names}. Pass one of them instead")
+    return captions[used[0]] if used else {}
+
+
+def _read_further_tables(
+    tables: Sequence[Path], index: _VideoIndex, skipped: SkippedInputs, problems: dict[Path, ValueError]
+) -> dict[Path, str]:
+    """Return the captions of all tables; the first one counts. The malformed tables are added to `problems`."""
+    captions: dict[Path, str] = {}
+    for table in tables:
+        try:
+            listed = _match_rows(table, index, skipped)
+        except NoCaptionsError:
+            continue  # Datasets have many files of metadata.
         except ValueError as error:
-            warn_skipped(video, str(error))
+            problems[table] = error
             continue
-        if words:
-            captions[video] = " ".join(words)
-        else:
-            warn_skipped(video, "it has no caption in a CSV or JSON Lines file, or in a .txt file of the same name")
+        for video, caption in listed.items():
+            if caption and captions.setdefault(video, caption) != caption:
+                skipped.add("second captions", video, f"{table} gives it a second caption; only the first is used")
     return captions
 
 
-def warn_skipped(video: Path | str, reason: str) -> None:
-    """Name a video that training does not use."""
-    print(f"warning: skipping {str(video)!r}: {reason}", file=sys.stderr, flush=True)
+def _read_table(table: Path, skipped: SkippedInputs) -> dict[Path, str]:
+    files = list(_list_files(table.parent, set()))
+    folder = table.parent
+    if not _select_videos(files):
+        folder, files = _find_videos_elsewhere(table)
+    index = _VideoIndex(folder, _select_videos(files))
+    listed = _match_rows(table, index, skipped)
+    return _complete_captions(sorted(listed), listed, _find_text_files(index.videos, files), skipped)
 
 
-def _list_files(folder: Path, visited: set[Path]) -> Iterator[Path]:
+def _find_videos_elsewhere(table: Path) -> tuple[Path, list[Path]]:
+    """Return the dataset's folder and files: the videos at the table's paths, or else the nearest ones."""
+    entries = {row.path.strip().replace("\\", "/") for row in read_rows(table) if isinstance(row.path, str)}
+    local_entries = [entry for entry in entries if not entry.startswith("//")]  # A table must not open a network share.
+    paths = _select_videos([_make_absolute(table.parent / entry) for entry in local_entries])
+    if videos := sorted(filter(os.path.isfile, paths)):
+        return table.parent, videos
+    for folder in _make_absolute(table.parent).parents[:MAX_TABLE_DEPTH]:
+        if folder == folder.parent:  # the whole file system
+            break
+        files = list(_list_files(folder, set(), skip_forbidden=True))
+        if _select_videos(files):
+            print(f"The folder of {table.name} has no videos, so they are looked up in {folder}", file=sys.stderr)
+            return folder, files
+    return table.parent, []
+
+
+def _complete_captions(
+    videos: Sequence[Path], listed: Mapping[Path, str], text_files: Mapping[Path, Path], skipped: SkippedInputs
+) -> dict[Path, str]:
+    """Return each video's caption from a table, or else from its text file."""
+    captions = {}
+    for video in videos:
+        caption = listed.get(video, "")
+        if not caption and video in text_files:
+            try:
+                caption = " ".join(read_text(text_files[video]).split())
+            except ValueError as error:
+                skipped.add("videos with an unreadable caption", video, str(error))
+                continue
+        if caption:
+            captions[video] = caption
+        else:
+            reason = "it has no caption in a table, or in a .txt file of the same name"
+            skipped.add("videos without a caption", video, reason)
+    return captions
+
+
+def _list_files(folder: Path, visited: set[Path], *, skip_forbidden: bool = False) -> Iterator[Path]:
     """Yield the files below a folder in sorted order, except hidden ones. A linked folder is read once."""
     visited.add(folder.resolve())
+    if skip_forbidden and not os.access(folder, os.R_OK | os.X_OK):
+        return
     for path in sorted(path for path in folder.iterdir() if not path.name.startswith(".")):
         if path.is_file() or not path.exists():  # A broken link is reported when it is opened.
             yield path
         elif path.is_dir() and path.resolve() not in visited:
-            yield from _list_files(path, visited)
+            yield from _list_files(path, visited, skip_forbidden=skip_forbidden)
 
 
-def _match_rows(table: Path, videos: list[Path]) -> dict[Path, str]:
-    """Return the caption of each video that a table lists by its path, or by a file name that only one video has."""
-    by_path = {_normalize_path(video.relative_to(table.parent).as_posix()): video for video in videos}
-    by_name: dict[str, list[Path]] = {}
-    for path, video in by_path.items():
-        by_name.setdefault(path.name, []).append(video)
+def _select_videos(files: Sequence[Path]) -> list[Path]:
+    return [file for file in files if file.suffix.lower() in VIDEO_EXTENSIONS]
+
+
+def _find_text_files(videos: Sequence[Path], files: Sequence[Path]) -> dict[Path, Path]:
+    """Return the text file of each video that has one: `dog.txt` or `dog.mp4.txt` for `dog.mp4`."""
+    by_stem = {file.with_suffix(""): file for file in files if file.suffix.lower() == ".txt"}
+    text_files = {video: by_stem.get(video.with_suffix("")) or by_stem.get(video) for video in videos}
+    return {video: text_file for video, text_file in text_files.items() if text_file}
+
+
+class _VideoIndex:
+    """The videos of a dataset's folder, by the paths that a table may use for them."""
+
+    def __init__(self, folder: Path, videos: Sequence[Path]) -> None:
+        self.folder = folder
+        self.videos = videos
+        self._by_path = {_normalize_path(str(_make_absolute(video))): video for video in videos}
+        self._by_name: dict[str, list[Path]] = {}
+        for path, video in self._by_path.items():
+            self._by_name.setdefault(path.name, []).append(video)
+
+    def find(self, entry: str, table: Path) -> list[Path]:
+        """Return the videos that a table's entry may mean: one by its path, or all with its bare file name.
+
+        A path is relative to the table's folder, or to a folder above it. It may start with the name of that folder,
+        or with the dataset's location on another machine.
+        """
+        path = _normalize_path(entry)
+        if path.name not in self._by_name:
+            return []
+        for base in self._list_bases(table):
+            has_prefix = PureWindowsPath(entry).anchor or path.parts[:1] == (base.name,)
+            for start in range(len(path.parts) if has_prefix else 1):
+                candidate = _normalize_path(str(_make_absolute(base.joinpath(*path.parts[start:]))))
+                if candidate in self._by_path:
+                    return [self._by_path[candidate]]
+        namesakes = self._by_name.get(str(path), [])
+        below_table = [video for video in namesakes if video.is_relative_to(table.parent)]
+        return below_table or namesakes
+
+    def _list_bases(self, table: Path) -> list[Path]:
+        """Return the table's folder, and those above it up to the dataset's folder."""
+        top = _make_absolute(self.folder)
+        return [base for base in _make_absolute(table).parents if base.is_relative_to(top)]
+
+
+def _match_rows(table: Path, index: _VideoIndex, skipped: SkippedInputs) -> dict[Path, str]:
+    """Return the caption of each video that a table lists. A caption may be empty."""
     captions: dict[Path, str] = {}
-    for line, row in _read_rows(table):
-        cells = {_normalize_column(name): value for name, value in row.items() if value}
-        entry = next((cells[name] for name in PATH_COLUMNS if name in cells), None)
-        caption = next((cells[name] for name in CAPTION_COLUMNS if name in cells), "")
-        if not isinstance(entry, str) or not isinstance(caption, str):
-            warn_skipped(f"{table}, line {line}", f"expected {EXPECTED_COLUMNS}, both as text")
+    for row in read_rows(table):
+        place = f"{row.place} of {table}"
+        if not isinstance(row.path, str) or not isinstance(row.caption, str):
+            skipped.add("invalid rows", f"{table}, {row.place}", f"expected {EXPECTED_COLUMNS}, both as text")
             continue
-        path = _normalize_path(entry.strip())
-        has_prefix = PureWindowsPath(entry).anchor or path.parts[:1] == (table.absolute().parent.name,)
-        tails = [PurePosixPath(*path.parts[start:]) for start in range(len(path.parts) if has_prefix else 1)]
-        matches = [by_path[tail] for tail in tails if tail in by_path][:1] or by_name.get(str(path), [])
+        caption = " ".join(row.caption.split())
+        matches = index.find(row.path.strip(), table)
         if not matches:
-            warn_skipped(entry, f"line {line} of {table} lists it, but there is no such video below that folder")
+            reason = f"{place} lists it, but there is no such video below {index.folder}"
+            skipped.add("rows whose video is missing", row.path, reason)
         elif len(matches) > 1:
-            warn_skipped(entry, f"line {line} of {table} matches {len(matches)} videos. Give its relative path")
+            skipped.add("ambiguous rows", row.path, f"{place} matches {len(matches)} videos. Give its relative path")
         elif captions.setdefault(matches[0], caption) != caption:
-            warn_skipped(entry, f"line {line} of {table} gives it a second caption; only the first is used")
+            skipped.add("second captions", row.path, f"{place} gives it a second caption; only the first is used")
     return captions
 
 
-def _read_rows(table: Path) -> Iterator[tuple[int, dict[str, object]]]:
-    """Yield the rows of a CSV or JSON Lines file with their line numbers."""
-    if table.suffix.lower() not in TABLE_EXTENSIONS:
-        raise ValueError(f"{table} is not a folder, a CSV file or a JSON Lines file. Pass the folder of the videos")
-    lines = io.StringIO(_read_text(table), newline=None).readlines()
-    if table.suffix.lower() in (".csv", ".tsv"):
-        yield from _parse_csv(lines, table)
-        return
-    for number, line in enumerate(lines, start=1):
-        try:
-            if line.strip():
-                yield number, {**json.loads(line)}
-        except (ValueError, TypeError) as error:
-            raise ValueError(f"{table}, line {number} is not a JSON object. Write one object per line") from error
-
-
-def _parse_csv(lines: list[str], table: Path) -> Iterator[tuple[int, dict[str, object]]]:
-    """Yield the rows below the header, which also determines the delimiter."""
-    names = ({_normalize_column(cell) for cell in re.split(r"[,;\t|]", line)} for line in lines)
-    start = next((index for index, row in enumerate(names) if row & {*PATH_COLUMNS} and row & {*CAPTION_COLUMNS}), None)
-    if start is None:
-        raise ValueError(f"{table} needs a header with {EXPECTED_COLUMNS}")
-    delimiter = max(",;\t|", key=lines[start].count)
-    reader = csv.reader(lines[start:], delimiter=delimiter, skipinitialspace=True, strict=True)
-    try:
-        header = next(reader)
-        for cells in reader:
-            if "".join(cells[len(header) :]).strip():
-                raise csv.Error("more cells than the header has")
-            if "".join(cells).strip() and cells != header:
-                yield start + reader.line_num, dict(zip(header, cells, strict=False))
-    except csv.Error as error:
-        raise ValueError(f'{table}, line {start + reader.line_num}: {error}. Quote captions: "a cat, a dog"') from error
-
-
-def _normalize_column(name: str) -> str:
-    return "_".join(re.findall(r"[A-Z]?[a-z]+|[A-Z]+|\d+", name)).lower()
+def _make_absolute(path: Path) -> Path:
+    """Return an absolute path without "..". Links are kept, because tables name them and not their targets."""
+    return Path(os.path.normpath(path.absolute()))
 
 
 def _normalize_path(text: str) -> PurePosixPath:
     """Return a path without the differences between systems: separators, Unicode form and the extension's case."""
     path = unicodedata.normalize("NFC", text.replace("\\", "/"))
     return PurePosixPath(re.sub(r"\.\w+$", lambda extension: extension[0].lower(), path))
-
-
-def _read_text(file: Path) -> str:
-    """Read a file in UTF-8, UTF-16 or UTF-32, with or without a byte order mark."""
-    try:
-        content = file.read_bytes()
-        return content.decode(json.detect_encoding(content))
-    except (OSError, UnicodeDecodeError) as error:
-        raise ValueError(f"{file.name!r} cannot be read ({error}). Save it as UTF-8") from error

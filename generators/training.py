@@ -310,8 +310,13 @@ def _save_checkpoint(accelerator: Accelerator, folder: Path) -> None:
         shutil.rmtree(old, ignore_errors=True)
 
 
-def check_run_settings(folder: Path, recipe: Recipe, sizes: Mapping[str, Any]) -> None:
+def check_run_settings(
+    folder: Path, recipe: Recipe, sizes: Mapping[str, Any], *, earlier_sizes: Mapping[str, Any] | None = None
+) -> None:
     """Store the settings of a new run, or check that a resumed run has the same ones.
+
+    Args:
+        earlier_sizes: the values that applied in the releases that did not store them yet.
 
     Raises:
         ValueError: the settings differ from the stored ones. Only `steps` and `save_every` may change.
@@ -322,6 +327,7 @@ def check_run_settings(folder: Path, recipe: Recipe, sizes: Mapping[str, Any]) -
     file = folder / "run.json"
     if latest_checkpoint(folder) is not None and file.is_file():
         stored = json.loads(file.read_text(encoding="utf-8"))
+        stored["sizes"] = {**(earlier_sizes or {}), **stored.get("sizes", {})}
         if differing := _differing_settings(stored, json.loads(json.dumps(requested))):
             raise ValueError(
                 f"{folder} contains a run with different settings ({', '.join(differing)}). Resume it with its "

@@ -195,6 +195,7 @@ class StreamingTask(TrainingTask):
         apm_learning_rate_factor: APM's learning rate, relative to the recipe's.
         held_out: samples on which `evaluate` measures the loss, always with the same noise.
         held_out_id: a checksum of the held-out data. Only losses with the same one are comparable.
+        fps: the frame rate at which `data` samples its videos, or None for every frame. Resuming requires the same.
     """
 
     name = "streaming_t2v"
@@ -210,6 +211,7 @@ class StreamingTask(TrainingTask):
     rehearsal: Rehearsal | None = None
     held_out: Sequence[Sample] = ()
     held_out_id: int = 0
+    fps: float | None = None
 
     def build(self) -> nn.Module:
         set_trainable(self.network, self.trained)
@@ -237,7 +239,7 @@ class StreamingTask(TrainingTask):
         return {"held_out_loss": round(float(torch.stack(losses).mean()), 6), "held_out_id": self.held_out_id}
 
     def sizes(self) -> dict[str, Any]:
-        return asdict(self.network.config) | {"trained": self.trained}
+        return asdict(self.network.config) | {"trained": self.trained, "fps": self.fps}
 
     def export(self, network: nn.Module, weights: Path) -> None:
         self.network.save_pretrained(weights / "network")

@@ -8,12 +8,14 @@ from __future__ import annotations
 import argparse
 import copy
 import importlib
+import io
 import json
 import sys
 import time
 import zlib
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import redirect_stderr
 from dataclasses import asdict, replace
 from datetime import timedelta
 from pathlib import Path
@@ -45,7 +47,7 @@ from generators.streaming_t2v.denoising import (
     warm_up_frame_encoder,
 )
 from generators.streaming_t2v.network import NetworkConfig, ShortTerm, StreamingNetwork
-from generators.streaming_t2v.training_samples import ClipDataset, EncodedClips, SampleSource, size_multiple
+from generators.streaming_t2v.training_samples import ClipDataset, EncodedClips, Sample, SampleSource, size_multiple
 from generators.streaming_t2v.training_setup import Clips
 from generators.training import Recipe, Schedule, StepRandom, check_run_settings, latest_checkpoint, train
 from generators.video_files import VideoFileError
@@ -73,6 +75,8 @@ def build_parser() -> argparse.ArgumentParser:
         help="module:function that takes a NetworkConfig and returns a training_samples.SampleSource",
     )
     add("--size", type=int, help=f"training resolution (default: {DEFAULT_SIZE}, or the clips' for module:function)")
+    fps_help = "sample the folder's videos at this frame rate: 3 for the pretrained model (default: every frame)"
+    add("--fps", type=float, help=fps_help)
     add("--held-out", type=int, help="number of the folder's videos to hold out (default: a fifth, at most 8)")
     add("--out", type=Path, required=True, help="folder for checkpoints and logs; an existing run is resumed")
     add("--export", type=Path, help="also save the trained network here, in float16 without the base model's tensors")
@@ -165,11 +169,16 @@ def find_clips(options: argparse.Namespace, config: NetworkConfig, folders: Sequ
     if options.data and config.long_term and not any((folder / "image_encoder").is_dir() for folder in folders):
         raise ValueError("APM needs an image encoder: pass --images hub:PAIR/StreamingT2V, or mini:svd for the toy")
     if options.data and Path(options.data).exists():
-        return training_setup.split_clips(Path(options.data), config.window + 1, options.held_out)
+        clips = training_setup.open_clips(Path(options.data), config.window + 1, options.fps)
+        model_fps = training_setup.find_model_fps(options, config)
+        training_setup.warn_about_frame_rates([video for video, _ in clips], options.fps, model_fps)
+        return training_setup.split_clips(clips, options.held_out)
     if options.data and not options.data.partition(":")[2].isidentifier():
         raise ValueError(f"--data {options.data} does not exist. Pass a folder, a table of captions or module:function")
     if options.held_out or (options.size and options.samples):
         raise ValueError("--held-out needs a folder or a table as --data, and --size needs --data")
+    if options.fps:
+        raise ValueError("--fps needs a folder or a table as --data, because other clips have no timestamps")
     load_function(options.data or options.samples, "--data" if options.data else "--samples")
     return [], []
 
@@ -192,6 +201,32 @@ def train_with_progress(task: StreamingTask, folder: Path) -> None:
             if first["held_out_id"] != last["held_out_id"]:
                 start = f"not comparable with step {first['step']}, which had other held-out videos or another --size"
             print(f"held-out loss {last['held_out_loss']:.4f} ({start})", flush=True)
+
+
+def draw_held_out_samples(samples: EncodedClips, clips: Clips, fps: float | None) -> tuple[list[Sample], int]:
+    """Return fixed samples of the held-out clips, and a checksum of everything that determines them."""
+    source = replace(samples, clips=clips, dropout=0.0, shortened=0.0)
+    held_out = [source.sample(StepRandom.of("held_out", index).scenes) for index in range(HELD_OUT_WINDOWS)]
+    identity: list[object] = [samples.size, *((video.path.name, len(video), caption) for video, caption in clips)]
+    if fps is not None:  # Without it, the checksum is that of earlier releases.
+        identity.append(fps)
+    return held_out, zlib.crc32(json.dumps(identity).encode())
+
+
+def create_recipe(options: argparse.Namespace) -> Recipe:
+    """Return the hyperparameters that the command line specifies."""
+    return Recipe(
+        steps=options.steps,
+        batch=options.batch,
+        learning_rate=options.learning_rate,
+        accumulate=options.accumulate,
+        warmup=options.warmup,
+        ema_decay=options.ema_decay,
+        schedule=options.schedule,
+        mixed_precision=options.mixed_precision,
+        seed=options.seed,
+        save_every=options.save_every,
+    )
 
 
 def run_training(
@@ -224,14 +259,18 @@ def run_training(
     else:
         print(f"Resuming from the checkpoint in {options.out}, up to step {recipe.steps}", file=sys.stderr)
     task = StreamingTask(
-        network, samples, scheduler, recipe, options.trained, options.noise_draws, options.apm_learning_rate_factor,
-        rehearsal,
-    )  # fmt: skip
+        network,
+        samples,
+        scheduler,
+        recipe,
+        trained=options.trained,
+        noise_draws=options.noise_draws,
+        apm_learning_rate_factor=options.apm_learning_rate_factor,
+        rehearsal=rehearsal,
+        fps=options.fps,
+    )
     if held_out and isinstance(samples, EncodedClips):
-        source = replace(samples, clips=held_out, dropout=0.0, shortened=0.0)
-        task.held_out = [source.sample(StepRandom.of("held_out", index).scenes) for index in range(HELD_OUT_WINDOWS)]
-        identity = [samples.size, *((video.path.name, len(video), caption) for video, caption in held_out)]
-        task.held_out_id = zlib.crc32(json.dumps(identity).encode())
+        task.held_out, task.held_out_id = draw_held_out_samples(samples, held_out, options.fps)
     train_with_progress(task, options.out)
     PartialState().wait_for_everyone()
     if options.export and PartialState().is_main_process:
@@ -253,18 +292,16 @@ def main(arguments: list[str]) -> None:
         options.device = str(process.device)  # in distributed training, each process has its own GPU
         if process.device.type == "cpu":
             print("warning: no GPU was found, so training runs on the CPU", file=sys.stderr)
-    recipe = Recipe(
-        options.steps, options.batch, options.learning_rate, options.accumulate, options.warmup,
-        ema_decay=options.ema_decay, schedule=options.schedule, mixed_precision=options.mixed_precision,
-        seed=options.seed, save_every=options.save_every,
-    )  # fmt: skip
+    recipe = create_recipe(options)
     try:
         training_setup.check_options(options)
         folders, config = training_setup.find_models(options)
         config = apply_config_options(config, options)
-        clips, held_out = find_clips(options, config, folders)
+        with redirect_stderr(sys.stderr if process.is_main_process else io.StringIO()):  # Warn only once.
+            clips, held_out = find_clips(options, config, folders)
         if process.is_main_process:
-            check_run_settings(options.out, recipe, asdict(config) | {"trained": options.trained})
+            sizes = asdict(config) | {"trained": options.trained, "fps": options.fps}
+            check_run_settings(options.out, recipe, sizes, earlier_sizes={"fps": None})
     except (ValueError, OSError, MissingWeightsError) as error:
         parser.exit(2, f"error: {error}\n")
     try:

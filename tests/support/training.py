@@ -1,10 +1,14 @@
-"""Run a training task inside a test."""
+"""Run a training task inside a test, and write videos to train on."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from fractions import Fraction
 from pathlib import Path
 from typing import Any
 
+import av
+import numpy as np
 import pytest
 from accelerate.state import AcceleratorState
 from torch import nn
@@ -29,3 +33,22 @@ def run_training(task: TrainingTask, folder: Path, weights: Path, until: int | N
         finally:
             AcceleratorState._reset_state(reset_partial_state=True)
     return networks[0]
+
+
+CLOCK_LEVELS_PER_SECOND = 50
+
+
+def write_clock_video(path: Path, times: Iterable[float]) -> Path:
+    """Write a video with a frame at each of some times in seconds. A frame's gray level shows its time."""
+    with av.open(str(path), "w") as container:
+        stream = container.add_stream("libx264rgb", rate=30, options={"qp": "0", "preset": "ultrafast"})
+        stream.width = stream.height = 32
+        stream.pix_fmt = "rgb24"
+        stream.codec_context.time_base = Fraction(1, 600)
+        for time in times:
+            pixels = np.full((32, 32, 3), round(time * CLOCK_LEVELS_PER_SECOND), np.uint8)
+            frame = av.VideoFrame.from_ndarray(pixels, format="rgb24")
+            frame.pts, frame.time_base = round(time * 600), Fraction(1, 600)
+            container.mux(stream.encode(frame))
+        container.mux(stream.encode())
+    return path

@@ -63,10 +63,87 @@ def test_paths_in_a_table_select_only_videos_below_its_folder(tmp_path, capsys):
         ({"a.csv": 'video,text\na.mp4,"a cat\nb.mp4,a dog\n'}, "Quote captions"),
         ({"a.csv": "a.mp4,a cat\n"}, "needs a header"),
         ({"a.jsonl": '["a.mp4"]\n'}, "line 1 is not a JSON object"),
-        ({"train.csv": "", "test.csv": ""}, "several tables"),
+        ({"a.jsonl": '{"scene": 1}\n'}, "needs objects with"),
+        ({"train.csv": "video,text\na.mp4,a cat", "test.csv": "video,text\na.mp4,a dog"}, "several tables"),
+        ({"videos.txt": "a.mp4\nb.mp4\n", "prompt.txt": "a dog\n"}, "lists 2 videos, but prompt.txt has 1"),
+        ({"metadata.json": '[{"video": "a.mp4", "caption": "a cat"},]'}, "not valid JSON"),
     ],
 )
 def test_ambiguous_table_is_rejected(tmp_path, files, message):
-    write(tmp_path, files)
+    write(tmp_path, files | {"a.mp4": ""})
     with pytest.raises(ValueError, match=message):
         find_captioned_videos(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [
+        ("scenes.csv", "Scene Number,Start Frame\n1,1\n"),
+        ("scenes.csv", "Szene;Länge\n1;2\n".encode("cp1252")),
+        ("scores.jsonl", '{"scene": 1, "score": 1}\n'),
+        ("cuts.jsonl", "[1, 2]\n"),
+        ("empty.tsv", ""),
+    ],
+)
+def test_table_without_captions_is_an_error_only_if_it_is_passed(tmp_path, capsys, name, content):
+    write(tmp_path, {name: content, "a.mp4": "", "a.txt": "a cat"})
+    assert captions(tmp_path) == {"a.mp4": "a cat"}
+    assert capsys.readouterr().err.count("warning") == 1
+    write(tmp_path, {"metadata.csv": "video,text\na.mp4,a dog\n"})
+    assert captions(tmp_path) == {"a.mp4": "a dog"}
+    with pytest.raises(ValueError, match=name):
+        find_captioned_videos(tmp_path / name)
+
+
+@pytest.mark.parametrize(
+    "files",
+    [
+        {"videos.txt": "video/b.mp4\r\nvideo/a.mp4\r\n\r\n", "prompt.txt": "a dog\na cat"},
+        {"prompts.txt": "a cat\na dog\n", "videos.txt": "a.mp4\nb.mp4\n"},
+        {"metadata.json": '[{"file_name": "video/a.mp4", "text": "a cat"},\n{"file_name": "b.mp4", "text": "a dog"}]'},
+        {"data/train/all.csv": "video,caption\na.mp4,a cat\nb.mp4,a dog\n", "data/train/hd.csv": "video,caption\n"},
+        {"lists/all.csv": "video,caption\nvideo/a.mp4,a cat\n/other/machine/video/b.mp4,a dog\n"},
+        {"lists/all.csv": "video,caption\n../video/a.mp4,a cat\n../video/b.mp4,a dog\n"},
+    ],
+)
+def test_other_layouts_are_read_in_their_folder_or_by_name(tmp_path, capsys, files):
+    write(tmp_path, files | {"video/a.mp4": "", "video/b.mp4": "", "video/a.json": '{"width": 64}'})
+    expected = {"a.mp4": "a cat", "b.mp4": "a dog"}
+    assert captions(tmp_path) == expected
+    assert captions(tmp_path / next(iter(files))) == expected
+    assert "warning" not in capsys.readouterr().err
+    write(tmp_path, {"video/a.txt": "as in earlier releases"})
+    assert captions(tmp_path) == expected | {"a.mp4": "as in earlier releases"}
+
+
+def test_list_of_paths_selects_videos_that_have_text_files(tmp_path):
+    write(tmp_path, {"list.jsonl": '{"video": "a.mp4"}', "a.mp4": "", "a.txt": "a cat", "b.mp4": "", "b.txt": "a dog"})
+    assert captions(tmp_path / "list.jsonl") == {"a.mp4": "a cat"}
+
+
+def test_blank_prompt_does_not_shift_the_later_ones(tmp_path):
+    write(tmp_path, dict.fromkeys(["a.mp4", "b.mp4", "c.mp4"], ""))
+    write(tmp_path, {"videos.txt": "a.mp4\nb.mp4\nc.mp4\n", "prompt.txt": "a cat\n\na cow\n"})
+    assert captions(tmp_path) == {"a.mp4": "a cat", "c.mp4": "a cow"}
+
+
+def test_table_without_videos_nearby_may_give_absolute_paths(tmp_path):
+    table = f"path,text\n{tmp_path / 'disk' / 'a.mp4'},a cat\n"
+    write(tmp_path, {"disk/a.mp4": "", "far/away/from/it/list.csv": table})
+    assert captions(tmp_path / "far/away/from/it/list.csv") == {"a.mp4": "a cat"}
+
+
+def test_tables_in_subfolders_caption_the_videos_beside_them(tmp_path):
+    for split in ("test", "train"):
+        write(tmp_path, {f"{split}/0.mp4": "", f"{split}/metadata.csv": f"file_name,text\n0.mp4,{split}\n"})
+    assert find_captioned_videos(tmp_path) == {tmp_path / split / "0.mp4": split for split in ("test", "train")}
+
+
+def test_frequent_problems_get_a_few_examples_and_a_count(tmp_path, capsys):
+    rows = "".join(f"{number}.mp4,a cat\n" for number in range(100))
+    write(tmp_path, {"list.csv": f"video,text\n{rows}", "0.mp4": "", "bare.mp4": ""})
+    assert captions(tmp_path) == {"0.mp4": "a cat"}
+    warnings = capsys.readouterr().err
+    assert len(warnings.splitlines()) == 7
+    assert "99 rows whose video is missing" in warnings
+    assert "bare.mp4" in warnings

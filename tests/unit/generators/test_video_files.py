@@ -7,6 +7,7 @@ import pytest
 from generators.video_files import VideoFile, VideoFileError
 from metrics.decoding import read_frames
 from tests.conftest import shared_data
+from tests.support.training import CLOCK_LEVELS_PER_SECOND, write_clock_video
 
 
 def write_video(path, options=None, rotation=0):
@@ -39,6 +40,32 @@ def test_windows_equal_the_frames_of_the_decoder(tmp_path, name, rotation):
 @pytest.mark.parametrize("name", ["bikes_cuts_250f.mp4", "nasa_13013_multistream.mp4", "dynamicrafter_walk_16f.gif"])
 def test_windows_of_real_videos_equal_the_frames_of_the_decoder(name):
     assert_windows_equal_the_decoder(shared_data("clips", name), step=81)
+
+
+@pytest.mark.parametrize("name", ["a.mp4", "a.mkv", "a.ts"])
+@pytest.mark.parametrize(
+    "times",
+    [np.arange(120) / 30, np.arange(12) / 3, np.concatenate([np.arange(60) / 60, 1 + np.arange(36) / 12])],
+    ids=["faster", "slower", "variable"],
+)
+def test_sampled_frames_are_the_nearest_in_time(tmp_path, name, times):
+    video = VideoFile(write_clock_video(tmp_path / name, times + 1), fps=7)
+    assert len(video) in (27, 28)
+    for start in (0, 5, len(video) - 8):
+        shown = np.array([frame.mean() for frame in video.read(start, 8)]) / CLOCK_LEVELS_PER_SECOND - 1
+        wanted = np.arange(start, start + 8) / 7
+        least_error = np.abs(times[:, None] - wanted).min(axis=0)
+        np.testing.assert_allclose(np.abs(shown - wanted), least_error, atol=0.5 / CLOCK_LEVELS_PER_SECOND + 1e-3)
+
+
+@pytest.mark.parametrize("name", ["a.mp4", "a.mkv", "a.avi", "a.ts"])
+def test_sampling_follows_the_display_order_of_b_frames(tmp_path, name):
+    path = write_video(tmp_path / name)
+    every_frame = list(VideoFile(path).read(0, 60))
+    for fps, step in ((8, 1), (2, 4)):
+        video = VideoFile(path, fps)
+        assert video.stored_fps == pytest.approx(8, rel=0.001)
+        np.testing.assert_array_equal(list(video.read(6, len(video) - 6)), every_frame[6 * step :: step])
 
 
 @pytest.mark.parametrize("damage", ["truncated", "overwritten", "empty", "playlist"])

@@ -14,8 +14,10 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
 from generators.streaming_t2v import train
+from generators.streaming_t2v.training_samples import EncodedClips
 from generators.video_files import write_clip
 from generators.weights import resolve_weights
+from tests.support.training import CLOCK_LEVELS_PER_SECOND, write_clock_video
 
 TOY = "--base mini:text_to_video --images mini:svd --init mini:streaming_t2v --trained miniature --accumulate 1"
 
@@ -69,6 +71,64 @@ def test_folder_is_trained_on_resumed_and_offered_for_table_1(capsys):
     assert "not comparable with step 0" in capsys.readouterr().out
 
 
+def write_clocks(rates):
+    Path("clocks").mkdir()
+    for rate in rates:
+        write_clock_video(Path(f"clocks/{rate}.mp4"), np.arange(3 * rate) / rate)
+        Path(f"clocks/{rate}.txt").write_text("a gray wall")
+
+
+def test_windows_of_24_30_and_60_fps_cover_the_same_time(monkeypatch, capsys):
+    write_clocks([24, 30, 60])
+    seconds = {}
+    draw_window = EncodedClips._draw_window
+
+    def record_window(self, index, rng):
+        window = draw_window(self, index, rng)
+        levels = (window[0].mean((1, 2, 3)) + 1) * 127.5
+        seconds[self.clips[index][0].path.stem] = float(levels[-1] - levels[0]) / CLOCK_LEVELS_PER_SECOND
+        return window
+
+    monkeypatch.setattr(EncodedClips, "_draw_window", record_window)
+    run("--data clocks --fps 10 --size 16 --batch 3")
+    assert seconds == pytest.approx({"24": 1.5, "30": 1.5, "60": 1.5}, abs=0.021)
+    assert "warning" not in capsys.readouterr().err
+    assert json.loads(Path("out/run.json").read_text())["sizes"]["fps"] == 10
+
+
+@pytest.mark.parametrize(
+    ("rates", "options", "warning"),
+    [
+        ([8, 24, 60], "", "2 of 3 videos is far from the model's 10 fps ('24.mp4' has 24, '60.mp4' has 60)"),
+        ([6, 24], "--fps 10", "1 of 2 videos is below --fps 10 ('6.mp4' has 6)"),
+        ([8, 12], "", None),
+        ([8, 24], "--init tuned", "1 of 2 videos is far from the model's 20 fps"),
+    ],
+)
+def test_unsuitable_frame_rates_get_one_warning(rates, options, warning, monkeypatch, capsys):
+    monkeypatch.setattr(train, "run_training", lambda *arguments: None)
+    shutil.copytree(resolve_weights("mini:streaming_t2v"), "tuned")
+    Path("tuned/run.json").write_text('{"sizes": {"fps": 20}}')
+    write_clocks(rates)
+    run(f"--data clocks {options}")
+    warnings = [line for line in capsys.readouterr().err.splitlines() if line.startswith("warning")]
+    assert [warning in line for line in warnings] == ([True] if warning else [])
+
+
+@pytest.mark.parametrize(("first", "second"), [("--fps 8", "--fps 9"), ("--fps 8", ""), ("", "--fps 8")])
+def test_resuming_keeps_the_frame_rate(first, second, monkeypatch, capsys):
+    monkeypatch.setattr(train, "run_training", lambda *arguments: Path("out/checkpoint").mkdir(exist_ok=True))
+    run(first)
+    if not first:  # as release 0.11.0 stored it
+        stored = json.loads(Path("out/run.json").read_text())
+        del stored["sizes"]["fps"]
+        Path("out/run.json").write_text(json.dumps(stored))
+    with pytest.raises(SystemExit):
+        run(second)
+    assert "different settings (fps)" in capsys.readouterr().err
+    run(first)
+
+
 @pytest.mark.slow
 def test_diverged_training_fails_and_keeps_its_last_checkpoint(capsys):
     run("--learning-rate 1e9 --steps 1")
@@ -114,6 +174,10 @@ def test_new_network_learns_apm_from_a_folder_and_a_base_with_only_fp16_files(ca
         ("--size 100", "multiple of 8"),
         ("--batch 0", "--batch must be at least 1"),
         ("--learning-rate nan", "--learning-rate must be"),
+        ("--fps 0", "--fps must be a positive number"),
+        ("--fps nan", "--fps must be a positive number"),
+        ("--fps 3", "of at least 5.7 s"),
+        ("--fps 3 --data json:loads", "--fps needs a folder"),
         ("--held-out 2", "leaves none"),
         ("--device gpu", "--device gpu is not available"),
         ("--out videos/a.txt", "not a writable folder"),
