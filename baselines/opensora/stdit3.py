@@ -345,7 +345,11 @@ class STDiT3(nn.Module):
         return latents[:, :, : shape[2], : shape[3], : shape[4]].float()
 
     def frame_times(self, timestep: Tensor, fps: Tensor, x_mask: Tensor | None) -> Tensor:
-        """Return the sum of the timestep and frame rate embeddings: [B, 1, C], or [B, T, C] with an `x_mask`."""
+        """Return the sum of the timestep and frame rate embeddings: [B, 1, C], or [B, T, C] with an `x_mask`.
+
+        As in the official training and inference, the timestep is first rounded to the precision of the weights.
+        """
+        timestep = timestep.to(self.x_embedder.proj.weight.dtype)
         fps_embedding = self.fps_embedder(fps)
         time: Tensor = (self.t_embedder(timestep) + fps_embedding)[:, None]
         if x_mask is None:

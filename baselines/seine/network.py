@@ -203,7 +203,7 @@ class RelativeBias(nn.Module):
         distances = times[None, :] - times[:, None]
         buckets = T5Attention._relative_position_bucket(distances, num_buckets=BIAS_BUCKETS, max_distance=32)
         biases: Tensor = self.relative_attention_bias(buckets).permute(2, 0, 1)
-        return biases
+        return biases.contiguous()  # CUDA's fused attention kernels require a last stride of 1.
 
 
 def convert_seine_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import torch
 
-from baselines.seine.network import SeineUNet, convert_seine_keys
+from baselines.seine.network import RelativeBias, SeineUNet, convert_seine_keys
 from tests.parity.goldens import SeededGolden, capture_outputs
 
 
@@ -38,3 +38,7 @@ def test_seine() -> None:
     outputs["mid.down0_attention0"] = outputs["mid.down0_attention0"].unflatten(0, (-1, frames)).transpose(1, 2)
     for name, ours in outputs.items():
         golden.check(name, ours)
+
+
+def test_the_attention_bias_suits_fused_kernels() -> None:
+    assert RelativeBias(heads=8)(16, torch.device("cpu")).is_contiguous()

@@ -354,3 +354,18 @@ def test_config_files_are_checked(tmp_path: Path) -> None:
     (tmp_path / "config.json").write_text("[1]")
     with pytest.raises(ValueError, match="list"):
         read_config(tmp_path)
+
+
+@torch.no_grad()
+def test_timesteps_are_rounded_to_the_precision_of_the_weights() -> None:
+    """Source: Open-Sora, stdit3.py. Between 512 and 1000, bfloat16 has only the multiples of 4."""
+    torch.manual_seed(0)
+    network = STDiT3(STDiT3Config(depth=1, hidden_size=16, num_heads=2, caption_channels=4, model_max_length=2))
+
+    def embed(timestep: float) -> Tensor:
+        return network.frame_times(torch.tensor([timestep]), torch.tensor([24.0]), None)
+
+    assert not torch.equal(embed(901.7), embed(900.0))
+    network.bfloat16()
+    assert torch.equal(embed(901.7), embed(900.0))
+    assert not torch.equal(embed(902.1), embed(900.0))

@@ -1,13 +1,14 @@
 """The shared first chunk equals the output of its diffusers pipeline, and its refiner gets the right settings."""
 
-from dataclasses import replace
+from dataclasses import asdict, replace
 
 import numpy as np
 import pytest
 import torch
 from diffusers import DDIMScheduler, DPMSolverMultistepScheduler, TextToVideoSDPipeline, UNet3DConditionModel
 
-from generators.api import Request
+from baselines.naive import Naive
+from generators.api import InitialChunk, Request, TextChange
 from generators.first_chunk import FirstChunk
 from generators.frames import resize
 from generators.seeds import chunk_seed
@@ -84,6 +85,27 @@ def test_the_refiner_gets_the_clip_the_seed_and_the_settings(model, monkeypatch)
     np.testing.assert_array_equal(chunk.frames, np.full((4, 24, 48, 3), 51, np.uint8), strict=True)
     assert (refiner.chunk, refiner.overlap, refiner.canvas_height, refiner.canvas_width) == (4, 2, 32, 64)
     assert (refiner.start, refiner.steps, refiner.guidance_scale) == (300, 4, 2.0)
+
+
+def test_naive_refines_each_clip_with_its_own_prompt_and_seed(model, monkeypatch):
+    calls = []
+
+    def refine(refiner, frames, *arguments):
+        calls.append((frames, arguments))
+        levels = 10 * len(calls) + torch.arange(4)
+        yield (levels / 255)[:, None, None, None].expand(4, 3, 24, 48)
+
+    monkeypatch.setattr(Refiner, "refine", refine)
+    naive = Naive(**asdict(model) | {"refiner": model.weights, "num_inference_steps": 1, "batch": 2})
+    request = replace(REQUEST, num_frames=13, changes=(TextChange(10, "a blue square"),))
+    first_chunk = InitialChunk(np.zeros((4, 24, 48, 3), np.uint8), np.zeros((4, 16, 32, 3), np.uint8))
+    video = np.concatenate(list(naive.generate(request, first_chunk)))
+    assert video[:, 0, 0, 0].tolist() == [10, 11, 12, 13, 20, 21, 30, 31, 32]
+    prompts = [REQUEST.prompt, REQUEST.prompt, "a blue square"]
+    for chunk, (prompt, (frames, arguments)) in enumerate(zip(prompts, calls, strict=True), start=1):
+        assert arguments == (prompt, 24, 48, chunk_seed(REQUEST.seed, prompt, chunk))
+        (clip,) = next(naive.clips(replace(REQUEST, prompt=prompt), [chunk], batch=1))
+        np.testing.assert_allclose((frames.permute(0, 2, 3, 1) + 1) * 127.5, clip, atol=1.01)  # Batches round apart.
 
 
 def test_the_autoencoder_can_save_memory(model):

@@ -20,12 +20,13 @@ from transformers import CLIPTextConfig, CLIPTextModel, CLIPTokenizer, CLIPVisio
 from generators.api import Frames, InitialChunk, Request, TextChange
 from generators.checkpoints import CheckpointError
 from generators.frames import resize, to_frames, to_tensor
+from generators.seeds import chunk_seed
 from generators.streaming_t2v import loading, method
 from generators.streaming_t2v.ablations import network_class
 from generators.streaming_t2v.method import StreamingT2V, StreamingT2VNoApm, StreamingT2VRefined
 from generators.streaming_t2v.network import NetworkConfig
-from generators.streaming_t2v.refiner import Placement, check_latent_size
-from generators.streaming_t2v.streaming import StreamState
+from generators.streaming_t2v.refiner import Placement, Refiner, check_latent_size
+from generators.streaming_t2v.streaming import StreamingStage, StreamState
 from generators.streaming_t2v.unet import VideoUNetConfig
 from generators.weights import MissingWeightsError
 
@@ -235,6 +236,64 @@ def test_larger_videos_are_refined_without_losing_a_frame(weights: Path, blendin
     chunks = list(runner.generate(request(29, size=32), start(32)))
     assert sum(len(chunk) for chunk in chunks) == 13
     assert {chunk.shape[1:] for chunk in chunks} == {(32, 32, 3)}
+
+
+def random_frames(count: int, size: int, seed: int) -> Frames:
+    return np.random.default_rng(seed).integers(0, 256, (count, size, size, 3), dtype=np.uint8)
+
+
+def to_gray_levels(frames: Tensor) -> Any:
+    """Convert frames [T, 3, H, W] in -1..1 to an array [T, H, W, 3] in 0..255, without rounding."""
+    return ((frames.permute(0, 2, 3, 1) + 1) * 127.5).numpy()
+
+
+def test_each_stage_hands_its_video_to_the_next(weights: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The first chunk's two resolutions have different content, so that a stage cannot use the wrong one."""
+    first_chunk = InitialChunk(frames=random_frames(16, 32, seed=1), base=random_frames(16, 16, seed=2))
+    decoded, refined = random_frames(16, 16, seed=3), random_frames(29, 32, seed=4)
+    video_request = replace(request(29, size=32), changes=(TextChange(24, "a storm"),))
+    seed = chunk_seed(video_request.seed, video_request.prompt, 1)
+    streams, refinements = [], []
+    stream = StreamingStage.stream
+
+    def record_stream(stage: StreamingStage, prompt: str, state: StreamState, new_frames: int) -> Any:
+        streams.append((prompt, state))
+        return stream(stage, prompt, state, new_frames)
+
+    def refine(refiner: Refiner, frames: Iterator[Tensor], *arguments: Any) -> Iterator[Tensor]:
+        refinements.append((torch.stack(list(frames)), *arguments))
+        yield from (torch.tensor(refined).permute(0, 3, 1, 2) / 255).split(6)
+
+    runner = build(weights, num_inference_steps=1)
+    windows = iter(to_tensor(decoded).split(8))
+    monkeypatch.setattr(type(runner._stage.codec), "decode", lambda codec, latents: next(windows))
+    monkeypatch.setattr(StreamingStage, "stream", record_stream)
+    monkeypatch.setattr(Refiner, "refine", refine)
+    video = np.concatenate(list(runner.generate(video_request, first_chunk)))
+
+    (first_prompt, first_state), (second_prompt, second_state) = streams
+    assert (first_prompt, second_prompt) == ("a red ball", "a storm")
+    assert torch.equal(first_state.generator, torch.Generator().manual_seed(seed).get_state())
+    np.testing.assert_allclose(to_gray_levels(first_state.frames), first_chunk.base[8:], atol=1e-3)
+    np.testing.assert_allclose(to_gray_levels(second_state.frames), decoded[:8], atol=1e-3)
+    np.testing.assert_allclose(to_gray_levels(second_state.anchor), first_chunk.base[:1], atol=1e-3)
+
+    ((frames, prompts, height, width, refiner_seed, known),) = refinements
+    np.testing.assert_allclose(to_gray_levels(frames), np.concatenate([first_chunk.base, decoded[:13]]), atol=1e-3)
+    np.testing.assert_allclose(to_gray_levels(known), first_chunk.frames, atol=1e-3)
+    assert (prompts, height, width, refiner_seed) == ([(0, "a red ball"), (24, "a storm")], 32, 32, seed)
+    np.testing.assert_array_equal(video, refined[16:])
+
+
+def test_the_refiner_upscales_what_it_receives(weights: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """With a denoiser and an autoencoder that change nothing, each flat frame keeps its color and its position."""
+    refiner = build(weights, canvas_width=48)._refiner
+    monkeypatch.setattr(type(refiner.codec), "encode", lambda codec, frames, *arguments, **options: frames)
+    monkeypatch.setattr(type(refiner.codec), "decode", lambda codec, latents: latents)
+    monkeypatch.setattr(Refiner, "denoise", lambda refiner, latents, *arguments: [torch.stack(list(latents))])
+    colors = random_frames(3, 1, seed=0)
+    (video,) = refiner.refine(to_tensor(resize(colors, 16, 16)), "a ball", 32, 32, seed=0)
+    np.testing.assert_array_equal(to_frames(video), np.broadcast_to(colors, (3, 32, 32, 3)))
 
 
 def generate_large(runner: StreamingT2V, seed: int = 3) -> Frames:
