@@ -14,7 +14,9 @@ We follow the official code where it differs from the paper:
 
 - CAM sees the noisy latents, the timestep and the text as well as the conditioning frames. It also feeds the middle
   block, and has one more linear layer before the zero projection.
+- CAM's frame encoder has no layer norms.
 - APM has one projection block per layer, and its anchor is always frame 0.
+- The refiner's input is upscaled bicubically, not bilinearly.
 - The refiner blends the predicted clean latents. `blending = "paper"` blends the noisy ones, as in eq. 8.
 - At the official noise level, the refiner's first input is scaled by 0.972, apparently by mistake. The published
   results include this factor.
