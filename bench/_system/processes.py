@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import signal
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
@@ -45,12 +45,6 @@ def describe_exit(exit_code: int | None) -> str:
     name = signal.Signals(-exit_code).name
     hint = ", probably because memory ran out; free some RAM or use fewer --workers" if name == "SIGKILL" else ""
     return f"killed by {name} (signal {-exit_code}){hint}"
-
-
-def describe_losses(causes: Sequence[str]) -> str:
-    """Return the reason to store for a failed video. `causes` describes how each of its processes died."""
-    times = f"{len(causes)} times" if len(causes) > 1 else "once"
-    return f"its worker was lost {times}: {'; then '.join(dict.fromkeys(causes))}"
 
 
 @contextmanager

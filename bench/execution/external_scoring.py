@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -26,6 +27,7 @@ from bench.store.store import Store
 from metrics.content import ContentCheck, ContentFindings
 from metrics.decoding import ColorConversion, VideoReader
 from metrics.decoding.revisions import READER_REVISION
+from metrics.decoding.sources import stored_file
 from metrics.errors import VideoError
 from metrics.features.cache import CachedFeatures, FeatureCache
 
@@ -50,12 +52,23 @@ def score_external(
             return _read_and_score(record, external, metrics, scorer, cache, color_conversion)
     except (VideoError, MethodFailure) as error:
         raise_if_transient(error)
+        failure = _describe_read_error(error, external)
         if earlier_record.status == "ok":  # A network drive that is briefly offline must not erase scores.
-            failed = StoredScore(None, reason=str(error), status="failed")
+            failed = StoredScore(
+                None, status="failed", reason=failure.reason, traceback=failure.traceback, cause=failure.cause
+            )
             return earlier_record.with_scores(dict.fromkeys(metrics, failed))
-        trace = "" if isinstance(error, VideoError) else format_traceback(error)
-        failure = Failure("scoring", find_cause(error.__cause__), str(error), trace)
-        return replace(record, status="failed", reason=str(error), traceback=trace, failure=failure)
+        return replace(record, status="failed", reason=failure.reason, traceback=failure.traceback, failure=failure)
+
+
+def _describe_read_error(error: VideoError | MethodFailure, external: ExternalVideo) -> Failure:
+    """Return why a video could not be read. If planning could read the file and it is gone now, its drive is away."""
+    was_missing = isinstance(error, VideoError) and error.reason in ("missing", "unreadable")
+    if external.content and (was_missing or not os.access(stored_file(Path(external.path)), os.R_OK)):
+        return Failure("scoring", "outage", str(error))
+    if isinstance(error, VideoError):
+        return Failure("scoring", "invalid input", str(error))
+    return Failure("scoring", find_cause(error.__cause__), str(error), format_traceback(error))
 
 
 def save_chunk_times(timing: Mapping[str, Timing], cells: Iterable[Cell], store: Store) -> list[str]:

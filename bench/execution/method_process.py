@@ -34,7 +34,8 @@ from bench.errors import InterruptHandler, PluginError, TransientStorageError, f
 from bench.execution.isolation import isolated_state
 from bench.execution.methods import Attempt, AttemptFailed, Generation, LoadedMethod, release_free_memory
 from bench.failures.causes import find_cause, find_exit_cause, has_broken_gpu_context
-from bench.store.records import Failure
+from bench.failures.policy import decide
+from bench.store.records import Failure, Stage
 from generators.api import Frames
 from metrics.runtime.standard_input import withhold_stdin
 
@@ -194,7 +195,7 @@ class MethodProcess:
         with suppress(subprocess.TimeoutExpired):
             process.wait(SHUTDOWN_SECONDS)
         how = "closed its connection" if process.returncode is None else describe_exit(process.returncode)
-        stage = "first chunk" if attempt.start is None else "generating"
+        stage: Stage = "first chunk" if attempt.start is None else "generating"
         reason = f"{self._setup.name} lost its process: {how}"
         raise AttemptFailed(Failure(stage, find_exit_cause(process.returncode), reason))
 
@@ -258,7 +259,8 @@ def _answer_attempts(connection: Connection, setup: Setup) -> None:
         if isinstance(error, TransientStorageError) and error.__cause__ is None:  # The code changed after planning.
             connection.send(Reply(error, [], is_last=True))
             return
-        failure = Failure("loading", find_cause(error.__cause__), str(error), format_traceback(error))
+        reason = str(error) if attempt.start else f"first chunk: {error}"
+        failure = Failure("loading", find_cause(error.__cause__), reason, format_traceback(error))
         connection.send(Reply(AttemptFailed(failure), [], is_last=True))
         return
     method = LoadedMethod(setup.name, cls, setup.settings, setup.weights_dir, empty_bytes)
@@ -276,8 +278,9 @@ def _answer(method: LoadedMethod, attempt: Attempt, write: Callable[[Frames], No
     except (AttemptFailed, TransientStorageError) as error:
         result = error
     warnings, method.warnings = method.warnings, []
-    is_refusal = isinstance(result, AttemptFailed) and result.failure.cause == "unsupported"
-    is_last = (isinstance(result, Exception) and not is_refusal) or has_broken_gpu_context()
+    is_last = isinstance(result, TransientStorageError) or has_broken_gpu_context()
+    if isinstance(result, AttemptFailed):
+        is_last |= decide(result.failure.stage, result.failure.cause).process == "replaced"
     if not is_last:
         release_free_memory()  # The metrics need the GPU next.
     return Reply(result, warnings, is_last)

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from copy import deepcopy
 from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Any, Protocol
 
 import numpy as np
@@ -21,16 +22,16 @@ from bench.errors import BenchError, ConfigError, MethodFailure, format_tracebac
 from bench.execution.contracts import generate_checked_chunks, validate_frames
 from bench.execution.cost import CostMeter
 from bench.execution.isolation import seeded_generators
-from bench.failures.causes import find_cause, find_killing_signal, has_broken_gpu_context, is_out_of_memory
-from bench.failures.policy import Stage
+from bench.failures.causes import find_cause, find_killing_signal, has_broken_gpu_context
 from bench.identity.plugin import Identity
 from bench.planning.grid import FIRST_CHUNK
 from bench.planning.readiness import explain_skipped_method
 from bench.store.ffv1 import frames_digest
-from bench.store.records import ChunkTime, Failure
+from bench.store.records import ChunkTime, Failure, Stage
 from generators.api import Frames, InitialChunk, Request, UnsupportedRequestError
 from generators.native_format import NativeFormat, find_native_format
 from generators.pipelines import OFFLOADS
+from generators.supervision.video_context import ProgramCall, video_context
 from generators.weights import MissingWeightsError
 from metrics.runtime.cpu_memory import trim_heap
 
@@ -47,6 +48,7 @@ class Attempt:
         start: The first chunk that the method gets, or None to generate a first chunk.
         num_shared: The number of frames of `start` with which the video begins.
         counts_flops: Whether to count the FLOPs of the first generated chunk.
+        log_path: The file that keeps the output of the method's process and of its programs.
     """
 
     request: Request
@@ -54,6 +56,7 @@ class Attempt:
     start: InitialChunk | None = None
     num_shared: int = 0
     counts_flops: bool = False
+    log_path: Path | None = None
 
 
 @dataclass(frozen=True)
@@ -61,10 +64,9 @@ class Generation:
     """The result of a successful attempt, apart from a video's frames.
 
     Attributes:
-        cost, chunks, lossy, fingerprints: As in a record.
+        cost, chunks, lossy, fingerprints, native_format, calls: As in a record.
         first_chunk: The generated first chunk, if the attempt had no `start`.
         has_changed_start: Whether the method wrote into `start`.
-        native_format: As in a record.
     """
 
     cost: Mapping[str, float | None]
@@ -74,6 +76,7 @@ class Generation:
     first_chunk: InitialChunk | None = None
     has_changed_start: bool = False
     native_format: NativeFormat | None = None
+    calls: tuple[ProgramCall, ...] = ()
 
 
 class AttemptFailed(Exception):
@@ -114,6 +117,7 @@ class LoadedMethod:
         self.warnings: list[str] = []
         self.settings = settings
         self._identity = Identity(cls, settings)
+        self._profile_name = name
         self._name = "first chunk" if name == FIRST_CHUNK else name
         self._cls = cls
         self._weights_dir = weights_dir
@@ -149,10 +153,11 @@ class LoadedMethod:
             self.warnings += self._identity.start()
         stage: Stage = "first chunk" if attempt.start is None else "generating"
         try:
-            with seeded_generators(attempt.global_seed):
+            with seeded_generators(attempt.global_seed), video_context(self._profile_name, attempt.log_path) as context:
                 if attempt.start is None:
                     return self._draw_first_chunk(attempt)
-                return self._generate_video(attempt, attempt.start, write)
+                generation = self._generate_video(attempt, attempt.start, write)
+                return replace(generation, calls=tuple(context.calls))
         except MissingWeightsError as missing:
             reason = explain_skipped_method(missing, self._name, self._weights_dir)
             failure = Failure(stage, "missing weights", reason if attempt.start else f"{self._name}: {missing}")
@@ -222,7 +227,7 @@ class LoadedMethod:
     def _describe_error(self, stage: Stage, error: BenchError) -> Failure:
         cause = find_cause(error.__cause__)
         is_counting = stage != "loading" and self._meter is not None and self._meter.counting
-        if is_counting and (cause == "error" or is_out_of_memory(error.__cause__)):
+        if is_counting and cause in ("error", "out of memory"):
             cause = "counting"
         sentences = [str(error), self._identity.explain_error(error.__cause__)]
         if number := find_killing_signal(error.__cause__):

@@ -109,9 +109,7 @@ class Phases:
         ready = []
         for task in tasks:
             if task.kind == "video" and (failure := self._failed_starts.get(task.cell.start_key)):
-                is_named = failure.reason.startswith((FIRST_CHUNK, "first chunk"))
-                reason = failure.reason if is_named else f"first chunk: {failure.reason}"
-                self._store_failure(task, replace(failure, reason=reason))
+                self._store_failure(task, failure)
             else:
                 ready.append(task)
         self._run_phase(name, ready)
@@ -119,7 +117,7 @@ class Phases:
     def _run_phase(self, name: str, tasks: Sequence[Task]) -> None:
         with self._progress.phase(name, tasks, self._pool.size()) if tasks else nullcontext():
             try:
-                for outcome in self._pool.run(tasks, self._progress.note, self._running):
+                for outcome in self._pool.run(tasks, self._progress.note, self._running, self._store_failure):
                     self._handle_outcome(outcome)
             except TransientStorageError as error:  # The next phases may still work.
                 self._outage = self._outage or error
@@ -128,12 +126,10 @@ class Phases:
                     self._running.stop_all()
 
     def _handle_outcome(self, outcome: Outcome) -> None:
-        """Store a failure that has no record yet, report the outcome, and set a model aside that keeps failing."""
+        """Report an outcome, and set a model aside that keeps failing."""
         task = outcome.task
         if outcome.failure is not None and task.kind == "start":
             self._failed_starts[task.cell.start_key] = outcome.failure
-        elif outcome.failure is not None and outcome.record is None:
-            outcome = replace(self._store_failure(task, outcome.failure), seconds=outcome.seconds)
         elif outcome.record is not None:
             log_tracebacks([outcome.record], self._store)
         if outcome.record is not None and (note := self._conversions.describe_if_new(outcome.record)):

@@ -11,6 +11,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import replace
+from functools import partial
 
 from bench._system.resources import count_usable_cores
 from bench.config.catalog import Catalog
@@ -62,10 +63,10 @@ def compare_with_reference(
     if tasks:
         note(f"comparing with the videos of {pairs.row}: {len(tasks)} to do")
         if grid.profile.run.executor == "ray" or grid.placement.avoids_caller:
+            store_loss = partial(store_failure, grid=grid, planner=planner, store=store)
             with open_executor(grid, store, len(tasks)) as pool:
-                for outcome in pool.run(tasks, note):
-                    if outcome.failure is not None:
-                        store_failure(outcome.task, outcome.failure, grid, planner, store)
+                for _ in pool.run(tasks, note, store_failure=store_loss):
+                    pass  # The workers store the scores.
             store.refresh()
         else:
             _run_in_threads(tasks, scorer, store)

@@ -1,12 +1,14 @@
 """Try a method again after a failure, with the remedy that `bench.failures.policy` gives.
 
+These remedies change how the method runs. A retry in a new process is left to the pool, as for a lost worker.
+
 After an out-of-memory error, the method uses the next stronger `offload` option for the rest of the run. Offloading
 changes the frames at most by rounding, and the records mention it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from typing import TypeVar
 
@@ -14,9 +16,8 @@ from bench._system.devices import describe_device_problem, get_device_index
 from bench.config.profile import Settings
 from bench.config.settings import OFFLOAD
 from bench.errors import ConfigError
-from bench.execution.methods import AttemptFailed, LoadedMethod, MethodRunner, next_offload
-from bench.failures.causes import has_broken_gpu_context
-from bench.failures.policy import decide, generalize_error
+from bench.execution.methods import AttemptFailed, MethodRunner, next_offload
+from bench.failures.policy import decide, is_loss, merge_failures
 from bench.planning.readiness import GIGABYTE, estimate_gpu_gb
 from bench.store.records import Failure
 
@@ -29,12 +30,10 @@ class RetryingMethod:
     Args:
         create_runner: Returns a runner for some settings.
         create_retry_runner: Replaces `create_runner` after a failure, if its process must not try again.
-        free_memory: Called before a lost process is started again.
 
     Attributes:
         memory: The offloading that was enabled and why, or "" if the method runs as it was configured.
         may_count_flops: False once an attempt has failed while its FLOPs were counted.
-        lost: How each process died during the latest call of `run`.
         warnings: Messages for the user. The caller removes those that it has reported.
     """
 
@@ -45,19 +44,14 @@ class RetryingMethod:
         create_runner: Callable[[Settings], MethodRunner],
         *,
         create_retry_runner: Callable[[Settings], MethodRunner] | None = None,
-        max_retries: int = 0,
-        free_memory: Callable[[], None] = lambda: None,
     ) -> None:
         self.memory = ""
         self.may_count_flops = True
-        self.lost: list[str] = []
         self.warnings: list[str] = []
         self._name = name
         self._settings = settings
         self._create_runner = create_runner
         self._create_retry_runner = create_retry_runner
-        self._max_retries = max_retries
-        self._free_memory = free_memory
         self._is_loaded = False  # The runner has finished a video, so its loader is done.
         self._would_load_again = False
         self._offload_if_too_large()
@@ -65,7 +59,6 @@ class RetryingMethod:
 
     def run(self, attempt: Callable[[MethodRunner], T]) -> T:
         """Call `attempt` until it succeeds. If no remedy is left, raise AttemptFailed with the first error."""
-        self.lost = []
         failures: list[Failure] = []
         first_settings, first_memory = self._settings, self.memory
         while True:
@@ -77,23 +70,23 @@ class RetryingMethod:
                 failure = failed.failure
             else:
                 self._is_loaded = True
-                self.warnings += [f"a video succeeded at a later attempt, after: {reason}" for reason in self.lost]
                 return result
             finally:
                 self.warnings += self.runner.warnings
                 self.runner.warnings.clear()
-            self._would_load_again = not self._is_loaded and failure.cause != "unsupported"
-            if self._settings != first_settings and failure.cause == "error":
+            decision = decide(failure.stage, failure.cause)
+            self._would_load_again = not self._is_loaded and decision.process == "replaced"
+            if self._settings != first_settings and decision.blame == "model" and not is_loss(failure):
                 self._replace_runner(first_settings)  # The `offload` option may be to blame. Other videos may fit.
                 self.memory = first_memory
-                raise AttemptFailed(_merge(failures, obstacle=failure.reason, traceback=failure.traceback))
+                raise AttemptFailed(_add_obstacle(merge_failures(failures), failure.reason, failure.traceback))
             failures.append(failure)
             try:
                 is_retried = self._apply_remedy(failure)
             except ConfigError as refusal:
-                raise AttemptFailed(_merge(failures, obstacle=str(refusal))) from None
+                raise AttemptFailed(_add_obstacle(merge_failures(failures), str(refusal))) from None
             if not is_retried:
-                raise AttemptFailed(_merge(failures))
+                raise AttemptFailed(merge_failures(failures))
 
     def unload(self) -> None:
         """Free the method's weights because of a fault."""
@@ -102,8 +95,6 @@ class RetryingMethod:
 
     def _apply_remedy(self, failure: Failure) -> bool:
         """Prepare another attempt, and return whether there is one. Raise ConfigError if offloading is impossible."""
-        if isinstance(self.runner, LoadedMethod) and has_broken_gpu_context():
-            return False  # The pool replaces this whole process.
         remedy = decide(failure.stage, failure.cause).retry_now
         if remedy == "no counting":
             self.may_count_flops = False
@@ -115,12 +106,6 @@ class RetryingMethod:
             first_sentence = failure.reason.partition(". ")[0]  # CUDA's message is a whole paragraph.
             self.memory = f'{OFFLOAD} = "{self._settings[OFFLOAD]}", because with "{option}" {first_sentence}'
             return True
-        if remedy == "new process":
-            self.unload()  # This also ends a persistent program.
-            self.lost.append(failure.reason)
-            if len(self.lost) <= self._max_retries:
-                self._free_memory()
-                return True
         return False
 
     def _replace_runner(self, settings: Settings) -> None:
@@ -146,12 +131,7 @@ class RetryingMethod:
             self.memory = f'{OFFLOAD} = "{self._settings[OFFLOAD]}", because {because}'
 
 
-def _merge(failures: Sequence[Failure], obstacle: str = "", traceback: str = "") -> Failure:
-    """Return one failure for all attempts. The last cause decides what follows, but the first error comes first."""
-    first, merged = failures[0], failures[-1]
-    if generalize_error(first.reason) != generalize_error(merged.reason):
-        reason = f"{first.reason}; then {merged.reason}"
-        merged = replace(merged, reason=reason, traceback=first.traceback + merged.traceback)
-    if not obstacle:
-        return merged
-    return replace(merged, reason=f"{merged.reason}; cannot retry: {obstacle}", traceback=merged.traceback + traceback)
+def _add_obstacle(failure: Failure, obstacle: str, traceback: str = "") -> Failure:
+    """Return a failure that also says why its remedy did not work."""
+    reason = f"{failure.reason}; cannot retry: {obstacle}"
+    return replace(failure, reason=reason, traceback=failure.traceback + traceback)

@@ -24,7 +24,7 @@ from bench.execution.phases import Phases, Progress, log_tracebacks
 from bench.execution.placement import place_plugins
 from bench.execution.redo import compute_grid_key, resume_redo
 from bench.execution.reference_phase import compare_with_reference
-from bench.execution.summary import RunSummary, add_folder_notes, summarize_run
+from bench.execution.summary import RunSummary, add_folder_notes, list_failure_logs, summarize_run
 from bench.planning.changed_files import describe_changed_files, describe_mixed_files
 from bench.planning.devices import require_needed_devices
 from bench.planning.grid import Grid, run_info
@@ -103,6 +103,7 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
     if any(record.fingerprints or any(score.fingerprints for score in record.scores.values()) for record in records):
         summary = replace(summary, mixed_files=describe_mixed_files(store, summary.outdated_methods))
     summary = replace(summary, set_aside=tuple(phases.set_aside), tracebacks=log_tracebacks(records, store))
+    summary = replace(summary, logs=list_failure_logs(shard, records, store))
     store.save_index()
     if grid.redo_id:
         store.end_redo(compute_grid_key(grid))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Callable
 from functools import partial
 from typing import TypeVar
@@ -12,8 +12,9 @@ from bench._system.resources import available_memory, count_usable_cores
 from bench.config.catalog import Catalog
 from bench.config.profile import Settings
 from bench.execution.method_process import MethodProcess, Setup
-from bench.execution.methods import LoadedMethod, MethodRunner, release_free_memory
+from bench.execution.methods import AttemptFailed, LoadedMethod, MethodRunner, release_free_memory
 from bench.execution.retries import RetryingMethod
+from bench.failures.policy import is_loss
 from bench.planning.grid import FIRST_CHUNK, Grid
 
 IDLE_MEMORY_FRACTION = 0.2
@@ -37,7 +38,7 @@ class Runners:
         self._catalog = catalog
         self._environment = dict(os.environ)
         self._methods: dict[str, RetryingMethod] = {}
-        self._num_videos = Counter[str]()  # The number of videos that each method has attempted.
+        self._video_keys: dict[str, set[str]] = defaultdict(set)  # The videos that each method has attempted.
         self._active_name = ""
 
     def get(self, name: str) -> RetryingMethod:
@@ -51,8 +52,6 @@ class Runners:
                 settings,
                 partial(create_runner, name),
                 create_retry_runner=partial(self._leave_caller, name) if name in placement.retried_apart else None,
-                max_retries=self._grid.profile.run.max_retries,
-                free_memory=self.end_processes,  # Idle processes may hold the memory that was missing.
             )
         return self._methods[name]
 
@@ -67,6 +66,11 @@ class Runners:
         memory = method.memory
         try:
             return method.run(attempt)
+        except AttemptFailed as failed:
+            if is_loss(failed.failure):
+                method.unload()
+                self.end_processes()  # Idle processes may hold the memory that was missing.
+            raise
         finally:
             self.warnings += method.warnings
             method.warnings.clear()
@@ -76,10 +80,10 @@ class Runners:
                     "loading patches a library, its videos may be wrong: set `offload`, and generate them again"
                 )
 
-    def count_video(self, name: str) -> None:
+    def count_video(self, name: str, key: str) -> None:
         """End a method's process after its last video."""
-        self._num_videos[name] += 1
-        is_finished = self._num_videos[name] == len(self._grid.prompts) * len(self._grid.seeds)
+        self._video_keys[name].add(key)
+        is_finished = len(self._video_keys[name]) == len(self._grid.prompts) * len(self._grid.seeds)
         if is_finished and name in self._list_processes():
             self._methods[name].runner.unload()
 

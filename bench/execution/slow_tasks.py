@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import signal
 import threading
 import time
@@ -74,6 +75,16 @@ class RunningTasks:
 
 def _format_time(seconds: float) -> str:
     return f"{seconds / 60:.0f} min" if seconds >= 120 else f"{seconds:.0f} s"
+
+
+def format_longer_limit(seconds: float) -> str:
+    """Return the option that raises `run.timeout` from this value.
+
+    Example:
+        >>> format_longer_limit(600.0)
+        '--set run.timeout=1200'
+    """
+    return f"--set run.timeout={math.ceil(2 * seconds)}"
 
 
 class TimeLimitExceeded(Exception):

@@ -16,6 +16,7 @@ from typing import NamedTuple
 from bench._compat.retrained_weights import describe_mixed_weights
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, pluralize
 from bench._system.garbage_collection import gc_disabled
+from bench.execution.slow_tasks import format_longer_limit
 from bench.failures.policy import decide, generalize_error
 from bench.planning.grid import FIRST_CHUNK, Grid
 from bench.planning.metric_weights import explain_missing_models
@@ -23,7 +24,7 @@ from bench.planning.readiness import NO_TORCH
 from bench.planning.task import Outcome
 from bench.store.hidden_videos import describe_hidden_videos, find_hidden_videos
 from bench.store.records import Record, StoredScore
-from bench.store.store import Store
+from bench.store.store import Store, name_log
 from metrics.decoding.sources import RANGE_GUESSED
 from metrics.runtime.availability import OMITTED
 
@@ -51,13 +52,14 @@ class RunSummary:
         changed_files: A warning for each method whose local files have changed since it generated its videos.
         mixed_files: A warning for each other model or metric of the results folder that mixes versions of a file.
         unsupported: The number of videos in `skipped` whose method does not support the request. No download helps.
-        invalid_input: The number of videos in `failed` whose file or resolution is invalid. No retry helps.
+        invalid_input: The number of failed videos and scores whose file or resolution is invalid. No retry helps.
         hidden_note: A note on the stored videos that the report leaves out, with the command that includes them.
         set_aside: The methods whose remaining videos were not tried, because they kept failing in the same way.
         not_replaced: The number of videos in `ok` that were kept, because the attempt to replace them failed.
         machine_faults: The number of failed videos and scores for which the machine is to blame.
-        has_timeouts: Whether a video or score has run out of time.
+        exceeded_timeout: The value of `run.timeout` if a video or score has run out of time, or else 0.
         tracebacks: Where the tracebacks of the errors are, or "" if there are none.
+        logs: The files with the output of the processes that have failed.
     """
 
     planned: int
@@ -84,8 +86,9 @@ class RunSummary:
     set_aside: tuple[str, ...] = ()
     not_replaced: int = 0
     machine_faults: int = 0
-    has_timeouts: bool = False
+    exceeded_timeout: float = 0.0
     tracebacks: str = ""
+    logs: tuple[str, ...] = ()
 
     @property
     def exit_code(self) -> int:
@@ -134,11 +137,15 @@ class RunSummary:
         lines += [f"{count} x {reason}" for reason, count in self.reasons]
         if self.tracebacks:
             lines.append(f"Tracebacks: {self.tracebacks}")
+        if self.logs:
+            lines.append(f"Output: {abbreviate(self.logs, 3)}")
         if self.machine_faults:
             errors = count_noun(self.machine_faults, "error comes", "errors come")
             lines.append(f"{errors} from the machine, not from a model or metric.")
-        if self.has_timeouts:
-            lines.append("If nothing hangs, raise the time limit. It includes starting a worker and loading the model.")
+        retry = f"run: {retry_command}" if retry_command else "pass --redo failed"
+        if self.exceeded_timeout:
+            longer_limit = format_longer_limit(self.exceeded_timeout)
+            lines.append(f"If nothing hangs, raise the time limit, which includes loading, and {retry} {longer_limit}")
         if self.models_note:
             lines.append(f"note: {self.models_note}")
         if others := [name for name in self.not_computed if name not in (*self.asked_for, *self.explained)]:
@@ -150,9 +157,8 @@ class RunSummary:
             lines.append("Once the missing weights or packages are installed, run the same command again.")
         if self.invalid_input:
             lines.append("Once the files or settings are corrected, run the command again.")
-        if self.failed > self.invalid_input or self.failed_scores or self.not_replaced or self.missing:
-            how = f"run: {retry_command}" if retry_command else "pass --redo failed."
-            lines.append(f"To retry after these errors, {how}")
+        if self.failed + self.failed_scores + self.not_replaced + self.missing > self.invalid_input:
+            lines.append(f"To retry after these errors, {retry}{'' if retry_command else '.'}")
         if self.reused is not None:
             lines.append(f"Reused {self.reused} of {count_noun(self.planned, 'video')}.")
         lines += [f"warning: {warning}" for warning in (*self.mixed_files, *self.changed_files.values())]
@@ -204,9 +210,10 @@ def summarize_run(
     reasons.update(entry.score.reason for entry in skipped_scores if entry.metric not in explained)
 
     warnings = [*warnings, *_describe_truncated_prompts(scores), *_describe_guessed_ranges(videos)]
-    failed_videos = [video for video in videos if video.status == "failed"]
-    failures = [(video.failure.stage, video.failure.cause) for video in videos if video.failure is not None]
-    failures += [("scoring", entry.score.cause) for entry in failed_scores]
+    attempts: list[Record | StoredScore] = [*videos, *(entry.score for entry in failed_scores)]
+    failures = list(filter(None, (attempt.find_failure() for attempt in attempts)))
+    blamed = Counter(decide(failure.stage, failure.cause).blame for failure in failures)
+    has_timeouts = any(failure.cause == "timeout" for failure in failures)
     return RunSummary(
         planned=len(grid.cells),
         ok=video_counts["ok"],
@@ -224,10 +231,10 @@ def summarize_run(
         without_torch=without_torch,
         incomplete=len({entry.video.key for entry in failed_scores}),
         unsupported=sum(video.refused for video in videos),
-        invalid_input=sum(_has_invalid_input(video, grid) for video in failed_videos),
+        invalid_input=blamed["input"],
         not_replaced=len(not_replaced),
-        machine_faults=sum(decide(stage, cause).blame == "machine" for stage, cause in failures),
-        has_timeouts=any(cause == "timeout" for _, cause in failures),
+        machine_faults=blamed["machine"],
+        exceeded_timeout=grid.profile.run.timeout if has_timeouts else 0.0,
     )
 
 
@@ -255,6 +262,18 @@ def add_folder_notes(summary: RunSummary, store: Store) -> RunSummary:
     )
 
 
+def list_failure_logs(grid: Grid, records: Iterable[Record], store: Store) -> tuple[str, ...]:
+    """Return the paths or URLs of the logs of the videos that have failed, and of their first chunks."""
+    failed_keys = {record.key for record in records if record.status == "failed" or record.failure is not None}
+    names = []
+    for cell in grid.cells:
+        if cell.key in failed_keys:
+            names.append(name_log(cell.method, cell.key))
+            if cell.start_key and not store.has_start(cell.start_key):
+                names.append(name_log(FIRST_CHUNK, cell.start_key))
+    return tuple(filter(None, map(store.find_log, dict.fromkeys(names))))
+
+
 def _list_scores(grid: Grid, videos: Sequence[Record], required_metrics: Collection[str]) -> list[_VideoScore]:
     """Return the latest attempt at each score of the finished videos. A required score that is absent has failed."""
     absent = {name: StoredScore(None, status="failed", reason=f"{name} has no score") for name in required_metrics}
@@ -278,12 +297,6 @@ def _find_omitted_parts(scores: Sequence[_VideoScore]) -> dict[str, str]:
     """Return the optional part that was not computed, by metric."""
     finished = [entry for entry in scores if entry.score.status == "ok"]
     return {metric: str(score.parts[OMITTED]) for _, metric, score in finished if OMITTED in score.parts}
-
-
-def _has_invalid_input(video: Record, grid: Grid) -> bool:
-    """Return whether a video failed because the decoder rejected its file, or its model its resolution."""
-    is_rejected_file = bool(video.source) and not video.traceback
-    return is_rejected_file or video.method in grid.unsupported_sizes
 
 
 def _describe_truncated_prompts(scores: Sequence[_VideoScore]) -> Iterator[str]:

@@ -28,14 +28,14 @@ from bench.execution.reference_scoring import PairScorer
 from bench.execution.runners import Runners
 from bench.execution.scorer import Scorer
 from bench.failures.causes import has_broken_gpu_context
-from bench.failures.policy import decide
+from bench.failures.policy import decide, needs_new_process
 from bench.planning.grid import FIRST_CHUNK, Grid, empty_record, failed_record
 from bench.planning.task import Outcome, Task, TaskPlanner
 from bench.store.cell import Cell
 from bench.store.ffv1 import VideoWriter, read_verified_video
 from bench.store.files import file_digest
 from bench.store.records import Failure, Record
-from bench.store.store import Store
+from bench.store.store import Store, name_log
 from generators.api import InitialChunk, Request
 from metrics.content import ContentCheck
 from metrics.features.cache import FeatureCache
@@ -70,17 +70,15 @@ class Worker:
         if task.reference is not None:
             return self._pair_scorer.run(task)
         with storage_errors(), self.store.lock(cell, start=is_first_chunk, wait=task.waits) as acquired:
-            if not acquired:
+            if task.waits or not acquired:
                 return Outcome(task, "locked")
             if is_first_chunk and self.store.has_start(cell.start_key):
                 return Outcome(task, "ok")
             stored = None if is_first_chunk else self.store.find_valid(cell)
-            if task.is_retry and stored is not None and stored.find_failure() is not None:
-                stored = None
             if stored is not None:
-                if (remaining := self._planner.task(cell, stored)) is None:
+                if (remainder := self._planner.find_remainder(task, stored)) is None:
                     return Outcome.of(task, stored)
-                task = replace(task, kind=remaining.kind, stale=remaining.stale)
+                task = remainder
             all_warnings = (self._runners.warnings, self._scorer.warnings, self._warnings)
             for messages in (self._corruption_notes, *all_warnings):
                 messages.clear()
@@ -90,18 +88,24 @@ class Worker:
                 if is_first_chunk:
                     outcome = self._run_first_chunk_task(task)
                 else:
-                    outcome = Outcome.of(task, self._run_video_task(task, stored if task.kind == "scores" else None))
+                    outcome = self._run_video_task(task, stored if task.kind == "scores" else None)
+        if outcome.status == "ok" and not outcome.needs_new_process:
+            self._warnings += [f"a video succeeded at a later attempt, after: {loss}" for loss in task.losses]
         return replace(
             outcome,
             seconds=time.perf_counter() - start_time,
             damage=tuple(self._corruption_notes),
             warnings=tuple(warning for messages in all_warnings for warning in messages),
-            breaks_worker=has_broken_gpu_context(),
+            breaks_worker=outcome.breaks_worker or has_broken_gpu_context(),
         )
 
     def close(self, *, now: bool = False) -> None:
         """End the processes of all methods, immediately if `now` is set and otherwise after they have cleaned up."""
         self._runners.end_processes(now=now)
+
+    def unload_methods(self) -> None:
+        """Free all methods, so that each is loaded again for its next video."""
+        self._runners.unload_all()
 
     def limit_cores(self, cores: int) -> None:
         """Score with this many cores from now on. The scores of torch's networks may change by rounding."""
@@ -142,42 +146,48 @@ class Worker:
 
     # -- videos --------------------------------------------------------------------------------------------------------
 
-    def _run_video_task(self, task: Task, finished: Record | None) -> Record:
-        """Add the task's scores to a `finished` video, or else produce and score one. Return the stored record."""
+    def _run_video_task(self, task: Task, finished: Record | None) -> Outcome:
+        """Add the task's scores to a `finished` video, or else produce and score one."""
         cell = task.cell
         if cell.external is not None:
-            record = empty_record(self.grid, cell, "failed", "")
-            record = replace(record, redo_id=self.grid.redo_id, lost=task.earlier_losses)
+            record = replace(empty_record(self.grid, cell, "failed", ""), redo_id=self.grid.redo_id)
             return self._add_scores(task, finished or record, task.stale if finished else self.grid.metrics)
         if finished is not None:
             try:
                 return self._add_scores(task, finished, task.stale)
             except CorruptFileError as error:
                 self._corruption_notes.append(str(error))
-        record = self._generate_video(task)
-        if record.status == "ok":
-            self._save_unscored(record)
-            with seeded_generators(seed_from_key(cell.key)):  # As for a stored video, wherever the method has run.
-                return self.store.save(self._score_with_retry(cell, record, self.grid.metrics, is_new=True))
-        stored = self.store.save(record)
-        if record.status == "skipped" and stored.status == "ok":
-            self._warnings.append(f"{cell.method} · {cell.prompt.id}: kept the earlier video, because {record.reason}")
-        return stored
-
-    def _generate_video(self, task: Task) -> Record:
-        """Generate a video and return its record, which has no scores yet, or else says why there is no video."""
-        cell = task.cell
-        method = self._runners.get(cell.method)
-        method.lost = []
         digest = ""
         try:
             start, digest = self._load_first_chunk(cell)
-            record = self._runners.run(cell.method, lambda runner: self._write_video(runner, cell, start))
+            with self.store.writing_log(name_log(cell.method, cell.key)):
+                record = self._runners.run(cell.method, lambda runner: self._write_video(runner, cell, start))
         except AttemptFailed as failed:
-            record = failed_record(self.grid, cell, failed.failure)
-        self._runners.count_video(cell.method)
-        lost = (*task.lost, *method.lost)
-        return replace(record, start=digest, memory=method.memory, machine=self._machine, lost=lost)
+            return self._save_failure(task, failed.failure, digest)
+        finally:
+            self._runners.count_video(cell.method, cell.key)
+        record = self._add_circumstances(record, task, digest)
+        self._save_unscored(record)
+        with seeded_generators(seed_from_key(cell.key)):  # As for a stored video, wherever the method has run.
+            record = self._score_with_retry(cell, record, self.grid.metrics, is_new=True)
+        return self._save_scores(task, record, self.grid.metrics)
+
+    def _add_circumstances(self, record: Record, task: Task, start_digest: str) -> Record:
+        """Return a generated video's record with its first chunk, its offloading, its machine and its losses."""
+        memory = self._runners.get(task.cell.method).memory
+        return replace(record, start=start_digest, memory=memory, machine=self._machine, lost=task.all_losses)
+
+    def _save_failure(self, task: Task, failure: Failure, start_digest: str) -> Outcome:
+        """Store why a method gave no video."""
+        cell = task.cell
+        if cell.method in self.grid.unsupported_sizes and failure.cause == "error":
+            failure = replace(failure, cause="invalid input")
+        task = task.with_failure(failure)
+        record = failed_record(self.grid, cell, task.summarize_failures())
+        stored = self.store.save(self._add_circumstances(record, task, start_digest))
+        if record.status == "skipped" and stored.status == "ok":
+            self._warnings.append(f"{cell.method} · {cell.prompt.id}: kept the earlier video, because {record.reason}")
+        return replace(Outcome.of(task, stored), needs_new_process=needs_new_process(failure))
 
     def _write_video(self, runner: MethodRunner, cell: Cell, start: InitialChunk) -> Record:
         """Write the video chunk by chunk, and return its record without scores."""
@@ -187,7 +197,8 @@ class Worker:
         shared = start.frames[: video.num_frames if info.continues_start else 0]
         own_start = InitialChunk(start.frames.copy(), start.base.copy())  # A failed attempt may have written into it.
         counts_flops = cell.counts_flops and self._runners.get(cell.method).may_count_flops
-        attempt = Attempt(self._request(cell), seed_from_key(cell.key), own_start, len(shared), counts_flops)
+        log_path = self.store.path / name_log(cell.method, cell.key)
+        attempt = Attempt(self._request(cell), seed_from_key(cell.key), own_start, len(shared), counts_flops, log_path)
         with VideoWriter(self.store.prepare_video_path(cell), video.fps) as writer:
             if len(shared):
                 writer.write(shared)
@@ -209,6 +220,7 @@ class Worker:
             native_format=generation.native_format,
             follows_prompts=info.follows_prompts,
             fingerprints=generation.fingerprints,
+            calls=generation.calls,
         )
 
     def _save_unscored(self, record: Record) -> None:
@@ -227,19 +239,32 @@ class Worker:
 
     # -- scores --------------------------------------------------------------------------------------------------------
 
-    def _add_scores(self, task: Task, record: Record, names: Iterable[str]) -> Record:
+    def _add_scores(self, task: Task, record: Record, names: Collection[str]) -> Outcome:
         """Score a stored or an external video, and store its record. Raise CorruptFileError for a corrupt video."""
         *first_groups, last_group = task.group_metrics(names)
         for group in first_groups:
             record = self.store.save(self._score_with_retry(task.cell, record, group, is_new=False))
         record = self._score_with_retry(task.cell, record, last_group, is_new=False)
-        return self.store.save(replace(record, lost=(*record.lost, *task.lost)))
+        return self._save_scores(task, record, names)
+
+    def _save_scores(self, task: Task, record: Record, names: Collection[str]) -> Outcome:
+        """Store a record after an attempt at these metrics, and say whether one of them has damaged this process."""
+        failures = _find_score_failures(record, names).values()
+        damage = [failure for failure in failures if decide(failure.stage, failure.cause).process == "replaced"]
+        if damage:
+            task = task.with_failure(damage[0])
+        outcome = Outcome.of(task, self.store.save(replace(record, lost=task.all_losses)))
+        return replace(outcome, breaks_worker=bool(damage), needs_new_process=any(map(needs_new_process, damage)))
 
     def _score_with_retry(self, cell: Cell, record: Record, names: Collection[str], *, is_new: bool) -> Record:
         """Return the record with more scores. Metrics that lack memory run again once the models are unloaded."""
         record = self._score(cell, record, names, is_new=is_new)
-        causes = {name: score.cause for name, score in record.scores.items() if name in names}
-        if retried := [name for name in causes if decide("scoring", causes[name]).retry_now == "unload model"]:
+        retried = [
+            name
+            for name, failure in _find_score_failures(record, names).items()
+            if decide(failure.stage, failure.cause).retry_now == "unload model"
+        ]
+        if retried:
             gc.collect()  # The tracebacks held the metrics' tensors.
             self._runners.unload_all()
             record = self._score(cell, record, retried, is_new=is_new)
@@ -278,8 +303,10 @@ class Worker:
         return Outcome(task, "ok")
 
     def _generate_first_chunk(self, cell: Cell) -> None:
-        attempt = Attempt(self._request(cell), seed_from_key(cell.start_key))
-        generation = self._runners.run(FIRST_CHUNK, lambda model: model.generate(attempt, lambda frames: None))
+        log_name = name_log(FIRST_CHUNK, cell.start_key)
+        attempt = Attempt(self._request(cell), seed_from_key(cell.start_key), log_path=self.store.path / log_name)
+        with self.store.writing_log(log_name):
+            generation = self._runners.run(FIRST_CHUNK, lambda model: model.generate(attempt, lambda frames: None))
         assert generation.first_chunk is not None
         memory = self._runners.get(FIRST_CHUNK).memory
         self.store.save_start(
@@ -317,3 +344,9 @@ class Worker:
     def _cache(self) -> FeatureCache | None:
         folder = self.grid.feature_cache
         return FeatureCache(Path(folder), warn=lambda text: log_message(f"warning: {text}")) if folder else None
+
+
+def _find_score_failures(record: Record, names: Collection[str]) -> dict[str, Failure]:
+    """Return how the latest attempt at each of these metrics has failed, if it has."""
+    failures = {name: score.find_failure() for name, score in record.latest_scores.items() if name in names}
+    return {name: failure for name, failure in failures.items() if failure is not None}

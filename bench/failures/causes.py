@@ -1,6 +1,7 @@
 """Find the cause of a failure from its exception or its exit code. `bench.failures.policy` says what follows from it.
 
-Libraries and external programs report many faults of the machine only as text, so their messages are searched too.
+Libraries and external programs report many faults only as text, so their messages are searched too. A program and a
+Python method thus get the same cause for the same fault.
 
 Example:
     >>> find_cause(RuntimeError("CUDA error: CUBLAS_STATUS_ALLOC_FAILED when calling `cublasCreate(handle)`"))
@@ -10,85 +11,158 @@ Example:
 from __future__ import annotations
 
 import errno
+import os
 import re
+import select
 import signal
 import sys
 import traceback
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from bench.errors import TRANSIENT_ERRNOS
-from bench.failures.policy import Cause
+from bench.store.records import Cause
+from generators.supervision.first_error import remove_hints
 
 CRASH_SIGNALS = ("SIGSEGV", "SIGABRT", "SIGILL", "SIGFPE", "SIGTRAP", "SIGSYS")
+
+OWN_SIGNALS = (*CRASH_SIGNALS, "SIGPIPE")
 """The signals that a process causes itself. All others come from outside."""
 
 SHELL_SIGNAL_OFFSET = 128
 """A shell, and many programs that handle a signal, exit with this number plus the signal's."""
 
-UNWRITABLE_ERRNOS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EROFS, errno.EPIPE)
-"""The errors of a full or read-only disk, and of a log whose reader has died."""
+STDERR_DESCRIPTOR = 2
+
+ERRNOS: dict[Cause, frozenset[int]] = {
+    "full disk": frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EROFS}),
+    "out of memory": frozenset({errno.ENOMEM}),
+    "outage": TRANSIENT_ERRNOS - {errno.ENOMEM},
+}
+"""The errors of the operating system for which the machine is to blame. Their texts count like their numbers."""
 
 MESSAGES: dict[Cause, str] = {
-    "full disk": r"No space left on device|Disk quota exceeded|PytorchStreamWriter failed writing",
+    "full disk": r"PytorchStreamWriter failed writing",
     "out of memory": (
-        r"out.of.((device|host|shared).)?memory|OutOfMemory|\b(_Array)?MemoryError|OOM when allocating"
-        r"|ALLOC(ATION)?_FAILED|RESOURCE_EXHAUSTED|cudaErrorMemoryAllocation|Unable to find a valid cuDNN algorithm"
-        r"|(can't|cannot|failed to) allocate memory|not enough memory|insufficient memory|std::bad_alloc"
+        r"\bout[ -]of[ -]((device|host|shared) )?memory|(?-i:_OUT_OF_\w*MEMORY)|OutOfMemory|\b(_Array)?MemoryError"
+        r"|OOM when allocating|ALLOC(ATION)?_FAILED|RESOURCE_EXHAUSTED|cudaErrorMemoryAllocation|std::bad_alloc"
+        r"|(can't|cannot|failed to) allocate memory|not enough memory|insufficient memory"
+        r"|Unable to find a valid cuDNN algorithm"
     ),
     "broken GPU": (
-        r"illegal memory access|unspecified launch failure|uncorrectable (ECC|NVLink) error|busy or unavailable"
-        r"|CUDA (error: )?unknown error|No CUDA GPUs are available|CUDA driver initialization failed"
+        r"uncorrectable (ECC|NVLink) error|busy or unavailable|CUDA (error: )?unknown error|GPU is lost"
+        r"|No (CUDA|HIP) GPUs are available|no (CUDA|ROCm)-capable device|CUDA_ERROR_NO_DEVICE|no GPUs found"
+        r"|CUDA driver (initialization failed|version is insufficient|is a stub library)|Found no NVIDIA driver"
+        r"|system not yet initialized|unsupported display driver|NVIDIA driver on your system is too old"
+        r"|forward compatibility was attempted|Driver/library version mismatch|NVIDIA-SMI has failed"
+        r"|libcuda\.so[.\d]*: cannot open"
     ),
-    "killed": r"killed by signal: (Killed|Terminated)|Process \d+ got signal|Signal (9|15) \(SIG\w+\) received",
-    "outage": r"Stale file handle|\[Errno 5\] Input/output error",
+    "crash": (
+        r"illegal memory access|device-side assert triggered|unspecified launch failure|misaligned address"
+        r"|illegal instruction was encountered|CUDA_ERROR_(ILLEGAL_\w+|ASSERT|LAUNCH_FAILED)|Memory access fault by GPU"
+        r"|block: \[[\d,]+\], thread: \[[\d,]+\] Assertion|Segmentation fault"
+        rf"|(Signal \d+ \(|terminated with signal )({'|'.join(CRASH_SIGNALS)})"
+    ),
+    "killed": (
+        r"killed by signal: (Killed|Terminated)|Process \d+ got signal"
+        r"|(Signal \d+ \(|terminated with signal )(SIGKILL|SIGTERM)"
+    ),
 }
-"""Patterns in the messages of torch, CUDA, ROCm, other numerical libraries, torchrun and the operating system."""
+"""Patterns in the messages of torch, CUDA, ROCm, other numerical libraries and torchrun. The first match applies."""
 
 
 def find_cause(error: BaseException | None) -> Cause:
     """Return the cause of an exception of a method or metric. Libraries wrap errors, so its whole chain counts."""
-    torch = sys.modules.get("torch")  # The light installation has no torch.
     for link in _walk_chain(error):
-        if isinstance(link, MemoryError) or (torch is not None and isinstance(link, torch.OutOfMemoryError)):
-            return "out of memory"
-        if isinstance(link, OSError) and link.errno in UNWRITABLE_ERRNOS:
-            return "full disk"
-        if isinstance(link, OSError) and link.errno in TRANSIENT_ERRNOS:
-            return "out of memory" if link.errno == errno.ENOMEM else "outage"
-        if getattr(link, "timed_out", False):  # We have ended the program, whatever its last output says.
-            return "timeout"
-        if find_killing_signal(link):
-            return "killed"
-        message = "".join(traceback.format_exception_only(link))  # `str` of a plugin's exception may raise.
-        for cause, pattern in MESSAGES.items():
-            if re.search(pattern, message, re.IGNORECASE):
-                return cause
-    return "broken GPU" if has_broken_gpu_context() else "error"
+        if cause := _find_own_cause(link):
+            return cause
+    if gpu_error := _find_gpu_error():
+        return _match_message(gpu_error) or "crash"
+    return "error"
 
 
-def is_out_of_memory(error: BaseException | None) -> bool:
-    """Return whether an error means that RAM or GPU memory ran out."""
-    return find_cause(error) == "out of memory"
+def find_exit_cause(exit_code: int | None, evidence: str = "") -> Cause:
+    """Return why a process has died. `evidence` has the errors that it printed.
 
-
-def find_exit_cause(exit_code: int | None) -> Cause:
-    """Return why a process has died. `subprocess` and `multiprocessing` report a signal as a negative exit code."""
-    return "killed" if _find_outside_signal(exit_code) else "crash"
+    `subprocess` and `multiprocessing` report a signal as a negative exit code.
+    """
+    if _find_outside_signal(exit_code):
+        return "killed"
+    return _match_message(evidence) or "crash"
 
 
 def find_killing_signal(error: BaseException | None) -> int:
     """Return the signal from outside that ended the program or the method that an exception reports on, or 0."""
+    return _find_outside_signal(_get_exit_code(error))
+
+
+def _find_own_cause(error: BaseException) -> Cause | None:
+    """Return the cause that one exception of a chain proves, or None."""
+    torch = sys.modules.get("torch")  # The light installation has no torch.
+    if isinstance(error, MemoryError) or (torch is not None and isinstance(error, torch.OutOfMemoryError)):
+        return "out of memory"
+    for cause, numbers in ERRNOS.items():
+        if isinstance(error, OSError) and error.errno in numbers:
+            return cause
+    if isinstance(error, BrokenPipeError) and _has_lost_stderr():  # Otherwise, a child process has ended early.
+        return "full disk"
+    if getattr(error, "timed_out", False):  # We have ended the program, whatever its last output says.
+        return "timeout"
+    if find_killing_signal(error):
+        return "killed"
+    has_crashed = _name_signal(_get_exit_code(error)) in CRASH_SIGNALS
+    return _match_message(_extract_evidence(error)) or ("crash" if has_crashed else None)
+
+
+def _extract_evidence(error: BaseException) -> str:
+    """Return the text of an exception that may decide its cause."""
+    if isinstance(evidence := getattr(error, "evidence", None), str):  # A program's error, without its other output.
+        return evidence
+    return remove_hints("".join(traceback.format_exception_only(error)))  # `str` of a plugin's exception may raise.
+
+
+def _match_message(text: str) -> Cause | None:
+    for cause, pattern in MESSAGES.items():
+        if re.search(pattern, text, re.IGNORECASE):
+            return cause
+    for cause, numbers in ERRNOS.items():
+        if any(message in text for message in _describe_errnos(numbers)):
+            return cause
+    return None
+
+
+def _describe_errnos(numbers: Iterable[int]) -> list[str]:
+    """Return the texts of error numbers. Windows has none for some of them."""
+    return [text for text in map(os.strerror, numbers) if not text.startswith("Unknown error")]
+
+
+def _get_exit_code(error: BaseException | None) -> int | None:
+    """Return the exit code that an exception of `sys.exit`, `subprocess` or `torch.multiprocessing` reports."""
     if isinstance(error, SystemExit):  # `sys.exit(-1)` is an ordinary error.
-        return _find_outside_signal(max(0, error.code) if isinstance(error.code, int) else None)
-    return _find_outside_signal(getattr(error, "returncode", None))
+        return max(0, error.code) if isinstance(error.code, int) else None
+    code = getattr(error, "returncode", getattr(error, "exit_code", None))
+    return code if isinstance(code, int) else None
 
 
-def _find_outside_signal(exit_code: object) -> int:
-    if not isinstance(exit_code, int):
-        return 0
+def _name_signal(exit_code: int | None) -> str:
+    """Return the name of the signal that an exit code stands for, or ""."""
+    if exit_code is None:
+        return ""
     number = -exit_code if exit_code < 0 else exit_code - SHELL_SIGNAL_OFFSET
-    names = {int(known): known.name for known in signal.Signals}
-    return number if number in names and names[number] not in CRASH_SIGNALS else 0
+    return {int(known): known.name for known in signal.Signals}.get(number, "")
+
+
+def _find_outside_signal(exit_code: int | None) -> int:
+    name = _name_signal(exit_code)
+    return int(signal.Signals[name]) if name and name not in OWN_SIGNALS else 0
+
+
+def _has_lost_stderr() -> bool:
+    """Return whether standard error is a pipe whose reader has died, as after `| tee log` on a full disk."""
+    if not hasattr(select, "poll"):  # Windows
+        return False
+    poller = select.poll()
+    poller.register(STDERR_DESCRIPTOR, select.POLLOUT)
+    return any(events & (select.POLLERR | select.POLLHUP) for _, events in poller.poll(0))
 
 
 def _walk_chain(error: BaseException | None) -> Iterator[BaseException]:
@@ -101,11 +175,16 @@ def _walk_chain(error: BaseException | None) -> Iterator[BaseException]:
 
 def has_broken_gpu_context() -> bool:
     """Return whether this process can no longer use its GPU, as after an illegal memory access or a failed assert."""
+    return bool(_find_gpu_error())
+
+
+def _find_gpu_error() -> str:
+    """Return the error that CUDA repeats for every call once this process has lost its GPU, or ""."""
     torch = sys.modules.get("torch")
     if torch is None or not torch.cuda.is_initialized():
-        return False
+        return ""
     try:
         torch.cuda.synchronize()
-    except RuntimeError:
-        return True
-    return False
+    except RuntimeError as error:
+        return repr(error)
+    return ""

@@ -1,7 +1,8 @@
 """Decide what a failed attempt means. The planner, the workers, the pool and the summary all follow `POLICY`.
 
 A failure has a stage, which says what was being done, and a cause, which `bench.failures.causes` finds. It is stored
-in the video's record, and everything later follows from that record.
+in the video's record, and everything later follows from that record. If the results folder itself fails, there is no
+record, and the command ends with a `StoreError`.
 
 With several GPUs, a failed video is also tried on another one, and a worker that fails twice where others succeed gets
 no more videos. Commands that share a folder lock the videos that they work on. A corrupt file never enters a mean, and
@@ -25,45 +26,32 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from typing import Literal, NamedTuple
 
-from bench.store.records import Failure
+from bench.store.records import Cause, Failure, Stage
 
-Stage = Literal["first chunk", "loading", "generating", "scoring", "saving"]
-"""Loading means importing and constructing a method. Most methods read their weights later, while generating."""
-
-Cause = Literal[
-    "missing weights",
-    "unsupported",  # The method refuses the request.
-    "error",  # An exception or an exit code that has none of the other causes.
-    "counting",  # An error while FLOPs were counted, which the counter may have caused.
-    "crash",  # The process ended by itself, for example with a segmentation fault.
-    "timeout",
-    "out of memory",
-    "killed",  # A signal from outside, or a lost node.
-    "broken GPU",
-    "full disk",  # Or any other reason why a file cannot be written.
-    "outage",  # A temporary failure of a disk or the network, or too many open files.
-]
-
-Remedy = Literal["", "new process", "other worker", "no counting", "offload", "unload model"]
+Remedy = Literal["", "new process", "other metrics", "other worker", "no counting", "offload", "unload model"]
 
 
 class Decision(NamedTuple):
     """The consequences of a failure.
 
     Attributes:
-        stored: The status of the video or score, or None if nothing is stored. An earlier result is always kept.
+        stored: The status of the video or score. An earlier result is always kept.
+        process: What becomes of the process of a user's method, or of the worker in which a metric ran.
         retry_now: What changes before this command tries again, or "" if it does not. "new process" applies up to
-            `run.max_retries` times. "other worker" needs workers with different GPUs or machines. A model also gets
-            another worker if any other remedy has failed.
+            `run.max_retries` times. So does "other metrics", if each metric ran alone and some were still waiting.
+            "other worker" needs workers with different GPUs or machines. A model also gets another worker if any other
+            remedy has failed.
         retry_later: The command that tries again.
         set_aside_after: The number of prompts that must fail in this way to set a large model aside, or 0 for never.
     """
 
-    blame: Literal["model", "metric", "machine", "nobody"]
-    stored: Literal["failed", "skipped"] | None
+    blame: Literal["model", "metric", "machine", "input", "nobody"]
+    stored: Literal["failed", "skipped"]
+    process: Literal["kept", "replaced"]
     retry_now: Remedy
     retry_later: Literal["same command", "--redo failed"]
     set_aside_after: int
@@ -72,58 +60,74 @@ class Decision(NamedTuple):
 MODEL: tuple[Stage, ...] = ("first chunk", "loading", "generating")
 LOADING: tuple[Stage, ...] = ("loading",)
 SCORING: tuple[Stage, ...] = ("scoring",)
-SAVING: tuple[Stage, ...] = ("saving",)
 
 # fmt: off
 POLICY: tuple[tuple[tuple[Stage, ...], Cause, Decision], ...] = (
-    # stages  cause                       blame      stored     retry now       retry later      set aside after
-    (MODEL,   "missing weights", Decision("nobody",  "skipped", "",             "same command",  0)),
-    (MODEL,   "unsupported",     Decision("nobody",  "skipped", "",             "--redo failed", 0)),
-    (LOADING, "error",           Decision("model",   "failed",  "other worker", "--redo failed", 1)),
-    (MODEL,   "error",           Decision("model",   "failed",  "other worker", "--redo failed", 3)),
-    (MODEL,   "counting",        Decision("nobody",  "failed",  "no counting",  "--redo failed", 0)),
-    (MODEL,   "crash",           Decision("model",   "failed",  "new process",  "--redo failed", 3)),
-    (MODEL,   "timeout",         Decision("model",   "failed",  "",             "--redo failed", 3)),
-    (MODEL,   "out of memory",   Decision("machine", "failed",  "offload",      "same command",  3)),
-    (MODEL,   "killed",          Decision("machine", "failed",  "new process",  "same command",  3)),
-    (MODEL,   "broken GPU",      Decision("machine", "failed",  "new process",  "same command",  3)),
-    (MODEL,   "full disk",       Decision("machine", "failed",  "other worker", "same command",  0)),
-    (MODEL,   "outage",          Decision("machine", "failed",  "other worker", "same command",  3)),
+    # stages  cause                       blame      stored     process     retry now        retry later      set aside
+    (MODEL,   "missing weights", Decision("nobody",  "skipped", "replaced", "",              "same command",  0)),
+    (MODEL,   "unsupported",     Decision("nobody",  "skipped", "kept",     "",              "--redo failed", 0)),
+    (MODEL,   "invalid input",   Decision("input",   "failed",  "replaced", "",              "--redo failed", 3)),
+    (LOADING, "error",           Decision("model",   "failed",  "replaced", "other worker",  "--redo failed", 1)),
+    (MODEL,   "error",           Decision("model",   "failed",  "replaced", "other worker",  "--redo failed", 3)),
+    (MODEL,   "counting",        Decision("nobody",  "failed",  "replaced", "no counting",   "--redo failed", 0)),
+    (MODEL,   "crash",           Decision("model",   "failed",  "replaced", "new process",   "--redo failed", 3)),
+    (MODEL,   "timeout",         Decision("model",   "failed",  "replaced", "",              "--redo failed", 3)),
+    (MODEL,   "out of memory",   Decision("machine", "failed",  "replaced", "offload",       "same command",  3)),
+    (MODEL,   "killed",          Decision("machine", "failed",  "replaced", "new process",   "same command",  3)),
+    (MODEL,   "broken GPU",      Decision("machine", "failed",  "replaced", "new process",   "same command",  3)),
+    (MODEL,   "full disk",       Decision("machine", "failed",  "replaced", "other worker",  "same command",  0)),
+    (MODEL,   "outage",          Decision("machine", "failed",  "replaced", "other worker",  "same command",  3)),
 
-    (SCORING, "missing weights", Decision("nobody",  "skipped", "",             "same command",  0)),
-    (SCORING, "error",           Decision("metric",  "failed",  "",             "--redo failed", 0)),
-    (SCORING, "crash",           Decision("metric",  "failed",  "new process",  "--redo failed", 0)),
-    (SCORING, "timeout",         Decision("metric",  "failed",  "",             "--redo failed", 0)),
-    (SCORING, "out of memory",   Decision("machine", "failed",  "unload model", "same command",  0)),
-    (SCORING, "killed",          Decision("machine", "failed",  "new process",  "same command",  0)),
-    (SCORING, "broken GPU",      Decision("machine", "failed",  "new process",  "same command",  0)),
-    (SCORING, "full disk",       Decision("machine", "failed",  "",             "same command",  0)),
-    (SCORING, "outage",          Decision("machine", "failed",  "",             "same command",  0)),
-
-    # The command ends with exit code 4: after the other videos in an outage, and at once if the disk is full.
-    (SAVING,  "outage",          Decision("machine", None,      "",             "same command",  0)),
-    (SAVING,  "full disk",       Decision("machine", None,      "",             "same command",  0)),
+    (SCORING, "missing weights", Decision("nobody",  "skipped", "kept",     "",              "same command",  0)),
+    (SCORING, "invalid input",   Decision("input",   "failed",  "kept",     "",              "same command",  0)),
+    (SCORING, "error",           Decision("metric",  "failed",  "kept",     "",              "--redo failed", 0)),
+    (SCORING, "crash",           Decision("metric",  "failed",  "replaced", "new process",   "--redo failed", 0)),
+    (SCORING, "timeout",         Decision("metric",  "failed",  "replaced", "other metrics", "--redo failed", 0)),
+    (SCORING, "out of memory",   Decision("machine", "failed",  "kept",     "unload model",  "same command",  0)),
+    (SCORING, "killed",          Decision("machine", "failed",  "replaced", "new process",   "same command",  0)),
+    (SCORING, "broken GPU",      Decision("machine", "failed",  "replaced", "new process",   "same command",  0)),
+    (SCORING, "full disk",       Decision("machine", "failed",  "kept",     "",              "same command",  0)),
+    (SCORING, "outage",          Decision("machine", "failed",  "kept",     "",              "same command",  0)),
 )
 """The first row that matches a failure applies."""
 # fmt: on
 
 
-def decide(stage: str, cause: str) -> Decision:
-    """Return the consequences of a failure. A cause or a stage that only a later release knows counts as an error."""
+def decide(stage: Stage, cause: Cause) -> Decision:
+    """Return the consequences of a failure. A pair that only a later release can store counts as an error."""
     for stages, known_cause, decision in POLICY:
         if stage in stages and cause == known_cause:
             return decision
-    return decide("scoring" if stage == "scoring" else "generating", "error")
+    return decide(stage, "error")
 
 
-def is_retried(stage: str, cause: str, redo: str) -> bool:
+def is_retried(failure: Failure, redo: str) -> bool:
     """Return whether a command tries a stored failure again, given its `--redo` option."""
-    return bool(redo) or decide(stage, cause).retry_later == "same command"
+    return bool(redo) or decide(failure.stage, failure.cause).retry_later == "same command"
+
+
+def is_loss(failure: Failure) -> bool:
+    """Return whether a failure lies in its process, so that only a new one can finish the work."""
+    return failure.was_tried and decide(failure.stage, failure.cause).retry_now in ("new process", "other metrics")
+
+
+def needs_new_process(failure: Failure, *, has_waiting_metrics: bool = False) -> bool:
+    """Return whether this command tries a failure again in a new process, as far as `run.max_retries` allows."""
+    remedy = decide(failure.stage, failure.cause).retry_now
+    return remedy == "new process" or (remedy == "other metrics" and has_waiting_metrics)
 
 
 def needs_other_worker(failure: Failure) -> bool:
     """Return whether a failure that its own worker could not remedy is tried on a worker with another GPU."""
     return failure.stage in MODEL and bool(decide(failure.stage, failure.cause).retry_now)
+
+
+def merge_failures(failures: Sequence[Failure]) -> Failure:
+    """Return one failure for several attempts. The last cause decides what follows, but the first error comes first."""
+    first, last = failures[0], failures[-1]
+    if generalize_error(first.reason) == generalize_error(last.reason):
+        return last
+    return replace(last, reason=f"{first.reason}; then {last.reason}", traceback=first.traceback + last.traceback)
 
 
 def generalize_error(reason: str) -> str:

@@ -189,15 +189,17 @@ def identify_generator(method: Plugin[MethodInfo], settings: Settings) -> Settin
 
 
 def empty_record(grid: Grid, cell: Cell, status: Status, reason: str) -> Record:
-    """Return a record that has no video and no scores."""
+    """Return a record that has no video and no scores. The record of an external video names its file."""
     title = grid.titles[cell.method]
-    return Record(cell.key, cell.method, title, cell.prompt, cell.seed, status, reason, release=current_release())
+    record = Record(cell.key, cell.method, title, cell.prompt, cell.seed, status, reason, release=current_release())
+    if cell.external is None:
+        return record
+    return replace(record, source=cell.external.path, content=cell.external.content, extra=dict(cell.external.extra))
 
 
 def failed_record(grid: Grid, cell: Cell, failure: Failure) -> Record:
     """Return the record of a video that could not be generated or read."""
     status = decide(failure.stage, failure.cause).stored
-    assert status is not None
     record = empty_record(grid, cell, status, failure.reason)
     return replace(record, failure=failure, traceback=failure.traceback, refused=failure.cause == "unsupported")
 

@@ -19,7 +19,7 @@ from bench.config.profile import Settings
 from bench.config.prompt import serialize_prompt, serialize_switches
 from bench.config.settings import get_color_conversion, matches_settings, reads_frame_rate, score_settings
 from bench.errors import CorruptFileError
-from bench.failures.policy import Stage, decide, is_retried
+from bench.failures.policy import decide, is_loss, is_retried, merge_failures, needs_new_process
 from bench.identity.plugin import Identity
 from bench.planning.grid import FIRST_CHUNK, Grid, empty_record, external_key, failed_record
 from bench.planning.metric_weights import can_compute_optional_part
@@ -27,7 +27,7 @@ from bench.planning.programs import program_skip_reasons
 from bench.planning.readiness import skip_reasons
 from bench.store.cell import Cell
 from bench.store.external_videos import outdated_reason
-from bench.store.records import Failure, Record, Status, StoredScore
+from bench.store.records import Failure, Record, Stage, Status, StoredScore
 from bench.store.renaming import rename_in_run_info
 from bench.store.store import Store
 from metrics.features.base import SERIES_REVISION
@@ -42,12 +42,12 @@ class Task:
         kind: "start" generates the cell's first chunk. "video" generates (or reads) and scores its video. "scores" adds
             scores to a finished video.
         stale: For "scores", the metrics to compute, each with the reason.
-        lost: How each earlier worker of this task died.
-        waits: Whether to wait for the cell's lock, because another command held it at the first attempt.
+        failures: How each attempt of this command has failed.
+        waits: Whether the worker only waits for the cell's lock, which another command held at the previous attempt.
         part: The group of tasks that this one belongs to: a prompt and seed across all methods, or a method.
         reread: For "video", the reason why a finished external video is read and scored again.
         reference: For "scores" with fidelity metrics, the video to compare with.
-        is_retry: Whether the task has failed on another worker, so that its stored failure does not count.
+        is_retry: Whether this command tries the task again, so that its stored failure does not count.
         has_failed: Whether an earlier command has tried the video and failed.
         earlier_losses: How each process died that earlier commands have lost on this video.
     """
@@ -55,7 +55,7 @@ class Task:
     kind: Literal["start", "video", "scores"]
     cell: Cell
     stale: Mapping[str, str] = field(default_factory=dict)
-    lost: tuple[str, ...] = ()
+    failures: tuple[Failure, ...] = ()
     waits: bool = False
     part: str = ""
     reread: str = ""
@@ -71,6 +71,27 @@ class Task:
             return "first chunk"
         return "generating" if self.kind == "video" and self.cell.external is None else "scoring"
 
+    @property
+    def losses(self) -> tuple[str, ...]:
+        """How each process was lost that this command has used for the task."""
+        return tuple(failure.reason for failure in self.failures if is_loss(failure))
+
+    @property
+    def all_losses(self) -> tuple[str, ...]:
+        """The value of `Record.lost`: the losses of earlier commands and of this one."""
+        return (*self.earlier_losses, *self.losses)
+
+    def with_failure(self, failure: Failure) -> Task:
+        """Return a copy that has one more failed attempt."""
+        return replace(self, failures=(*self.failures, failure))
+
+    def summarize_failures(self) -> Failure:
+        """Return the failure to store for all attempts."""
+        failure = merge_failures(self.failures)
+        if len(self.losses) > 1:
+            return replace(failure, reason=f"{failure.reason}; tried {len(self.failures)} times")
+        return failure
+
     def group_metrics(self, names: Iterable[str]) -> list[list[str]]:
         """Return the groups of metrics that read the video together. Each group's scores are stored at once.
 
@@ -78,7 +99,7 @@ class Task:
         metric that hangs or kills its process then costs only its own score.
         """
         metrics = list(names)
-        num_losses = len(self.earlier_losses) + len(self.lost)
+        num_losses = len(self.all_losses)
         if not num_losses or not metrics:
             return [metrics]
         return [[name] for name in (metrics if num_losses % 2 else reversed(metrics))]
@@ -104,11 +125,12 @@ class Outcome:
     Attributes:
         status: "ok", "failed" or "skipped". "locked" means that another process holds the cell and nothing was done.
         reason: The explanation of a status other than "ok".
-        record: The stored record. It is None for a first chunk, and until `store_failure` has stored a lost task.
+        record: The stored record. It is None for a first chunk.
         damage: Messages about corrupt files that were regenerated.
         warnings: Messages about global state that plugins changed or left behind.
-        breaks_worker: Whether the task has left its worker unable to use the GPU.
+        breaks_worker: Whether the task may have damaged the process of its worker.
         failure: Why the task gave no video or first chunk. The failures of metrics are in the record.
+        needs_new_process: Whether the pool should try the task again. `task` includes the failure of this attempt.
     """
 
     task: Task
@@ -120,6 +142,7 @@ class Outcome:
     warnings: tuple[str, ...] = ()
     breaks_worker: bool = False
     failure: Failure | None = None
+    needs_new_process: bool = False
 
     @classmethod
     def of(cls, task: Task, record: Record) -> Outcome:
@@ -132,7 +155,10 @@ class Outcome:
     @classmethod
     def of_failure(cls, task: Task, failure: Failure) -> Outcome:
         """Return the outcome of a failure that has no record."""
-        return cls(task, decide(failure.stage, failure.cause).stored or "failed", failure.reason, failure=failure)
+        task = task.with_failure(failure)
+        summary = task.summarize_failures()
+        status = decide(failure.stage, failure.cause).stored
+        return cls(task, status, summary.reason, failure=summary, needs_new_process=needs_new_process(failure))
 
 
 class TaskPlanner:
@@ -176,24 +202,34 @@ class TaskPlanner:
         run = grid.profile.run
         return cls(catalog, grid.metrics, grid.redo, run.weights_dir, run.color_conversion, grid.redo_id)
 
-    def task(self, cell: Cell, record: Record | None) -> Task | None:
-        """Return the task that a cell needs given its stored record, or None if it is complete."""
+    def task(self, cell: Cell, record: Record | None, *, retries_losses: bool = False) -> Task | None:
+        """Return the task that a cell needs given its stored record, or None if it is complete.
+
+        With `retries_losses`, a score whose process was lost is computed again, whoever is to blame.
+        """
         if record is None:
             return Task("video", cell)
         failure = record.find_failure()
-        if failure is not None and is_retried(failure.stage, failure.cause, self._redo):
-            has_failed = failure.was_tried and record.status != "skipped"
-            return Task("video", cell, has_failed=has_failed, earlier_losses=record.lost)
+        if failure is not None and is_retried(failure, self._redo):
+            scoring_losses = record.lost if failure.stage == "scoring" else ()
+            return Task("video", cell, has_failed=_has_failed(record), earlier_losses=scoring_losses)
         if record.status != "ok":
             return None
         if self._redo == "all" and not (self._redo_id and record.redo_id == self._redo_id):
             return Task("video", cell)
         if cell.external is not None and (reason := outdated_reason(record, Path(cell.external.path))):
             return Task("video", cell, reread=reason)
-        stale = self.stale(cell, record)
+        stale = self.stale(cell, record, retries_losses=retries_losses)
         if not stale and record.has_outdated_verdict:
             stale = self._select_for_recheck(record)
         return Task("scores", cell, stale, earlier_losses=record.lost) if stale else None
+
+    def find_remainder(self, task: Task, stored: Record | None) -> Task | None:
+        """Return the part of a task that is left given the record that is stored now, or None if nothing is."""
+        if stored is None or (task.is_retry and task.kind == "video" and stored.find_failure() is not None):
+            return replace(task, kind="video")
+        needed = self.task(task.cell, stored, retries_losses=task.is_retry)
+        return None if needed is None else replace(task, kind=needed.kind, stale=needed.stale)
 
     def _select_for_recheck(self, record: Record) -> dict[str, str]:
         """Return the cheapest metric as stale. The check for broken videos runs whenever a video is scored."""
@@ -203,7 +239,7 @@ class TaskPlanner:
         cheapest = min(scored, key=lambda name: record.cost.get(f"{name}_seconds") or 0.0)
         return {cheapest: "an earlier release may have mistaken them for broken videos"}
 
-    def stale(self, cell: Cell, record: Record) -> dict[str, str]:
+    def stale(self, cell: Cell, record: Record, *, retries_losses: bool = False) -> dict[str, str]:
         """Return the metrics that must be computed for a finished video, each with the reason."""
         text = serialize_prompt(cell.prompt.scored_text)
         switches = serialize_switches(cell.prompt.scored_text)
@@ -214,9 +250,9 @@ class TaskPlanner:
             score = latest_scores.get(name)
             if score is None:
                 reasons[name] = f"{name} has no score yet"
-            elif score.status != "ok":
-                cause = "missing weights" if score.status == "skipped" else score.cause
-                if is_retried("scoring", cause, self._redo) or not self.is_current(name, score):
+            elif failure := score.find_failure():
+                is_due = is_retried(failure, self._redo) or (retries_losses and is_loss(failure))
+                if is_due or not self.is_current(name, score):
                     reasons[name] = f"{name} {score.status} before"
             elif score.version != info.version:
                 reasons[name] = f"{name} changed from version {score.version} to {info.version}"
@@ -242,7 +278,7 @@ class TaskPlanner:
         """Return the score to store for a metric that did not finish."""
         version = self._infos[metric].version
         score = StoredScore(None, version=version, settings=self.settings[metric], status="failed")
-        return replace(score, reason=failure.reason, cause=failure.cause)
+        return replace(score, reason=failure.reason, cause=failure.cause, traceback=failure.traceback)
 
     def _lacks_series(self, metric: str, score: StoredScore) -> bool:
         revision = self._series_revisions.get(metric, 0)
@@ -356,19 +392,41 @@ def store_failure(task: Task, failure: Failure, grid: Grid, planner: TaskPlanner
 
     The record tells how far the task came. If its video is finished, the failure belongs to the missing scores.
     """
+    if task.kind == "start":
+        return Outcome.of_failure(task, failure)
     with store.lock(task.cell):
         stored = store.find_valid(task.cell)
-        lost = task.lost if stored is None else (*stored.lost, *task.lost)
-        remaining = task if task.reference is not None else planner.task(task.cell, stored)
-        if stored is None or (remaining is not None and remaining.kind == "video"):
-            if stored is not None and remaining is not None and remaining.has_failed and not failure.was_tried:
-                return Outcome.of(task, stored)  # Its own error says more.
-            return Outcome.of(task, store.save(replace(failed_record(grid, task.cell, failure), lost=lost)))
-        if remaining is None:
-            return Outcome.of(task, stored)
-        with_own_error = {name for name, score in stored.latest_scores.items() if score.traceback}
-        scores = {name: planner.failed_score(name, failure) for name in remaining.stale if name not in with_own_error}
-        return Outcome.of(task, store.save(replace(stored.with_scores(scores), lost=lost)))
+        is_comparison = task.reference is not None and stored is not None
+        remainder = task if is_comparison else planner.find_remainder(task, stored)
+        if stored is not None and (remainder is None or (not failure.was_tried and _has_failed(stored))):
+            return Outcome.of(task, stored)  # It is finished, or its own error says more.
+        assert remainder is not None
+        if stored is None or remainder.kind == "video":
+            metrics = list(grid.metrics) if task.cell.external is not None else []
+            failed_task = task.with_failure(failure)
+            record = failed_record(grid, task.cell, failed_task.summarize_failures())
+        else:
+            metrics = [name for name in remainder.stale if not _has_own_error(stored, name)]
+            failed_task = task.with_failure(replace(failure, stage="scoring"))
+            summary = failed_task.summarize_failures()
+            record = stored.with_scores({name: planner.failed_score(name, summary) for name in metrics})
+        outcome = Outcome.of(failed_task, store.save(replace(record, lost=failed_task.all_losses)))
+    has_waiting_metrics = len(task.group_metrics(metrics)) > 1
+    is_due = needs_new_process(failed_task.failures[-1], has_waiting_metrics=has_waiting_metrics)
+    return replace(outcome, needs_new_process=is_due)
+
+
+def _has_failed(record: Record) -> bool:
+    """Return whether the latest attempt at a video was made, and failed."""
+    failure = record.find_failure()
+    return failure is not None and failure.was_tried and record.status != "skipped"
+
+
+def _has_own_error(record: Record, metric: str) -> bool:
+    """Return whether a metric has failed on a video in a way that says more than the loss of its process."""
+    score = record.latest_scores.get(metric)
+    failure = score.find_failure() if score is not None else None
+    return failure is not None and decide(failure.stage, failure.cause).blame == "metric" and not is_loss(failure)
 
 
 def update_records(grid: Grid, catalog: Catalog, cells: Iterable[Cell], store: Store) -> None:

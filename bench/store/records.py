@@ -20,7 +20,7 @@ from dataclasses import dataclass, field, replace
 from itertools import pairwise
 from pathlib import Path
 from types import MappingProxyType
-from typing import Annotated, Any, Literal, Self
+from typing import Annotated, Any, Literal, Self, get_args
 
 import msgspec
 from msgspec import Meta
@@ -31,6 +31,7 @@ from bench.store.cell import Positional
 from bench.store.files import check_format, nan_to_none, parse_as, parse_json, read_bytes, schema_error, write_text
 from generators.native_format import NativeFormat
 from generators.seeds import LARGEST_SEED
+from generators.supervision.video_context import ProgramCall
 from metrics.api import Score, check_switches
 from metrics.content import CHECK_VERSION, BrokenKind, ContentFindings, SuspectKind
 from metrics.decoding import FrameFormat
@@ -38,6 +39,25 @@ from metrics.errors import SettingError
 from metrics.packed_series import PackedSeries
 
 Status = Literal["ok", "failed", "skipped"]
+
+Stage = Literal["first chunk", "loading", "generating", "scoring"]
+"""What a failed attempt was doing. Loading means importing and constructing a method, which reads its weights later."""
+
+Cause = Literal[
+    "missing weights",
+    "unsupported",  # The method refuses the request.
+    "invalid input",  # The decoder rejects the file, or the model the resolution.
+    "error",  # An exception or an exit code that has none of the other causes.
+    "counting",  # An error while FLOPs were counted, which the counter may have caused.
+    "crash",  # A segmentation fault or a sudden exit. On a GPU, an illegal memory access or a failed assert.
+    "timeout",
+    "out of memory",
+    "killed",  # A signal from outside, or a lost node.
+    "broken GPU",  # Or a missing or broken driver.
+    "full disk",  # Or any other reason why a file cannot be written.
+    "outage",  # A temporary failure of a disk or the network, or too many open files.
+]
+"""Why an attempt failed. `bench.failures.policy` says what follows from each stage and cause."""
 
 MAX_STORED_INT = 2**63 - 1
 """The largest integer that can be stored. DataFrames and Parquet use 64 bits."""
@@ -106,7 +126,7 @@ class StoredScore:
         reference: The key and SHA-256 of the reference video that this one was compared with, or "".
         switches: The switch frames and cuts that the metric used (`bench.config.prompt.serialize_switches`), or "".
         fingerprints: The metric's local files (see `bench.identity`). It is empty in records of earlier releases.
-        cause: The cause of a failure (see `bench.failures.policy`). It is empty in records of earlier releases.
+        cause: The cause of a failure. Read it through `find_failure`, because earlier releases did not store it.
     """
 
     value: float | None
@@ -123,7 +143,14 @@ class StoredScore:
     reference: str = ""
     switches: str = ""
     fingerprints: Mapping[str, str] = field(default_factory=dict)
-    cause: str = ""
+    cause: Literal[Cause, ""] = ""
+
+    def find_failure(self) -> Failure | None:
+        """Return why there is no score, or None if it was computed."""
+        if self.status == "ok":
+            return None
+        cause = "missing weights" if self.status == "skipped" else self.cause or "error"
+        return Failure("scoring", cause, self.reason, self.traceback)
 
     def with_score(self, score: Score) -> Self:
         """Return a copy with the value, parts, series and reason of a computed score. Packed series stay packed."""
@@ -133,14 +160,14 @@ class StoredScore:
 
 @dataclass(frozen=True)
 class Failure:
-    """An attempt that gave no result. `bench.failures.policy` lists the stages and causes, and their consequences.
+    """An attempt that gave no result.
 
     Attributes:
         was_tried: False for a video that was left out, because its model had failed like this on other prompts.
     """
 
-    stage: str
-    cause: str
+    stage: Stage
+    cause: Cause
     reason: str
     traceback: str = ""
     was_tried: bool = True
@@ -177,7 +204,7 @@ class Record:
         extra: Additional manifest columns, by name.
         damaged: The number of frames that the decoder marked as corrupt or could not decode.
         flags: Short remarks on an external video: corruption in its file, an assumed frame rate, or truncation.
-        lost: How each earlier worker for this cell died, in order. It is usually empty.
+        lost: How each process was lost that worked on this cell, in order. It is usually empty.
         machine: The node, device, CPU name and GPU driver version.
         traceback: The formatted traceback if the method failed.
         refused: Whether the video was skipped because the method does not support the request.
@@ -200,6 +227,7 @@ class Record:
             through `find_failure`, because earlier releases did not store it.
         failed_rescoring: The latest attempt of each metric that failed, and whose earlier score was kept in `scores`.
         redo_id: Identifies the `--redo all` that produced the video, if any. See `bench.execution.redo`.
+        calls: What an external program got for each of the video's calls.
     """
 
     key: Key
@@ -247,13 +275,18 @@ class Record:
     failed_rescoring: Mapping[str, StoredScore] = field(default_factory=dict)
     redo_id: str = ""
     native_format: NativeFormat | None = None
+    calls: tuple[ProgramCall, ...] = ()
 
     def find_failure(self) -> Failure | None:
         """Return how the latest attempt at the video failed, or None if it succeeded."""
-        if self.failure is not None or self.status == "ok":
-            return self.failure
-        cause = "error" if self.status == "failed" else "unsupported" if self.refused else "missing weights"
-        return Failure("generating", cause, self.reason, self.traceback)
+        failure = self.failure
+        if failure is None and self.status == "failed":
+            failure = Failure("generating", "error", self.reason, self.traceback)
+        elif failure is None and self.status == "skipped":
+            failure = Failure("generating", "unsupported" if self.refused else "missing weights", self.reason)
+        if self.source and failure is not None and failure.cause == "error" and not failure.traceback:
+            return Failure("scoring", "invalid input", failure.reason)  # Earlier releases had no cause for it.
+        return failure
 
     @property
     def latest_scores(self) -> Mapping[str, StoredScore]:
@@ -332,13 +365,36 @@ def _decode_with_checks(path: Path, text: bytes, series: bool) -> Record:
     check_format(path, raw, RECORD_FORMAT)
     checksum = raw.pop(CHECKSUM, None)
     without_checksum, with_checksum = UNNAMED_RELEASES
-    record = parse_as({"release": without_checksum if checksum is None else with_checksum, **raw}, Record, path)
+    release = without_checksum if checksum is None else with_checksum
+    record = parse_as({"release": release, **_replace_later_failures(raw)}, Record, path)
     if checksum is not None and checksum != _compute_checksum(raw):
         raise schema_error(path, "checksum mismatch")
     scores = {name: _migrate_package_version(name, score) for name, score in record.scores.items()}
     if not series:
         scores = {name: replace(score, series={}) for name, score in scores.items()}
     return replace(record, scores=scores)
+
+
+def _replace_later_failures(raw: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the content of a record, with known stages and causes in place of those that a later release added."""
+    content = dict(raw)
+    if "failure" in raw:
+        content["failure"] = _replace_later_failure(raw["failure"])
+    for name in ("scores", "failed_rescoring"):
+        if isinstance(raw.get(name), dict):
+            content[name] = {metric: _replace_later_failure(score) for metric, score in raw[name].items()}
+    return content
+
+
+def _replace_later_failure(entry: object) -> object:
+    """Return a stored failure or score, in which an unknown stage is "generating" and an unknown cause is "error"."""
+    if not isinstance(entry, dict):
+        return entry
+    known = dict(entry)
+    for name, values, default in (("stage", Stage, "generating"), ("cause", Cause, "error")):
+        if isinstance(entry.get(name), str) and entry[name] not in ("", *get_args(values)):
+            known[name] = default
+    return known
 
 
 def _migrate_package_version(metric: str, score: StoredScore) -> StoredScore:

@@ -443,6 +443,21 @@ class Store:
         self._files.refresh(*names)
         self._files.fetch(*names)
 
+    @contextmanager
+    def writing_log(self, name: str) -> Iterator[None]:
+        """Let child processes append to the local file of a log inside the block, and then store it. See `name_log`."""
+        with suppress(StoreError):  # A video must not fail because of its log.
+            self._fetch_latest(name)
+        try:
+            yield
+        finally:
+            with suppress(StoreError):
+                self._files.upload(name, keep=False)
+
+    def find_log(self, name: str) -> str:
+        """Return the path or URL of a log, or "" if its process has printed nothing."""
+        return self._files.address(name) if self._files.stat(name) is not None else ""
+
     def log(self, entries: Sequence[str]) -> None:
         """Append the entries that run.log lacks. In object storage, concurrent commands may lose each other's."""
         if not entries:
@@ -456,6 +471,11 @@ class Store:
         except OSError as cause:
             raise storage_error(f"{self.path / 'run.log'}: cannot be written ({cause.strerror})", cause) from cause
         self._files.upload("run.log")
+
+
+def name_log(owner: str, key: str) -> str:
+    """Return the file of a run that keeps the output of child processes, such as those of a method for one video."""
+    return f"logs/{owner}/{key}.log"
 
 
 def open_store(location: str, records: bool = True) -> Store:

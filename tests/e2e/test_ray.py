@@ -254,9 +254,11 @@ def test_videos_are_identical_across_executors_and_node_changes(here: Path, clus
         Path("go").touch()
         out, stderr = run.communicate(timeout=240)
     assert (run.returncode, out) == (0, "two: 6 videos ok. Next: python -m bench report two\n")
-    assert stderr.count("retrying on another worker") == 1
+    assert stderr.count("retrying in a new process") == 1
     after_first_pass = stderr[stderr.index("[1/5 videos]") :].splitlines()
-    assert [line for line in after_first_pass if not line.startswith(("[", "note: walk"))] == ["Reused 0 of 6 videos."]
+    assert [line for line in after_first_pass if not line.startswith(("[", "note: walk", "warning: a video"))] == [
+        "Reused 0 of 6 videos."
+    ]
     records = Store("two").records()
     assert len(records) == len({record.key for record in records}) == 6
     assert sum(bool(record.lost) for record in records) == 1
@@ -270,8 +272,8 @@ def test_video_that_kills_its_worker_three_times_is_reported(here: Path, cluster
     summary = ran("out", f"run.address={cluster.address}", "methods.walk.dies_of=blue", "run.workers=1")
     assert (summary.ok, summary.failed) == (1, 1)
     (failed,) = (record for record in Store("out").records() if record.status == "failed")
-    clause = f"died on node {socket.gethostname()}"
-    assert failed.reason == f"its worker was lost 3 times: {clause}"
+    clause = f"its worker was lost: died on node {socket.gethostname()}"
+    assert failed.reason == f"{clause}; tried 3 times"
     assert failed.lost == (clause,) * 3
 
 
@@ -334,7 +336,7 @@ def test_terminating_a_worker_is_not_recorded_as_a_method_failure(here: Path, cl
         os.kill(worker, signal.SIGTERM)
         Path("go").touch()
         _, stderr = run.communicate(timeout=240)
-    assert (run.returncode, stderr.count("retrying on another worker")) == (0, 1)
+    assert (run.returncode, stderr.count("retrying in a new process")) == (0, 1)
     assert {record.status for record in Store("out").records()} == {"ok"}
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
+from functools import cache
 
 from bench._system.console import count_noun, log_message
 from bench._system.devices import get_device_index
@@ -35,7 +36,8 @@ def open_executor(grid: Grid, store: Store, tasks: int) -> AbstractContextManage
         return open_actor_pool(grid, store, tasks)
     is_serial = run.executor == "serial"
     if not tasks or (is_serial and not grid.placement.avoids_caller):
-        return Pool(grid, spawn=lambda: InProcessWorker(grid, store), size=lambda: 1)
+        # The worker outlives its losses, because it remembers which methods must not be loaded here again.
+        return Pool(grid, spawn=cache(lambda: InProcessWorker(grid, store)), size=lambda: 1)
     free_slots = _choose_slots(grid)[:tasks]
     count = len(free_slots)
     workers_differ = len(set(free_slots)) > 1

@@ -1,7 +1,7 @@
-"""Distribute tasks to workers, and replace the workers that die, hang or break their GPU.
+"""Distribute tasks to workers, replace the workers that die, hang or are damaged, and retry tasks in new processes.
 
-`bench.failures.policy` says whether their tasks are tried again. A lost task that is not gets an outcome with a failure
-but without a record, which the caller stores. Two more things can keep a task from finishing:
+This is the only place that retries a task in a new process, whether it has lost its worker, the process of its method
+or its program. `bench.failures.policy` says when. Two more things can keep a task from finishing:
 
 - Another command has locked its video. The task moves to the end of the queue, and then waits for the lock.
 - The storage failed. The task is left for the next command, and this command ends with the storage error.
@@ -17,15 +17,15 @@ from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import replace
 from typing import Any, Protocol, Self
 
-from bench._system.processes import describe_losses
 from bench.errors import BenchError, StoreError, TransientStorageError
 from bench.execution.executors.second_opinion import SecondOpinions
 from bench.execution.slow_tasks import RunningTasks, TimeLimitExceeded, time_limit
 from bench.execution.worker import Worker
-from bench.failures.policy import Cause, decide
+from bench.failures.causes import has_broken_gpu_context
+from bench.failures.policy import decide
 from bench.planning.grid import Grid
 from bench.planning.task import Outcome, Task
-from bench.store.records import Failure
+from bench.store.records import Cause, Failure
 from bench.store.store import Store
 
 MAX_FAILED_STARTS = 5
@@ -38,6 +38,13 @@ class WorkerLost(Exception):
     def __init__(self, message: str, cause: Cause = "killed") -> None:
         super().__init__(message)
         self.cause = cause
+
+
+class WorkerTimeout(WorkerLost):
+    """A worker has exceeded `run.timeout`."""
+
+    def __init__(self, seconds: float) -> None:
+        super().__init__(f"timed out after {seconds:g} s (run.timeout)", "timeout")
 
 
 class WorkerHandle(Protocol):
@@ -70,15 +77,18 @@ class InProcessWorker:
         task = future.result()
         if task is None:
             return None
+        seconds = self._worker.grid.profile.run.timeout
         try:
-            with time_limit(_get_time_limit(self._worker.grid, task)):
+            with time_limit(seconds):
                 return self._worker.run(task)
         except TimeLimitExceeded:
-            raise WorkerLost("timed out", "timeout") from None
+            raise WorkerTimeout(seconds) from None
 
     def end(self, *, now: bool) -> None:
-        """End the processes of the worker's methods."""
+        """End the processes of the worker's methods. After a fault, also unload those in this process."""
         self._worker.close(now=now)
+        if now:
+            self._worker.unload_methods()
 
 
 class Pool:
@@ -125,9 +135,17 @@ class Pool:
             list(threads.map(lambda worker: worker.end(now=kind is not None), self._loaded))
 
     def run(
-        self, tasks: Sequence[Task], note: Callable[[str], None], running: RunningTasks | None = None
+        self,
+        tasks: Sequence[Task],
+        note: Callable[[str], None],
+        running: RunningTasks | None = None,
+        store_failure: Callable[[Task, Failure], Outcome] = Outcome.of_failure,
     ) -> Iterator[Outcome]:
-        """Yield one outcome per task in order of completion. `note` is called for each postponed or retried task.
+        """Yield one outcome per task in order of completion.
+
+        Args:
+            note: Is called for each postponed or retried task.
+            store_failure: Stores the failure of a task whose worker was lost.
 
         Raises:
             StoreError: The storage failed during a task. After a transient failure, all other tasks run first.
@@ -147,25 +165,17 @@ class Pool:
             for future in self._wait():
                 worker, task = self._busy.pop(future)
                 self._idle.append(worker)
-                try:
-                    outcome = self._collect(worker, task, future)
-                except WorkerLost as lost:
-                    self._stop_watching(task)
-                    yield from self._handle_lost_worker(worker, task, lost, note)
+                if task is None:
+                    self._check_start(worker, future)
                     continue
+                try:
+                    yield from self._finish_task(worker, task, future, note, store_failure)
                 except StoreError as error:
-                    if task is None:
-                        raise
                     self._stop_watching(task)
                     note(f"left for the next run: {error}")
                     errors.append(error)
                     if not isinstance(error, TransientStorageError):
                         self._waiting.clear()
-                    continue
-                self._failed_starts = 0
-                if outcome is not None:
-                    self._stop_watching(task, outcome.seconds if outcome.status == "ok" else 0.0)
-                    yield from self._handle_outcome(worker, outcome, note)
         if errors:
             raise min(errors, key=lambda error: isinstance(error, TransientStorageError))
 
@@ -194,11 +204,11 @@ class Pool:
                 self._idle.remove(worker)
                 if task.kind != "start" and task.cell.external is None:  # Others do not load the cell's method.
                     self._loaded[worker].add(task.cell.method)
-                if self._running is not None:
+                if self._running is not None and not task.waits:
                     self._running.start(task)
                 future = worker.submit(task)
                 self._busy[future] = worker, task
-                if seconds := _get_time_limit(self._grid, task):
+                if seconds := self._grid.profile.run.timeout:
                     self._deadlines[future] = time.monotonic() + seconds
 
     def _wait(self) -> list[Future[Any]]:
@@ -210,15 +220,54 @@ class Pool:
         expired = [future for future, deadline in self._deadlines.items() if deadline <= time.monotonic()]
         return [future for future in self._busy if future in done or future in expired]
 
-    def _collect(self, worker: WorkerHandle, task: Task | None, future: Future[Any]) -> Outcome | None:
+    def _collect(self, worker: WorkerHandle, future: Future[Any]) -> Outcome | None:
         """Return the outcome of a task that `_wait` has returned. Raise WorkerLost if it is still running."""
         self._deadlines.pop(future, None)
         if not future.done():
-            raise WorkerLost("timed out", "timeout")
-        return worker.result(future)
+            raise WorkerTimeout(self._grid.profile.run.timeout)
+        outcome = worker.result(future)
+        self._failed_starts = 0
+        return outcome
 
-    def _stop_watching(self, task: Task | None, seconds: float = 0.0) -> None:
-        if self._running is not None and task is not None:
+    def _check_start(self, worker: WorkerHandle, future: Future[Any]) -> None:
+        """End a worker that has failed to start. Raise BenchError if that keeps happening."""
+        try:
+            self._collect(worker, future)
+        except WorkerLost as lost:
+            self._end_lost_worker(worker, Failure("loading", lost.cause, str(lost)))
+            self._failed_starts += 1
+            if self._failed_starts == MAX_FAILED_STARTS:
+                raise BenchError(f"{MAX_FAILED_STARTS} workers died during startup. The last one: {lost}") from None
+
+    def _finish_task(
+        self,
+        worker: WorkerHandle,
+        task: Task,
+        future: Future[Any],
+        note: Callable[[str], None],
+        store_failure: Callable[[Task, Failure], Outcome],
+    ) -> Iterator[Outcome]:
+        """Yield the outcome of a task that has ended or has lost its worker, unless it is tried again."""
+        try:
+            outcome = self._collect(worker, future)
+        except WorkerLost as lost:
+            self._stop_watching(task)
+            failure = _describe_loss(task, lost)
+            self._end_lost_worker(worker, failure)
+            if task.waits:
+                advice = "Run the same command again once that process has ended."
+                raise TransientStorageError(f"{task.label} is still locked by another process. {advice}") from lost
+            outcome = store_failure(task, failure)
+            if not self._retry_in_new_process(outcome, note):
+                seconds = self._grid.profile.run.timeout if isinstance(lost, WorkerTimeout) else 0.0
+                yield replace(outcome, seconds=seconds)
+            return
+        assert outcome is not None
+        self._stop_watching(task, outcome.seconds if outcome.status == "ok" else 0.0)
+        yield from self._handle_outcome(worker, outcome, note)
+
+    def _stop_watching(self, task: Task, seconds: float = 0.0) -> None:
+        if self._running is not None:
             self._running.stop(task, seconds)
 
     def _take_task(self, worker: WorkerHandle) -> Task | None:
@@ -231,7 +280,7 @@ class Pool:
 
     def _handle_outcome(self, worker: WorkerHandle, outcome: Outcome, note: Callable[[str], None]) -> Iterator[Outcome]:
         """Yield an outcome unless its task is tried again, and stop using a worker that has proved to be faulty."""
-        if outcome.breaks_worker and isinstance(worker, InProcessWorker):
+        if outcome.breaks_worker and isinstance(worker, InProcessWorker) and has_broken_gpu_context():
             yield outcome
             raise BenchError(
                 f"the GPU is unusable in this process since {outcome.task.label}. Finished videos are kept. Start the "
@@ -239,9 +288,11 @@ class Pool:
             )
         if outcome.breaks_worker:
             self._end_worker(worker)
-            if _has_cause(outcome, "broken GPU") and self._retry(outcome.task, "broken GPU", "broke its GPU", note):
-                return
-        if outcome.status == "locked":
+        if self._retry_in_new_process(outcome, note):
+            return
+        if outcome.task.waits:  # The lock is free now. The work gets its own time limit.
+            self._waiting.insert(0, replace(outcome.task, waits=False))
+        elif outcome.status == "locked":
             note(f"{_task_label(outcome.task)}: locked by another process; will retry after the others")
             self._waiting.append(replace(outcome.task, waits=True))
         elif not (self._workers_differ and self._opinions.holds(worker, outcome)):
@@ -254,32 +305,20 @@ class Pool:
                 error = self._opinions.retired[other]
                 note(f"a worker gets no more videos, because it fails where others succeed. Its last error: {error}")
 
-    def _handle_lost_worker(
-        self, worker: WorkerHandle, task: Task | None, lost: WorkerLost, note: Callable[[str], None]
-    ) -> Iterator[Outcome]:
-        """Stop a lost worker and queue its task again, or yield a failed outcome if the task is not retried.
-
-        All idle workers are stopped too. They may be on the same failed machine, and each would cost the task a retry.
-        """
-        for stopped in [worker] if lost.cause == "timeout" else self._idle.copy():
-            self._end_worker(stopped)
-        if task is None:
-            self._failed_starts += 1
-            if self._failed_starts == MAX_FAILED_STARTS:
-                raise BenchError(f"{MAX_FAILED_STARTS} workers died during startup. The last one: {lost}")
-        elif not self._retry(task, lost.cause, str(lost), note):
-            task = replace(task, lost=(*task.lost, str(lost)))
-            seconds = self._grid.profile.run.timeout if lost.cause == "timeout" else 0.0
-            reason = f"timed out after {seconds:g} s (run.timeout)" if seconds else describe_losses(task.lost)
-            yield replace(Outcome.of_failure(task, Failure(task.stage, lost.cause, reason)), seconds=seconds)
-
-    def _retry(self, task: Task, cause: Cause, how: str, note: Callable[[str], None]) -> bool:
-        """Queue a task for a new worker if its failure allows that, and return whether it does."""
-        if decide(task.stage, cause).retry_now != "new process" or len(task.lost) >= self._grid.profile.run.max_retries:
+    def _retry_in_new_process(self, outcome: Outcome, note: Callable[[str], None]) -> bool:
+        """Queue a task again if it needs a new process and has a retry left. Return whether it was queued."""
+        task = outcome.task
+        if not outcome.needs_new_process or len(task.losses) > self._grid.profile.run.max_retries:
             return False
-        note(f"{_task_label(task)}: worker {how}; retrying on another worker")
-        self._waiting.insert(0, replace(task, lost=(*task.lost, how)))
+        note(f"{_task_label(task)}: {task.failures[-1].reason}; retrying in a new process")
+        self._waiting.insert(0, replace(task, is_retry=True))
         return True
+
+    def _end_lost_worker(self, worker: WorkerHandle, failure: Failure) -> None:
+        """End a lost worker. If its machine is to blame, end all idle ones, since each could cost the task a retry."""
+        is_machine_fault = decide(failure.stage, failure.cause).blame == "machine"
+        for stopped in self._idle.copy() if is_machine_fault else [worker]:
+            self._end_worker(stopped)
 
     def _end_worker(self, worker: WorkerHandle) -> None:
         self._idle.remove(worker)
@@ -288,16 +327,10 @@ class Pool:
         worker.end(now=True)
 
 
-def _get_time_limit(grid: Grid, task: Task) -> float:
-    """Return the seconds that a task may take, or 0. It may first have to wait as long for another command's lock."""
-    return grid.profile.run.timeout * (2 if task.waits else 1)
-
-
-def _has_cause(outcome: Outcome, cause: Cause) -> bool:
-    """Return whether a task's video or one of its scores has failed for this cause."""
-    if outcome.failure is not None:
-        return outcome.failure.cause == cause
-    return outcome.record is not None and any(score.cause == cause for score in outcome.record.latest_scores.values())
+def _describe_loss(task: Task, lost: WorkerLost) -> Failure:
+    """Return the failure of a task whose worker was lost."""
+    reason = str(lost) if isinstance(lost, WorkerTimeout) else f"its worker was lost: {lost}"
+    return Failure(task.stage, lost.cause, f"first chunk: {reason}" if task.kind == "start" else reason)
 
 
 def _task_label(task: Task) -> str:

@@ -77,7 +77,7 @@ class SecondOpinions:
             is_last_resort = is_stuck and not self._proven and has_other_error and not failure.is_repeated
             if failure.worker is not worker and (worker in self._proven or is_last_resort):
                 self._retrying[_identify(failure.outcome.task)] = self._open.pop(index)
-                return replace(failure.outcome.task, is_retry=True)
+                return replace(failure.outcome.task, is_retry=True, failures=())
         return None
 
     def is_paused(self, worker: object) -> bool:

@@ -148,7 +148,7 @@ def test_dying_process_loses_only_its_own_video(here: Path) -> None:
     status = {(r.method, r.prompt.text): (r.status, r.reason) for r in Store("out").records()}
     assert status.pop(("faulty", "a red circle")) == (
         "failed",
-        "faulty lost its process: ended with exit code 9",
+        "faulty lost its process: ended with exit code 9; tried 3 times",
     )
     assert set(status.values()) == {("ok", "")}
 

@@ -14,6 +14,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 import torch
+from torch.multiprocessing import ProcessExitedException
 
 import bench
 from baselines.adapters.program.process_group import ProgramError
@@ -28,7 +29,7 @@ from bench.execution.executors.processes import ProcessWorker
 from bench.execution.retries import RetryingMethod
 from bench.execution.slow_tasks import RunningTasks
 from bench.execution.worker import Worker
-from bench.failures.causes import find_cause, find_exit_cause
+from bench.failures.causes import ERRNOS, find_cause, find_exit_cause
 from bench.planning.grid import plan
 from bench.planning.task import Task
 from bench.store.store import Store
@@ -65,13 +66,25 @@ def wrap(error):
         (OSError(errno.EROFS, "the cache's disk was remounted"), "full disk"),
         (ProgramError("OSError: [Errno 116] Stale file handle: 'last.pt'"), "outage"),
         (wrap(OSError(errno.EDQUOT, "quota")), "full disk"),
-        (BrokenPipeError(errno.EPIPE, "the log's reader has died"), "full disk"),
+        (BrokenPipeError(errno.EPIPE, "the encoder has rejected its arguments"), "error"),
+        (subprocess.CalledProcessError(141, "sh"), "error"),
+        (ProcessExitedException("process 0 terminated", 0, 7, exit_code=-9), "killed"),
+        (RuntimeError("process 1 terminated with signal SIGKILL"), "killed"),
+        (RuntimeError("process 1 terminated with signal SIGSEGV"), "crash"),
+        (RuntimeError("CUDA error: device-side assert triggered"), "crash"),
+        (RuntimeError("CUDA error: uncorrectable ECC error. Compile to enable device-side assertions."), "broken GPU"),
+        (RuntimeError("cudaGetDeviceCount(): Error 802: system not yet initialized"), "broken GPU"),
+        (RuntimeError("Error 803: system has unsupported display driver / cuda driver combination"), "broken GPU"),
+        (RuntimeError("CUDA error: no CUDA-capable device is detected"), "broken GPU"),
+        (RuntimeError("Found no NVIDIA driver on your system."), "broken GPU"),
+        (ValueError("80 is no valid length. If you run out of memory, use 41."), "error"),
+        (TypeError("unexpected keyword argument 'retry_out_of_memory'"), "error"),
         (subprocess.CalledProcessError(-9, "infer"), "killed"),
         (subprocess.CalledProcessError(143, "sh"), "killed"),
         (SystemExit(143), "killed"),
         (RuntimeError("DataLoader worker (pid 7) is killed by signal: Killed. "), "killed"),
-        (RuntimeError("CUDA error: an illegal memory access was encountered"), "broken GPU"),
-        (subprocess.CalledProcessError(-11, "infer"), "error"),
+        (RuntimeError("CUDA error: an illegal memory access was encountered"), "crash"),
+        (subprocess.CalledProcessError(-11, "infer"), "crash"),
         (subprocess.CalledProcessError(9, "infer"), "error"),
         (SystemExit(-1), "error"),
         (wrap(OSError(errno.ENETUNREACH, "offline")), "outage"),
@@ -82,6 +95,19 @@ def wrap(error):
 )
 def test_the_cause_of_an_exception(error, cause):
     assert find_cause(error) == cause
+
+
+@pytest.mark.parametrize("number", sorted(set().union(*ERRNOS.values())))
+def test_a_system_error_has_the_same_cause_as_a_number_and_as_text(number):
+    assert find_cause(RuntimeError(f"last.pt: {os.strerror(number)}")) == find_cause(OSError(number, "")) != "error"
+
+
+def test_a_broken_pipe_is_the_fault_of_the_machine_if_the_log_has_lost_its_reader(monkeypatch):
+    reader, writer = os.pipe()
+    monkeypatch.setattr("bench.failures.causes.STDERR_DESCRIPTOR", writer)
+    with os.fdopen(writer, "wb"):
+        os.close(reader)
+        assert find_cause(BrokenPipeError(errno.EPIPE, "Broken pipe")) == "full disk"
 
 
 def test_the_real_error_of_the_cpu_allocator_is_recognized():
@@ -214,7 +240,7 @@ def test_a_broken_gpu_in_the_calling_process_ends_the_call_and_the_next_one_fini
     with pytest.raises(BenchError, match="the GPU is unusable in this process since still · p001"):
         bench.run(**options)
     gpu.is_broken = False
-    assert bench.run(**options)["value"].count() >= 4
+    assert bench.run(**options, redo="failed")["value"].count() >= 4
     assert [record.scores["exposure"].status for record in Store("out").records()] == 4 * ["ok"]
 
 
@@ -307,7 +333,7 @@ def test_a_metric_that_hangs_costs_only_its_own_score(here, is_external):
     if is_external:
         np.save("a.npy", np.zeros((8, 16, 16, 3), np.uint8))
         options["out"] = "scores"
-    for redo in ("", "failed", "failed"):
+    for redo in ("", "failed"):
         if is_external:
             bench.score("a.npy", redo=redo, **options)
         else:
@@ -352,7 +378,7 @@ def test_a_video_that_hangs_in_the_calling_process_fails_and_the_run_goes_on(her
     ]
     messages = capsys.readouterr().err
     assert "[started] still · p001 · seed 0" in messages
-    assert "raise the time limit" in messages
+    assert "pass --redo failed --set run.timeout=600" in messages
 
 
 def test_an_interruption_names_the_running_video(here, monkeypatch, capsys):

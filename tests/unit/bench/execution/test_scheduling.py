@@ -61,7 +61,10 @@ class Mortal:
         if self.pool.deadly.get(key, 0):
             self.pool.deadly[key] -= 1
             raise WorkerLost("killed by SIGKILL (signal 9)")
-        return Outcome(task, "locked" if key == "locked" and not task.waits else "ok") if task else None
+        if key == "locked" and self.pool.is_locked:
+            self.pool.is_locked = not task.waits
+            return Outcome(task, "locked")
+        return Outcome(task, "ok") if task else None
 
     def end(self, *, now: bool) -> None:
         self.pool.ended.append(self)
@@ -71,6 +74,7 @@ class Fake(Pool):
     def __init__(self, grid: Grid, size: int, deadly: dict[str, int]) -> None:
         super().__init__(grid, spawn=lambda: Mortal(self), size=lambda: size)
         self.deadly, self.given = dict(deadly), dict[Mortal, list[str]]()
+        self.is_locked = True
         self.started, self.ended = 0, list[Mortal]()
 
 
@@ -105,12 +109,12 @@ def test_lost_task_is_reassigned_and_abandoned_after_three_attempts(size: int, g
     (failed,) = (outcome for outcome in outcomes if outcome.status == "failed")
     assert (failed.task.cell.key, failed.reason) == (
         "b2",
-        "its worker was lost 3 times: killed by SIGKILL (signal 9)",
+        "its worker was lost: killed by SIGKILL (signal 9); tried 3 times",
     )
     (survivor,) = (outcome for outcome in outcomes if outcome.task.cell.key == "a1")
     assert survivor.status == "ok"
     assert len(notes) == 4
-    assert "a · p: worker killed by SIGKILL (signal 9); retrying on another worker" in notes
+    assert "a · p: its worker was lost: killed by SIGKILL (signal 9); retrying in a new process" in notes
     assert len(pool.ended) == pool.started
 
 
@@ -197,7 +201,7 @@ def test_finished_video_survives_the_loss_of_its_worker(tmp_path: Path, scheme: 
     store = open_store(f"{scheme}{tmp_path}")
     store.open(run_info(spec, find_plugins(), "run"))
     planner = TaskPlanner.for_grid(spec, find_plugins())
-    lost = Task("video", cell, lost=("killed by SIGKILL (signal 9)",))
+    lost = Task("video", cell)
     failure = Failure("generating", "killed", "its worker was lost")
     assert store_failure(lost, failure, spec, planner, store).record.reason == store.find(cell).reason == failure.reason
     other = open_store(store.location)
