@@ -53,7 +53,7 @@ def doctor(
         print_output("\n".join(machine_report.describe_readiness(catalog, settings, names)))
         return
     has_profile = click.get_current_context().get_parameter_source("profile") is not ParameterSource.DEFAULT
-    scoring_changes = {key: value for key, value in changes.items() if key.startswith(("metrics.", "run."))}
+    scoring_changes = changes.select(("metrics.", "run."))
     if has_profile:
         scoring = scoring_profile(None, profile, changes, device=None)
     else:

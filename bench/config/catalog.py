@@ -34,6 +34,7 @@ from bench.config.presets import MODERN_PROFILE, load_presets
 from bench.config.profile import Profile, convert_setting
 from bench.config.sections import CLASS_KEY as CLASS_KEY
 from bench.config.sections import Settings, as_section, inherit_section
+from bench.config.typed_values import read_section, read_text
 from bench.errors import ConfigError, PluginError
 from generators.api import NAME_PATTERN, MethodInfo
 from metrics.api import MetricInfo
@@ -221,7 +222,7 @@ class Catalog:
         if parent.root.info.name in definitions:  # The settings decide how a method class uses the first chunk.
             info = self._define_method(name, section).info
         else:
-            given = {key: section[key] for key in DESCRIPTION_KEYS if key in section}
+            given = {key: read_text(section, key) for key in DESCRIPTION_KEYS if key in section}
             description = convert_setting(dict[str, str], given, f"methods.{name}")
             description["title"] = to_one_line(description.get("title", "")) or name
             info = _validate_info(replace(parent.info, name=name, **description), f"[methods.{name}]")
@@ -230,8 +231,9 @@ class Catalog:
     def _define_method(self, name: str, section: Settings) -> Plugin[MethodInfo]:
         where = f"methods.{name}"
         cls = self.method_class(section, where)
-        description = {key: convert_setting(str, section.get(key, ""), f"{where}.{key}") for key in DESCRIPTION_KEYS}
-        continues = cls.class_info.continues_start(section)
+        description = {key: convert_setting(str, read_text(section, key), f"{where}.{key}") for key in DESCRIPTION_KEYS}
+        settings = read_section(cls, section).values if as_section(section).own else section
+        continues = cls.class_info.continues_start(settings)
         follows = cls.class_info.follows_prompts
         info = MethodInfo(
             name=name,
@@ -240,7 +242,7 @@ class Catalog:
             licence=description["licence"] or "not said",
             continues_start=continues,
             group=description["group"] or "sections",
-            follows_prompts=follows(section) if callable(follows) else follows and continues,
+            follows_prompts=follows(settings) if callable(follows) else follows and continues,
             note=description["note"],
         )
         is_preset = as_section(section).is_preset

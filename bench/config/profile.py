@@ -16,8 +16,7 @@ import json
 import re
 import tomllib
 from collections.abc import Collection, Mapping, Sequence
-from datetime import date, time
-from functools import lru_cache
+from functools import cache, lru_cache
 from importlib import resources
 from pathlib import Path
 from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
@@ -25,10 +24,12 @@ from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
 import msgspec
 from msgspec import Meta, Struct
 
+from bench.config.override_text import Override, parse_text, to_plain_value
 from bench.config.presets import MODERN_PROFILE, PRETRAINED_PROFILE, defines_method, select_presets
 from bench.config.provenance import current_release
 from bench.config.sections import CLASS_KEY, Section, find_table, merge_tables
 from bench.config.sections import Settings as Settings
+from bench.config.typed_values import SPELLINGS, advise_spelling, read_override
 from bench.errors import ConfigError
 
 Overrides = Mapping[str, object] | Sequence[str]
@@ -147,6 +148,13 @@ PROFILE_ALIASES = {"keep_models_loaded": "together"}
 RUN_ALIASES = {"extra_methods": "also"}
 """Clearer spellings of keys in `[run]`."""
 
+PLUGIN_TABLES = ("first_chunk", "methods", "metrics")
+"""The tables whose settings belong to a plugin, which decides their types."""
+
+_TYPED_TABLES = {"": (Profile, PROFILE_ALIASES), "run": (RunSettings, RUN_ALIASES), "video": (VideoSettings, {})}
+
+_get_type_hints = cache(get_type_hints)
+
 _ADAPTER_ALIASES = {"conditioning": "takes", "drop_leading_frames": "drop"}
 
 CLASS_ALIASES = {"command": _ADAPTER_ALIASES, "diffusers_video": _ADAPTER_ALIASES}
@@ -200,52 +208,78 @@ def is_set_by_user(key: str, source: str | None, overrides: Overrides) -> bool:
     return name in find_table(_merge_layers(user_files, overrides), [section])
 
 
-def merge_overrides(*layers: Overrides) -> dict[str, Any]:
-    """Combine overrides into one dictionary of plain values by dotted key. Later overrides take precedence.
+class MergedOverrides(dict[str, Any]):
+    """Plain values by dotted key.
 
-    In a "dotted.key=value" string, the value is parsed as TOML. A value that is not valid TOML is a plain string.
+    Attributes:
+        texts: What the user has typed for the keys that come from `--set`. A setting's type decides what that means.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.texts: dict[str, str | None] = {}
+
+    def select(self, prefixes: tuple[str, ...]) -> MergedOverrides:
+        """Return the overrides whose keys have one of these prefixes."""
+        selected = MergedOverrides()
+        selected.update({key: value for key, value in self.items() if key.startswith(prefixes)})
+        selected.texts = self.texts
+        return selected
+
+
+def merge_overrides(*layers: Overrides) -> MergedOverrides:
+    """Combine overrides into one dictionary of plain values by dotted key. Later overrides take precedence.
 
     Example:
         >>> merge_overrides(["run.workers=2", "run.device=cuda"], {"run.workers": 4})
         {'run.device': 'cuda', 'run.workers': 4}
     """
-    merged: dict[str, Any] = {}
+    merged = MergedOverrides()
     for layer in layers:
-        pairs = layer.items() if isinstance(layer, Mapping) else map(_parse_override, layer)
-        for key, value in pairs:
+        for key, override in _list_overrides(layer):
             if not _is_dotted_key(key):
                 raise ConfigError(f"invalid setting name {key!r}: expected section.key, such as video.num_frames")
             merged.pop(key, None)  # Overrides are applied in order, and one may replace the section of another.
-            merged[key] = _to_plain_value(value, key)
+            merged[key] = _read_override(key, override)
+            merged.texts[key] = override.text
     return merged
+
+
+def _read_override(key: str, override: Override) -> object:
+    """Return an override's value, in the type of its setting if that does not depend on a plugin."""
+    value = to_plain_value(read_override(override, _find_annotation(key)), key)
+    if value is not None or key.partition(".")[0] in PLUGIN_TABLES:
+        return value
+    if override.text is None:
+        raise ConfigError(f"{key}: a setting must be a string, number, boolean, list or dictionary, got None")
+    return override.text
+
+
+def _list_overrides(overrides: Overrides) -> list[tuple[str, Override]]:
+    if not isinstance(overrides, Mapping):
+        return [_parse_override(override) for override in overrides]
+    texts = overrides.texts if isinstance(overrides, MergedOverrides) else {}
+    return [(key, Override(value, texts.get(key))) for key, value in overrides.items()]
 
 
 def _is_dotted_key(key: str) -> bool:
     return re.fullmatch(r"[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*", key) is not None
 
 
-def _parse_override(override: str) -> tuple[str, object]:
+def _parse_override(override: str) -> tuple[str, Override]:
     key, equals, text = (part.strip() for part in override.partition("="))
     if not equals or not _is_dotted_key(key):
         raise ConfigError(f"--set {override!r}: write it as section.key=value, such as video.num_frames=120")
-    try:
-        value = tomllib.loads(f"value = {text}")["value"]
-    except (ValueError, RecursionError):
-        return key, text
-    return key, text if isinstance(value, date | time) else value
+    return key, Override(parse_text(text), text)
 
 
-def _to_plain_value(value: object, key: str) -> object:
-    """Return a deep copy of a value that uses only the types of a parsed TOML file."""
-    if isinstance(value, Mapping):
-        return {str(name): _to_plain_value(item, key) for name, item in value.items()}
-    if isinstance(value, list | tuple):
-        return [_to_plain_value(item, key) for item in value]
-    if isinstance(value, Path):
-        return str(value)
-    if isinstance(value, str | int | float):
-        return json.loads(json.dumps(value))  # Drops subclasses such as enums and numpy.float64.
-    raise ConfigError(f"{key}: a setting must be a string, number, boolean, list or dictionary, got {value!r}")
+def _find_annotation(key: str) -> Any:
+    """Return the type of a key at the top level, in `[video]` or in `[run]`, and otherwise `Any`."""
+    table, _, name = key.rpartition(".")
+    if table not in _TYPED_TABLES:
+        return Any
+    struct, aliases = _TYPED_TABLES[table]
+    return _get_type_hints(struct).get(aliases.get(name, name), Any)
 
 
 def _read_with_parents(source: str, children: tuple[str, ...]) -> dict[str, dict[str, Any]]:
@@ -281,7 +315,7 @@ def _build_profile(
     except ConfigError as error:
         raise ConfigError(f"{where}: {error}") from None
     own = _merge_layers(user_files, overrides)
-    own_layers = [*user_files]
+    own_layers = [*user_files, *_list_override_layers(overrides)]
 
     def trace_section(values: Settings, *path: str) -> Section:
         section = Section(values, [find_table(layer, path) for layer in (*built_in, *own_layers)])
@@ -295,6 +329,17 @@ def _build_profile(
         methods={name: trace_section(values, "methods", name) for name, values in profile.methods.items()},
         metrics={name: trace_section(values, "metrics", name) for name, values in profile.metrics.items()},
     )
+
+
+def _list_override_layers(overrides: Overrides) -> list[dict[str, Any]]:
+    """Return each override as nested tables with a single `Override`."""
+    layers = []
+    for key, override in _list_overrides(merge_overrides(overrides)):
+        layer: Any = override
+        for name in reversed(key.split(".")):
+            layer = {name: layer}
+        layers.append(layer)
+    return layers
 
 
 def _resolve_aliases(merged: dict[str, Any], newest: Settings) -> None:
@@ -397,6 +442,8 @@ def convert_setting(kind: Any, value: Any, where: str) -> Any:
         problem = problem.replace("Object contains unknown field", "unknown key").replace("Object missing", "missing")
         if problem.startswith(("unknown key", "Invalid")):
             problem += f". Available: {', '.join(filter(None, _list_choices(kind, path)))}"
+        elif (expected := re.match(r"Expected '(\w+)', got", problem)) and expected[1] in SPELLINGS:
+            problem += f". {advise_spelling([expected[1]])}"
         raise ConfigError(f"{location}: {problem}".lstrip(": ")) from None
 
 

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
+
+from bench.config.override_text import Override
 
 Settings = Mapping[str, Any]
 """The settings of a method, a metric or the first chunk, by name. Values have types that TOML and JSON share."""
@@ -19,7 +21,8 @@ class Section(dict[str, Any]):
     Use `section | changes` or `with_values` to derive another section. A plain dictionary counts as the user's own.
 
     Attributes:
-        layers: The section in each profile file and override that has contributed to it, the oldest first.
+        layers: The section in each profile file and override that has contributed to it, the oldest first. An
+            override's layer has an `Override` in place of its value.
         own_layers: Those of the layers that the user has written.
         own: The settings that the user has set, without those of built-in profiles and presets.
         is_preset: Whether the section is a preset, which the user may have adjusted.
@@ -33,6 +36,18 @@ class Section(dict[str, Any]):
         self.own = values
         self.is_preset = False
         self.extends_modern = False
+
+    def trace(self, path: Sequence[str]) -> Iterator[object]:
+        """Yield what each layer has at a path of keys, the oldest first."""
+        for layer in self.layers:
+            entry: object = layer
+            for key in path:
+                table = entry.value if isinstance(entry, Override) else entry
+                if not isinstance(table, Mapping) or key not in table:
+                    break
+                entry = table[key]
+            else:
+                yield entry
 
     def with_values(self, values: Settings) -> Section:
         """Return a section with other values and the same origin."""
@@ -85,4 +100,5 @@ def find_table(raw: Settings, path: Sequence[str]) -> dict[str, Any]:
     table: Any = raw
     for name in path:
         table = table.get(name) if isinstance(table, dict) else None
+        table = table.value if isinstance(table, Override) else table
     return table if isinstance(table, dict) else {}

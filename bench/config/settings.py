@@ -28,13 +28,15 @@ from typing import Any
 
 import msgspec
 
-from bench.config.catalog import DESCRIPTION_KEYS, Plugin
+from bench.config.catalog import DESCRIPTION_KEYS, Plugin, strip_description
 from bench.config.importing.file_versions import SETTLING_NS, FileState, read_state
 from bench.config.importing.scopes import use_modules_of
 from bench.config.pretrained_weights import find_weight_files, resolve_weights_path
-from bench.config.profile import Profile, RunSettings, Settings, convert_setting
+from bench.config.profile import RunSettings, Settings, convert_setting
 from bench.config.provenance import installed_version
 from bench.config.relative_paths import describe_relative_paths, with_absolute_paths
+from bench.config.typed_values import get_defaults, read_section
+from bench.config.value_types import read_annotation
 from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.weights import MissingWeightsError, resolve_weights
 from metrics._compat.signatures import rename_arguments
@@ -89,8 +91,11 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
     if not dataclasses.is_dataclass(cls):
         raise PluginError(f"{where}: {cls.__name__} is not a dataclass; decorate it with @dataclasses.dataclass")
     fields = {field.name: field for field in dataclasses.fields(cls) if field.init and not field.name.startswith("_")}
+    typed = read_section(cls, section)
+    if typed.errors:
+        raise ConfigError(f"{where}.{typed.errors[0]}")
     try:
-        section = rename_arguments(cls.__name__, section, getattr(cls, "renamed", {}))
+        section = rename_arguments(cls.__name__, typed.values, getattr(cls, "renamed", {}))
     except TypeError as error:
         raise ConfigError(f"{where}: {error}") from None
     unknown = sorted(section.keys() - fields.keys())
@@ -100,15 +105,11 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
         suggestion = f". Did you mean {similar[0]}?" if similar else ""
         raise ConfigError(f"{where}: unknown setting {unknown[0]!r}. Available: {valid}{suggestion}")
     settings: dict[str, Any] = {}
+    defaults = get_defaults(cls)
     for name, field in fields.items():
-        default = _get_default(field)
+        default = defaults[name]
         if name in section:
-            value = section[name]
-            if default in (None, dataclasses.MISSING):
-                value = tuple(value) if isinstance(value, list) else value
-            elif value is not None:  # JSON stores an infinite number as null.
-                value = convert_setting(type(default), value, f"{where}.{name}")
-            settings[name] = {**default, **value} if isinstance(default, dict) else value
+            settings[name] = _replace_default(default, section[name], f"{where}.{name}")
         elif offered.get(name, "") != "":
             settings[name] = offered[name]
         elif default is dataclasses.MISSING:
@@ -120,6 +121,15 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
     if hasattr(cls, "add_stored_settings"):  # Such settings are read from files, and enter the key like any other.
         return dict(cls.add_stored_settings(settings))
     return settings
+
+
+def _replace_default(default: Any, value: Any, where: str) -> Any:
+    """Return a value in the class of the default if it is of that kind, and a dictionary merged with the default."""
+    has_default = default is not None and default is not dataclasses.MISSING
+    if not has_default or value is None or not read_annotation(type(default)).accepts(value):
+        return tuple(value) if isinstance(value, list) else value
+    converted = convert_setting(type(default), value, where)
+    return {**default, **converted} if isinstance(default, dict) else converted
 
 
 def _has_custom_type(field: dataclasses.Field[Any]) -> bool:
@@ -155,11 +165,8 @@ def drop_added_defaults(cls: type[Any], settings: Settings) -> Settings:
 def get_added_defaults(cls: type[Any]) -> dict[str, Any]:
     """Return the value that each added setting had in effect before it was added. Results omit these values."""
     added = [field for field in dataclasses.fields(cls) if ADDED_KEY in field.metadata]
-    return {field.name: field.metadata.get(BEFORE_KEY, _get_default(field)) for field in added}
-
-
-def _get_default(field: dataclasses.Field[Any]) -> Any:
-    return field.default_factory() if callable(field.default_factory) else field.default
+    defaults = get_defaults(cls)
+    return {field.name: field.metadata.get(BEFORE_KEY, defaults[field.name]) for field in added}
 
 
 def cache_key_settings(settings: Settings) -> dict[str, Any]:
@@ -230,19 +237,17 @@ def resolve_key_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict
 def construct(cls: type[Any], settings: Settings, where: str) -> Any:
     """Instantiate a method or metric. This is cheap, because plugins load their weights on first use."""
     with withhold_stdin(), use_modules_of(cls), wrap_errors(ConfigError, f"{where}: its settings"):
-        return cls(**_restore_custom_types(cls, with_absolute_paths(cls, settings, _get_defaults(cls))))
+        return cls(**_restore_custom_types(cls, with_absolute_paths(cls, settings, get_defaults(cls))))
 
 
-def review_settings(plugin: Plugin[Any], profile: Profile, settings: Settings) -> Iterator[str]:
-    """Yield the notes and warnings on how a plugin receives its resolved settings."""
-    where = f"{plugin.kind}.{plugin.info.name}"
-    with use_modules_of(plugin.cls):
-        path_notes = describe_relative_paths(plugin.cls, settings, _get_defaults(plugin.cls))
-    yield from (f"note: {where}.{note}" for note in path_notes)
-
-
-def _get_defaults(cls: type[Any]) -> Settings:
-    return {field.name: _get_default(field) for field in dataclasses.fields(cls)}
+def review_settings(cls: type[Any], section: Settings, settings: Settings, where: str) -> Iterator[str]:
+    """Yield the warnings on a section's values, and the notes on relative paths in its resolved `settings`."""
+    for warning in read_section(cls, strip_description(section)).warnings:
+        yield f"warning: {where}.{warning}"
+    with use_modules_of(cls):
+        notes = describe_relative_paths(cls, settings, get_defaults(cls))
+    for note in notes:
+        yield f"note: {where}.{note}"
 
 
 def _restore_custom_types(cls: type[Any], settings: Settings) -> Settings:

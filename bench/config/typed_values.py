@@ -1,0 +1,208 @@
+"""Give each value in a section the type of its setting.
+
+The type comes from the setting's annotation and default. Inside a dictionary such as `arguments`, it comes from the
+value that is replaced. A value that already has that type stays exactly as it is, and so does its cache key: 5 is not
+turned into 5.0.
+
+Example:
+    >>> @dataclasses.dataclass
+    ... class Model:
+    ...     revision: str = "main"
+    ...     arguments: dict[str, Any] = dataclasses.field(default_factory=lambda: {"tiled": True})
+    >>> read_section(Model, {"revision": 1234567, "arguments": {"tiled": "off"}}).values
+    {'revision': '1234567', 'arguments': {'tiled': False}}
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from types import NoneType
+from typing import Any
+
+from bench.config.importing.scopes import use_modules_of
+from bench.config.override_text import Override, parse_text, parse_toml
+from bench.config.sections import Section, Settings, as_section
+from bench.config.value_types import KEYWORDS, UNKNOWN, ValueType, find_declared_type, infer_type, read_annotation
+
+WORDS: Mapping[str, object] = {
+    **dict.fromkeys(("true", "yes", "on"), True),
+    **dict.fromkeys(("false", "no", "off"), False),
+    **dict.fromkeys(("none", "null")),
+}
+"""What these words mean, in any letter case, for a setting that is not text."""
+
+KIND_NAMES: Mapping[type, str] = {
+    bool: "bool",
+    int: "int",
+    float: "float",
+    str: "str",
+    list: "array",
+    dict: "object",
+    NoneType: "null",
+}
+"""The names of the types in error messages, as `msgspec` has them."""
+
+SPELLINGS = {
+    "bool": "true or false",
+    "int": "an integer such as 8",
+    "float": "a number such as 7.5",
+    "str": "text in quotes",
+    "array": 'a list such as [1, 2] or ["a", "b"]',
+    "object": "a table such as { name = 1 }",
+    "null": "None",
+}
+"""How to write a value of each type."""
+
+
+@dataclass
+class TypedSection:
+    """The values of a section, and a sentence for each value that does not have the type of its setting.
+
+    Attributes:
+        errors: The values that cannot be used.
+        warnings: The values that are passed on as they are, because the method or metric may accept them.
+    """
+
+    values: dict[str, Any]
+    errors: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+
+
+def read_section(cls: type[Any], section: Settings) -> TypedSection:
+    """Convert the values of a section to the types of a dataclass's fields. Unknown keys stay as they are."""
+    defaults = get_defaults(cls)
+    reader = _SectionReader(as_section(section), defaults)
+    with use_modules_of(cls):
+        for name, value in section.items():
+            field_name = getattr(cls, "renamed", {}).get(name, name)
+            if field_name in defaults:
+                default = defaults[field_name]
+                declared = find_declared_type(cls, field_name, default)
+                is_strict = default is not None and default is not dataclasses.MISSING
+                reader.result.values[name] = reader.read((name,), value, declared, is_strict=is_strict)
+    return reader.result
+
+
+def read_text(section: Settings, name: str) -> object:
+    """Return a key of a section that is always text, such as `title`, as the user has typed it."""
+    given = next(reversed(list(as_section(section).trace([name]))), None)
+    value = section.get(name, "")
+    return given.text if isinstance(given, Override) and given.text and not isinstance(value, str) else value
+
+
+def read_override(override: Override, annotation: Any) -> object:
+    """Return the value of an override in the type of an annotation, or as it is if it cannot be converted."""
+    return _choose_value(override, read_annotation(annotation))
+
+
+def get_defaults(cls: type[Any]) -> dict[str, Any]:
+    """Return the default of each field of a dataclass, or `dataclasses.MISSING` if it has none."""
+    fields = dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ()
+    return {
+        field.name: field.default_factory() if callable(field.default_factory) else field.default for field in fields
+    }
+
+
+def advise_spelling(kind_names: Sequence[str]) -> str:
+    """Return a sentence on how to write a value of one of these types."""
+    return f"Write {', or '.join(SPELLINGS[name] for name in kind_names)}"
+
+
+class _SectionReader:
+    """Converts the values of one section, and collects their problems in `result`."""
+
+    def __init__(self, section: Section, defaults: Settings) -> None:
+        self._history = Section({}, [defaults, *section.layers])
+        self.result = TypedSection(dict(section))
+
+    def read(self, path: tuple[str, ...], value: object, declared: ValueType, *, is_strict: bool = False) -> object:
+        """Return the value at a path in its type. With `is_strict`, any value of another type is an error."""
+        history = list(self._history.trace(path))
+        latest = history[-1] if history else value
+        if value is None and not isinstance(latest, Override):  # JSON stores an infinite number as null.
+            return None
+        given = Override(value, _as_override(latest).text)
+
+        if declared.kinds:
+            value = self._convert(path, given, declared, is_strict=is_strict)
+        elif _may_be_misread(given):
+            value = self._convert(path, given, _infer_replaced_type(history[:-1]), is_strict=False)
+            if value == given.text and value in ("True", "False", "None"):
+                self.result.warnings.append(f"{'.'.join(path)} stays the text {value!r}, because it replaces text")
+
+        item_type = declared.item or UNKNOWN
+        if isinstance(value, dict):
+            return {key: self.read((*path, key), item, item_type) for key, item in value.items()}
+        if isinstance(value, list) and declared.item is not None:
+            return [self.read((*path, f"[{index}]"), item, item_type) for index, item in enumerate(value)]
+        return value
+
+    def _convert(self, path: tuple[str, ...], given: Override, value_type: ValueType, *, is_strict: bool) -> object:
+        for candidate in _list_candidates(given, is_strict=is_strict):
+            if value_type.accepts(candidate):
+                return candidate
+        value, text = given.value, given.text
+        if bool in value_type.kinds and value in (0, 1):
+            return value
+
+        expected = [name for kind, name in KIND_NAMES.items() if kind in value_type.kinds]
+        actual = KIND_NAMES.get(type(value), type(value).__name__)
+        problem = (
+            f"{'.'.join(path).replace('.[', '[')}: Expected '{' | '.join(expected)}', got '{actual}' "
+            f"({text or json.dumps(value, default=str)}). {advise_spelling(expected)}"
+        )
+        # An unreadable word would count as true, or fail once the model is loaded. Any other value may be meant.
+        is_unreadable = text == value and value not in KEYWORDS and not value_type.kinds & {list, dict}
+        if is_strict:
+            self.result.errors.append(problem)
+        elif is_unreadable:
+            self.result.errors.append(f"{problem}. If the setting takes text, write '{json.dumps(text)}'")
+        else:
+            self.result.warnings.append(f"{problem}. The value is passed on as it is")
+        return value
+
+
+def _as_override(entry: object) -> Override:
+    return entry if isinstance(entry, Override) else Override(entry, None)
+
+
+def _infer_replaced_type(history: Sequence[object]) -> ValueType:
+    """Return the type of the last of a setting's earlier values, each read in the type of the one before it."""
+    value_type = UNKNOWN
+    for entry in map(_as_override, history):
+        value_type = infer_type(_choose_value(entry, value_type) if _may_be_misread(entry) else entry.value)
+    return value_type
+
+
+def _may_be_misread(given: Override) -> bool:
+    """Return whether the type of a replaced value decides what a new one means. A list may replace a number."""
+    if given.text is None:
+        return isinstance(given.value, str)
+    return not isinstance(parse_toml(given.text), bool | list | dict)
+
+
+def _choose_value(given: Override, value_type: ValueType) -> object:
+    return next(filter(value_type.accepts, _list_candidates(given, is_strict=True)), given.value)
+
+
+def _list_candidates(given: Override, *, is_strict: bool) -> Iterator[object]:
+    """Yield what the user may mean by a value, the most literal meaning first."""
+    value, text = given.value, given.text
+    yield value
+    if isinstance(value, str):
+        yield parse_text(value.strip())
+        yield WORDS.get(value.strip().lower(), value)
+        with suppress(ValueError):
+            yield int(value)
+        with suppress(ValueError):
+            yield float(value)
+    elif text is not None:
+        yield text
+    elif type(value) is int:
+        yield str(value)
+    if is_strict and type(value) is int and value in (0, 1):
+        yield bool(value)
