@@ -12,19 +12,22 @@ Example:
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
-from bench._compat.earlier_videos import default_folder, find_related_keys, with_earlier_videos
+from bench._compat.earlier_presets import PlannedRun, open_results_folder
+from bench._compat.earlier_videos import find_related_keys, with_earlier_videos
 from bench._system.console import log_message, muted_messages
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import quote_argument
-from bench.config.catalog import Catalog, find_plugins
-from bench.config.profile import Overrides, Profile, is_set_by_user, load_profile, merge_overrides
+from bench.config.catalog import Catalog, Plugin, find_plugins, find_section
+from bench.config.profile import Overrides, Profile, Settings, is_set_by_user, load_profile, merge_overrides
+from bench.config.settings import review_settings
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.reference_paths import select_reference_videos
@@ -45,8 +48,17 @@ from bench.planning.devices import (
     without_unusable_device,
 )
 from bench.planning.external import note_replaced_videos, plan_external
-from bench.planning.grid import Grid, metric_settings, parse_shard, plan, select_shard, with_plugin_metrics
-from bench.planning.moved_project import find_moved_folder, with_moved_videos
+from bench.planning.grid import (
+    FIRST_CHUNK,
+    Grid,
+    first_chunk_class,
+    metric_settings,
+    parse_shard,
+    plan,
+    select_shard,
+    with_plugin_metrics,
+)
+from bench.planning.moved_project import with_moved_videos
 from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.programs import describe_incomplete_programs
 from bench.planning.references import ReferencePairs, plan_pairs, shard_with_pairs
@@ -106,37 +118,18 @@ class PreparedWork:
 @gc_disabled()
 def prepare_run(options: RunOptions) -> PreparedWork:
     """Plan a `run` command. Videos that an earlier release generated for the same command are reused."""
-    metrics, out, redo = options.metrics, options.out, options.redo
+    out, redo = options.out, options.redo
     shard = parse_shard(options.shard)
-    length_override = {} if options.frames is None else {"video.num_frames": options.frames}
-    metrics_override = {"run.metrics": list(metrics)} if metrics else {}
 
     # 1. Load the plugins and the profile, and list the videos.
-    files = _absolute_paths(options.plugins)
-    catalog = find_plugins(files)
-    profile = load_profile(options.profile, merge_overrides(options.overrides, length_override, metrics_override))
-    profile = apply_worker_options(profile, options.overrides, generates=True)
-    settings, notes = with_plugin_metrics(profile, catalog, named=bool(metrics))
-    settings = with_fidelity(settings, catalog, options.reference)
-    grid = plan(
-        catalog,
-        select_variant(settings, catalog, None, options.overrides),
-        methods=options.methods,
-        prompts=options.prompts,
-        seeds=options.seeds,
-        plugins=files,
-        switch_every=options.switch_every,
-        score_prompt=options.score_prompt,
-    )
-    notes += catalog.note_unusable_methods()
-    catalog = catalog.with_sections(settings.methods)
-    reference = find_reference_method(options.reference, grid.titles)
-    grid = replace(grid, reference=reference, redo=redo, named_metrics=catalog.named_metrics(metrics))
+    options = replace(options, plugins=_absolute_paths(options.plugins))
+    plan_run = partial(_plan_run, options, find_plugins(options.plugins))
+    planned = plan_run(())
 
     # 2. Open the results folder, whose default name depends on the grid, and keep the settings of its scores.
-    store = open_store(out) if out else find_moved_folder(grid, catalog, open_store(default_folder(grid, catalog)))
+    (grid, catalog, settings, notes), store = open_results_folder(options, planned, plan_run)
     settings = select_variant(settings, catalog, store.info_or_none(), options.overrides, use_fetched=True)
-    if not metrics and has_default_metrics(settings, options.profile, options.overrides):
+    if not options.metrics and has_default_metrics(settings, options.profile, options.overrides):
         settings = with_dinov2_metrics(settings, catalog, store.info_or_none())
     settings = with_usable_detector_device(settings, catalog)
     settings, _ = keep_color_conversion(settings, store.info_or_none(), options.profile, options.overrides)
@@ -162,6 +155,32 @@ def prepare_run(options: RunOptions) -> PreparedWork:
         log_message(f"warning: {warning}")
     _check_plugins(grid, catalog, store)
     return PreparedWork(grid, catalog, store, shard)
+
+
+def _plan_run(options: RunOptions, catalog: Catalog, inherited_presets: Collection[str]) -> PlannedRun:
+    """Load the profile of a `run` command, and list its videos. `inherited_presets` is as in `load_profile`."""
+    length_override = {} if options.frames is None else {"video.num_frames": options.frames}
+    metrics_override = {"run.metrics": list(options.metrics)} if options.metrics else {}
+    overrides = merge_overrides(options.overrides, length_override, metrics_override)
+    profile = load_profile(options.profile, overrides, inherited_presets=inherited_presets)
+    profile = apply_worker_options(profile, options.overrides, generates=True)
+    profile, notes = with_plugin_metrics(profile, catalog, named=bool(options.metrics))
+    profile = with_fidelity(profile, catalog, options.reference)
+    grid = plan(
+        catalog,
+        select_variant(profile, catalog, None, options.overrides),
+        methods=options.methods,
+        prompts=options.prompts,
+        seeds=options.seeds,
+        plugins=options.plugins,
+        switch_every=options.switch_every,
+        score_prompt=options.score_prompt,
+    )
+    notes += catalog.note_unusable_methods()
+    catalog = catalog.with_sections(profile.methods)
+    reference = find_reference_method(options.reference, grid.titles)
+    grid = replace(grid, reference=reference, redo=options.redo, named_metrics=catalog.named_metrics(options.metrics))
+    return PlannedRun(grid, catalog, profile, notes)
 
 
 @gc_disabled()
@@ -228,8 +247,26 @@ def _choose_scoring_profile(
 
 
 def _check_plugins(grid: Grid, catalog: Catalog, store: Store) -> None:
+    for message in _review_settings(grid, catalog):
+        log_message(message)
     for warning in (*describe_unused_plugins(grid), *describe_unverified_scores(grid, catalog, store)):
         log_message(f"warning: {warning}")
+
+
+def _review_settings(grid: Grid, catalog: Catalog) -> Iterator[str]:
+    """Yield the notes and warnings on the settings of the first chunk and of the selected methods and metrics."""
+    profile = grid.profile
+    if grid.first_chunk:
+        yield from review_settings(
+            first_chunk_class(catalog, profile), profile.first_chunk, grid.first_chunk, FIRST_CHUNK
+        )
+    # External videos have no settings, and no entry in the catalog.
+    selected: list[tuple[Plugin[Any], Settings]] = []
+    selected += [(catalog.methods[name], settings) for name, settings in grid.methods.items() if settings]
+    selected += [(catalog.metrics[name], settings) for name, settings in grid.metrics.items()]
+    for plugin, settings in selected:
+        where = f"{plugin.kind}.{plugin.info.name}"
+        yield from review_settings(plugin.cls, find_section(plugin, profile), settings, where)
 
 
 def _without_stored_workers(profile: Profile, source: str | None, overrides: Overrides) -> Profile:

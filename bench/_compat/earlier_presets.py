@@ -1,0 +1,129 @@
+"""Find the results of a command whose methods were different in an earlier release, because the presets have changed.
+
+A group of presets gains members, which changes its default folder. And up to 0.11.0, a section that defines its own
+method in a profile that extends `modern` inherited from the preset of its name, which changes its keys too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import replace
+from typing import NamedTuple
+
+from bench._compat.earlier_videos import default_folder, with_earlier_videos
+from bench._system.console import join_words, log_message, muted_messages, split_commas
+from bench.config.catalog import Catalog
+from bench.config.presets import load_presets
+from bench.config.profile import Profile
+from bench.config.sections import as_section
+from bench.errors import ConfigError
+from bench.planning.grid import Grid
+from bench.planning.moved_project import find_moved_folder, with_moved_videos
+from bench.planning.options import RunOptions
+from bench.store.run_info import list_video_sets
+from bench.store.store import Store, open_store
+
+
+class PlannedRun(NamedTuple):
+    """The videos of a `run` command, before its results folder is known.
+
+    Attributes:
+        catalog: The available plugins, including the methods that the profile defines.
+        profile: The profile, before a variant of `degradation` is chosen.
+        notes: What the user should know about the plan.
+    """
+
+    grid: Grid
+    catalog: Catalog
+    profile: Profile
+    notes: list[str]
+
+
+Planner = Callable[[Collection[str]], PlannedRun]
+"""Plans the command again. The sections with the given names then inherit from their presets."""
+
+
+def open_results_folder(options: RunOptions, planned: PlannedRun, replan: Planner) -> tuple[PlannedRun, Store]:
+    """Return the plan that continues the command's results folder, and that folder."""
+    inheriting = _plan_with_inheritance(planned, replan)
+    if options.out:
+        store = open_store(options.out)
+    else:
+        plans = [planned] if inheriting is None else [planned, inheriting]
+        store = _find_default_folder(plans, split_commas(options.methods))
+    if inheriting is None:
+        return planned, store
+
+    kept = set()
+    for name, settings in planned.grid.methods.items():
+        inherited = [key for key, value in inheriting.grid.methods[name].items() if value != settings.get(key)]
+        if not inherited or _is_stored(name, planned, store):
+            continue
+        preset = planned.catalog.methods[name].root.info.name
+        if options.redo != "all" and _is_stored(name, inheriting, store):
+            kept.add(preset)
+            log_message(
+                f"note: {name} keeps the settings of its stored videos, which inherited {join_words(inherited)} from "
+                f"the preset {preset}. To generate them from your section alone, pass --redo all"
+            )
+        elif not load_presets()[preset].added:
+            log_message(
+                f"note: [methods.{preset}] defines its own method, so it does not inherit {join_words(inherited)} "
+                "from the preset, as it did up to 0.11.0. To adjust the preset instead, remove `class`"
+            )
+    if kept:
+        with muted_messages():  # The first plan has logged them.
+            planned = replan(kept)
+    return planned, store
+
+
+def _plan_with_inheritance(planned: PlannedRun, replan: Planner) -> PlannedRun | None:
+    """Return the plan of 0.11.0 if a selected method is defined by a section that then inherited from a preset."""
+    grid, catalog = planned.grid, planned.catalog
+    roots = [catalog.methods[name].root for name in grid.methods]
+    redefined = {root.info.name for root in roots if not root.is_preset} & load_presets().keys()
+    redefined = {name for name in redefined if as_section(grid.profile.methods.get(name, {})).extends_modern}
+    if not redefined:
+        return None
+    try:
+        with muted_messages():
+            inheriting = replan(redefined)
+    except ConfigError:  # The section conflicts with the preset, so no earlier release has generated its videos.
+        return None
+    return inheriting if inheriting.grid.methods.keys() == grid.methods.keys() else None
+
+
+def _find_default_folder(plans: Collection[PlannedRun], selection: Collection[str]) -> Store:
+    """Return the first default folder of these plans that exists, or else the current one of the first plan."""
+    stores = []
+    for planned in plans:
+        for grid in _list_earlier_groups(planned, selection):
+            store = find_moved_folder(grid, planned.catalog, open_store(default_folder(grid, planned.catalog)))
+            if store.exists():
+                return store
+            stores.append(store)
+    return stores[0]
+
+
+def _list_earlier_groups(planned: PlannedRun, selection: Collection[str]) -> Iterator[Grid]:
+    """Yield the grid, and then the grid without the presets that each release added to its groups, the newest first."""
+    grid, catalog = planned.grid, planned.catalog
+    yield grid
+    members = [name for name in grid.methods if catalog.methods[name].is_preset and name not in selection]
+    added = {name: load_presets()[name].added for name in members}
+    for release in sorted(set(added.values()) - {()}, reverse=True):
+        methods = {name: settings for name, settings in grid.methods.items() if added.get(name, ()) < release}
+        yield replace(grid, methods=methods, cells=tuple(cell for cell in grid.cells if cell.method in methods))
+
+
+def _is_stored(method: str, planned: PlannedRun, store: Store) -> bool:
+    """Return whether a results folder has finished videos of a method with the settings of this plan."""
+    info = store.info_or_none()
+    if info is None:
+        return False
+    grid, _ = with_earlier_videos(with_moved_videos(planned.grid, planned.catalog, store), planned.catalog, store)
+    keys = {cell.key for cell in grid.cells if cell.method == method}
+    for video_set in list_video_sets(info):  # The command may ask for other prompts or seeds.
+        if video_set.version == grid.versions[method]:
+            keys.update(video_set.keys)
+    return any(record.key in keys and record.status == "ok" for record in store.records_without_series())
