@@ -10,7 +10,6 @@ from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from bench._compat.earlier_videos import default_folder, with_earlier_videos
 from bench._system.console import join_words, log_message, muted_messages, split_commas
 from bench.config.catalog import Catalog
 from bench.config.presets import load_presets
@@ -18,8 +17,8 @@ from bench.config.profile import Profile
 from bench.config.sections import as_section
 from bench.errors import ConfigError
 from bench.planning.grid import Grid
-from bench.planning.moved_project import find_moved_folder, with_moved_videos
 from bench.planning.options import RunOptions
+from bench.planning.stored_videos import adopt_stored_videos, find_default_folder
 from bench.store.run_info import list_video_sets
 from bench.store.store import Store, open_store
 
@@ -50,7 +49,7 @@ def open_results_folder(options: RunOptions, planned: PlannedRun, replan: Planne
         store = open_store(options.out)
     else:
         plans = [planned] if inheriting is None else [planned, inheriting]
-        store = _find_default_folder(plans, split_commas(options.methods))
+        store = _find_folder_of_plans(plans, split_commas(options.methods))
     if inheriting is None:
         return planned, store
 
@@ -93,12 +92,12 @@ def _plan_with_inheritance(planned: PlannedRun, replan: Planner) -> PlannedRun |
     return inheriting if inheriting.grid.methods.keys() == grid.methods.keys() else None
 
 
-def _find_default_folder(plans: Collection[PlannedRun], selection: Collection[str]) -> Store:
+def _find_folder_of_plans(plans: Collection[PlannedRun], selection: Collection[str]) -> Store:
     """Return the first default folder of these plans that exists, or else the current one of the first plan."""
     stores = []
     for planned in plans:
         for grid in _list_earlier_groups(planned, selection):
-            store = find_moved_folder(grid, planned.catalog, open_store(default_folder(grid, planned.catalog)))
+            store = find_default_folder(grid, planned.catalog)
             if store.exists():
                 return store
             stores.append(store)
@@ -121,7 +120,7 @@ def _is_stored(method: str, planned: PlannedRun, store: Store) -> bool:
     info = store.info_or_none()
     if info is None:
         return False
-    grid, _ = with_earlier_videos(with_moved_videos(planned.grid, planned.catalog, store), planned.catalog, store)
+    grid, _, _ = adopt_stored_videos(planned.grid, planned.catalog, store)
     keys = {cell.key for cell in grid.cells if cell.method == method}
     for video_set in list_video_sets(info):  # The command may ask for other prompts or seeds.
         if video_set.version == grid.versions[method]:

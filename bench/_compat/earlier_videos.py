@@ -26,7 +26,6 @@ from typing import Any
 from bench._compat.corrected_settings import (
     ALL_CORRECTIONS,
     SAME_FRAMES,
-    explain_regenerated_videos,
     revert_corrections,
 )
 from bench._compat.retrained_weights import before_retraining
@@ -173,7 +172,7 @@ def with_earlier_videos(grid: Grid, catalog: Catalog, store: Store) -> tuple[Gri
         return grid, ()
     grid, weights_notes = _keep_videos_of_earlier_weights(grid, catalog, store)
     grid, settings_notes = _keep_videos_of_earlier_settings(grid, catalog, store)
-    return grid, (*weights_notes, *settings_notes, *explain_regenerated_videos(grid, catalog, store))
+    return grid, (*weights_notes, *settings_notes)
 
 
 def _keep_videos_of_earlier_settings(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid, list[str]]:

@@ -24,6 +24,7 @@ from typing import Any
 
 import msgspec
 
+from baselines.adapters.program.command import KEY_VALUES, Command
 from bench._system.console import escape_text, log_message
 from bench.config.catalog import CLASS_KEY, Catalog, Plugin, find_section, strip_description
 from bench.config.method_source import MethodSource, locate_class, locate_method
@@ -182,6 +183,22 @@ def video_keys(
     return content_key(shared | video_parts), content_key(shared | {"prompt": prompt.text, "video": shape})
 
 
+def with_keys(grid: Grid, method: str, start: Settings, made_by: Settings) -> Grid:
+    """Return the grid with the keys and the version that a method has under other arguments of `video_keys`."""
+    cells = list(grid.cells)
+    for index, cell in enumerate(cells):
+        if cell.method == method:
+            key, start_key = video_keys(grid.profile, start, method, made_by, cell.prompt, cell.seed)
+            cells[index] = replace(cell, key=key, start_key=start_key if cell.start_key else "")
+    version, _ = video_keys(grid.profile, start, method, made_by, Prompt("", ""), seed=0)
+    return replace(grid, cells=tuple(cells), versions={**grid.versions, method: version})
+
+
+def pin_settings(cls: type[Any], settings: Settings) -> Settings:
+    """Return a method's settings with the values that its keys hold. See `bench.planning.stored_videos`."""
+    return {**settings, **KEY_VALUES} if issubclass(cls, Command) else settings
+
+
 def identify_generator(method: Plugin[MethodInfo], settings: Settings) -> Settings:
     """Return the settings and the hash of the code with which a method enters the keys of its videos."""
     key_settings = cache_key_settings(drop_added_defaults(method.cls, settings))
@@ -293,7 +310,7 @@ def plan(
         reads_start = plugin.info.reads_start and getattr(
             construct(plugin.cls, method_settings[name], name), "needs_start", True
         )
-        generator_settings = identify_generator(plugin, method_settings[name])
+        generator_settings = identify_generator(plugin, pin_settings(plugin.cls, method_settings[name]))
         versions[name], _ = video_keys(profile, start_identity, name, generator_settings, Prompt("", ""), seed=0)
         for number, (prompt, seed) in enumerate(product(prompt_set.prompts, seeds)):
             key, start_key = video_keys(profile, start_identity, name, generator_settings, prompt, seed)

@@ -12,12 +12,8 @@ from dataclasses import replace
 from pathlib import Path, PurePath
 from typing import Any
 
-import msgspec
-
 from bench.config.catalog import Catalog
 from bench.config.profile import Settings
-from bench.config.prompt import Prompt
-from bench.errors import StoreError
 from bench.identity.comparison import Fingerprints
 from bench.identity.plugin import Identity
 from bench.planning.grid import (
@@ -26,9 +22,9 @@ from bench.planning.grid import (
     first_chunk_class,
     identify_generator,
     resolve_start_settings,
-    video_keys,
+    with_keys,
 )
-from bench.store.run_info import EarlierPaths, VideoSet, list_video_sets, without_secrets
+from bench.store.run_info import EarlierPaths, RunInfo, VideoSet, list_video_sets, without_limits
 from bench.store.store import Store
 
 
@@ -51,33 +47,19 @@ def with_moved_videos(grid: Grid, catalog: Catalog, store: Store) -> Grid:
     return grid
 
 
-def find_moved_folder(grid: Grid, catalog: Catalog, default: Store) -> Store:
-    """Return the default results folder, or the one that the same command chose before the project was moved."""
-    # As in the folder's name, a user's methods in `baselines/` count only if there are no others.
-    methods = [name for name in grid.methods if not catalog.methods[name].is_discovered] or list(grid.methods)
-    sections = {"first_chunk": grid.first_chunk, "methods": {name: grid.methods[name] for name in methods}}
-    if default.exists() or not any(_pair_paths(sections, sections)):
-        return default
-    for file in sorted(default.path.parent.glob(f"{grid.profile.name}-{'[0-9a-f]' * 8}/run.json")):
-        store = Store(str(file.parent))
-        try:
-            info = store.info()
-        except StoreError:  # An unreadable folder of another command must not stop this one.
-            continue
-        others = [name for name in info.methods if name not in methods]
-        if any(name in catalog.methods and not catalog.methods[name].is_discovered for name in others):
-            continue
-        pairs = dict(_pair_paths(sections, info.settings))
-        if not _is_contained(_replace_paths(sections, pairs), info.settings):
-            continue
-        moved = with_moved_videos(grid, catalog, store)
-        explained = {path for paths in moved.earlier_paths.values() for path in paths}
-        unexplained = [path for path, earlier in pairs.items() if path != earlier and path not in explained]
-        planned = {f"{cell.method}/{cell.key}" for cell in moved.cells if cell.method in methods}
-        stored = {cell for cell in info.cells if cell.partition("/")[0] in methods}
-        if planned == stored and all(_moves_project(grid, pairs[path], path) for path in unexplained):
-            return store
-    return default
+def has_moved_with_project(grid: Grid, methods: Sequence[str], info: RunInfo) -> bool:
+    """Return whether all paths that differ from a folder's, such as `weights_dir`, may lead to the same files.
+
+    Args:
+        grid: The result of `with_moved_videos` for that folder, which has already compared the paths in the keys.
+    """
+    sections = {
+        "first_chunk": grid.first_chunk,
+        "methods": {name: without_limits(grid.methods[name]) for name in methods},
+    }
+    explained = {path for paths in grid.earlier_paths.values() for path in paths}
+    pairs = _pair_paths(sections, info.settings)
+    return all(path == earlier or path in explained or _moves_project(grid, earlier, path) for path, earlier in pairs)
 
 
 def relocate_fingerprints(fingerprints: Fingerprints, earlier_paths: EarlierPaths) -> Fingerprints:
@@ -172,16 +154,10 @@ def _with_earlier_paths(
     start = _replace_paths(start, {path: forms[0] for path, forms in start_paths.items()})
     generator = identify_generator(catalog.methods[method], grid.methods[method])
     generator = _replace_paths(generator, {path: forms[0] for path, forms in paths.items()})
-    cells = list(grid.cells)
-    for index, cell in enumerate(cells):
-        if cell.method == method:
-            key, start_key = video_keys(grid.profile, start, method, generator, cell.prompt, cell.seed)
-            cells[index] = replace(cell, key=key, start_key=start_key if cell.start_key else "")
-    version, _ = video_keys(grid.profile, start, method, generator, Prompt("", ""), seed=0)
     earlier_paths = {**grid.earlier_paths, method: {**start_paths, **paths}}
     if start_paths:
         earlier_paths[FIRST_CHUNK] = start_paths
-    return replace(grid, cells=tuple(cells), versions={**grid.versions, method: version}, earlier_paths=earlier_paths)
+    return replace(with_keys(grid, method, start, generator), earlier_paths=earlier_paths)
 
 
 def _pair_paths(current: Any, stored: Any) -> Iterator[tuple[str, str]]:
@@ -204,14 +180,6 @@ def _replace_paths(settings: Any, replacements: Mapping[str, str]) -> Any:
     if isinstance(settings, list | tuple):
         return [_replace_paths(value, replacements) for value in settings]
     return replacements.get(settings, settings) if isinstance(settings, str) else settings
-
-
-def _is_contained(sections: Settings, run_settings: Settings) -> bool:
-    """Return whether the settings in a run.json have these sections of the first chunk and of some methods."""
-    expected = without_secrets(msgspec.json.decode(msgspec.json.encode(sections)))
-    stored_methods = run_settings.get("methods", {})
-    has_methods = all(stored_methods.get(name) == section for name, section in expected["methods"].items())
-    return has_methods and run_settings.get("first_chunk") == expected["first_chunk"]
 
 
 def _get_path(text: str) -> str:

@@ -21,7 +21,6 @@ from typing import Any
 import msgspec
 
 from bench._compat.earlier_presets import PlannedRun, open_results_folder
-from bench._compat.earlier_videos import find_related_keys, with_earlier_videos
 from bench._system.console import log_message, muted_messages
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import quote_argument
@@ -34,7 +33,6 @@ from bench.inputs.reference_paths import select_reference_videos
 from bench.planning.changed_files import (
     describe_unused_plugins,
     describe_unverified_scores,
-    ignore_new_folders,
     note_changed_packages,
 )
 from bench.planning.conversions.native_formats import with_native_formats
@@ -58,7 +56,6 @@ from bench.planning.grid import (
     select_shard,
     with_plugin_metrics,
 )
-from bench.planning.moved_project import with_moved_videos
 from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.programs import describe_incomplete_programs
 from bench.planning.references import ReferencePairs, plan_pairs, shard_with_pairs
@@ -70,6 +67,7 @@ from bench.planning.scoring_settings import (
     with_flow,
     without_absent_metrics,
 )
+from bench.planning.stored_videos import adopt_stored_videos
 from bench.planning.variants import select_variant, with_dinov2_metrics, with_usable_detector_device
 from bench.store.records import Record
 from bench.store.renaming import rename_in_run_info
@@ -135,11 +133,8 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     settings, _ = keep_color_conversion(settings, store.info_or_none(), options.profile, options.overrides)
     grid = replace(grid, profile=settings, metrics=metric_settings(catalog, settings))
 
-    # 3. Adopt the keys of stored videos that are still valid, although a path, a package or the release has changed.
-    grid = with_moved_videos(grid, catalog, store)
-    grid, catalog = ignore_new_folders(grid, catalog, store)
-    grid, release_notes = with_earlier_videos(grid, catalog, store)
-    grid = replace(grid, related_keys=find_related_keys(grid, catalog, store))
+    # 3. Adopt the keys of stored videos that are still valid, although a limit, a path or the release has changed.
+    grid, catalog, release_notes = adopt_stored_videos(grid, catalog, store)
 
     # 4. Check the plan, and report what the user should know before it starts.
     check_device_names(grid, catalog)

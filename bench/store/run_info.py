@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import Annotated, Any
 
 from msgspec import Meta
 
+from baselines.adapters.program.command import KEY_VALUES, Command
 from bench._system.portability import localize_stored_path
 from bench.config.profile import Settings
 from bench.config.prompt import Prompt
+from bench.config.settings import AFFECTS_FRAMES_KEY
 from bench.errors import ConfigError
 from bench.store.files import check_format, nan_to_none, parse_as, read_json, schema_error, write_json
 from bench.store.records import Name, Seed
@@ -61,6 +64,8 @@ class VideoSet:
         settings: See `select_video_settings`.
         keys: Their cache keys, whether or not they were generated.
         earlier_paths: See `bench.planning.moved_project`.
+        earlier_settings: The differences from `settings` with which earlier commands planned some of these videos. They
+            did not change the frames, but may be part of the keys. See `bench.planning.stored_videos`.
     """
 
     method: Name
@@ -68,6 +73,11 @@ class VideoSet:
     settings: Mapping[str, Any]
     keys: tuple[str, ...]
     earlier_paths: EarlierPaths = field(default_factory=dict)
+    earlier_settings: tuple[Mapping[str, Any], ...] = ()
+
+    def list_settings(self) -> list[Settings]:
+        """Return the settings of each command that has planned these videos, the latest first."""
+        return [self.settings, *({**self.settings, **changes} for changes in self.earlier_settings)]
 
 
 @dataclass(frozen=True)
@@ -192,6 +202,19 @@ def select_video_settings(run_settings: Settings, method: str) -> Settings:
     return selected
 
 
+def is_program(section: Settings) -> bool:
+    """Return whether the resolved settings of a method are those of an external program."""
+    return section.keys() >= {"argv", "cwd", "result", *KEY_VALUES}
+
+
+def without_limits(section: Settings) -> Settings:
+    """Return a method's resolved settings without those of an external program that cannot change a frame."""
+    if not is_program(section):
+        return section
+    unkeyed = {setting.name for setting in fields(Command) if not setting.metadata.get(AFFECTS_FRAMES_KEY, True)}
+    return {name: value for name, value in section.items() if name not in unkeyed and name not in KEY_VALUES}
+
+
 def list_video_sets(info: RunInfo) -> list[VideoSet]:
     """Return `info.history`, extended by the listed videos of the models that an earlier release planned."""
     known = {f"{video_set.method}/{key}" for video_set in info.history for key in video_set.keys}
@@ -208,13 +231,27 @@ def _merge_histories(old: RunInfo, new: RunInfo) -> tuple[VideoSet, ...]:
     history = list_video_sets(old)
     for latest in list_video_sets(new):
         keys = dict.fromkeys(latest.keys)
+        earlier_settings = []
         for earlier in [video_set for video_set in history if video_set.method == latest.method]:
             is_same_version = bool(latest.version) and earlier.version == latest.version
             if is_same_version or not keys.keys().isdisjoint(earlier.keys):
                 history.remove(earlier)
                 keys |= dict.fromkeys(earlier.keys)
-        history.append(replace(latest, keys=tuple(keys)))
+                earlier_settings += earlier.list_settings()
+        changes = _list_changes(earlier_settings, latest.settings)
+        history.append(replace(latest, keys=tuple(keys), earlier_settings=changes))
     return tuple(history)
+
+
+def _list_changes(earlier: Sequence[Settings], latest: Settings) -> tuple[Settings, ...]:
+    """Return the distinct ways in which stored settings differ from the latest ones."""
+    as_stored = json.loads(json.dumps(latest, default=list))
+    distinct: list[Settings] = []
+    for settings in earlier:
+        changes = {name: value for name, value in settings.items() if value != as_stored.get(name)}
+        if changes and changes not in distinct:
+            distinct.append(changes)
+    return tuple(distinct)
 
 
 def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:

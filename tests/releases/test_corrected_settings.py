@@ -7,10 +7,11 @@ from pathlib import Path
 import pytest
 
 from bench._compat.corrected_settings import CORRECTIONS, NORM_CORRECTIONS, SAME_FRAMES, revert_corrections
-from bench._compat.earlier_videos import default_folder, earlier_cell, with_earlier_videos
+from bench._compat.earlier_videos import default_folder, earlier_cell
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import empty_record, plan, run_info
+from bench.planning.stored_videos import adopt_stored_videos
 from bench.store.records import write_record
 from bench.store.run_info import write_info
 from bench.store.store import Store
@@ -57,7 +58,7 @@ def test_default_directory_of_the_earlier_release_is_found(earlier_run):
 
 
 def test_videos_are_kept_or_the_corrected_settings_are_named(earlier_run):
-    grid, notes = with_earlier_videos(*earlier_run, Store(f"results/{RELEASED['name']}"))
+    grid, _, notes = adopt_stored_videos(*earlier_run, Store(f"results/{RELEASED['name']}"))
     assert [cell.method for cell in grid.cells if cell.key == RELEASED["keys"][cell.method]] == ["causvid"]
     magi, *skyreels = notes
     assert "frame_step from 1 to 4" in magi
@@ -94,7 +95,7 @@ def test_only_the_pretrained_animatediff_videos_of_release_0_7_are_generated_aga
     write_run(folder, earlier, catalog, "0.7.0")
     grid = plan(catalog, load_profile("paper"), **selection)
     assert default_folder(grid, catalog) == str(folder)
-    _, notes = with_earlier_videos(grid, catalog, Store(folder))
+    _, _, notes = adopt_stored_videos(grid, catalog, Store(folder))
     assert ["per_frame_norm from False to True" in note for note in notes] == [True, True]
 
 
@@ -119,7 +120,7 @@ def test_videos_of_release_0_10_survive_the_correction_of_the_presets(case, tmp_
     cells = tuple(replace(cell, key=key) for cell, key in zip(grid.cells, keys, strict=True))
     write_run(Path(folder), replace(grid, cells=cells), catalog, "0.10.0")
     assert default_folder(grid, catalog) == folder
-    resumed, notes = with_earlier_videos(grid, catalog, Store(folder))
+    resumed, _, notes = adopt_stored_videos(grid, catalog, Store(folder))
     assert ([cell.key for cell in resumed.cells], notes) == (keys, ())
 
 

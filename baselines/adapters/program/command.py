@@ -82,6 +82,9 @@ PLACEHOLDER_UNITS = ("frames", "latents")
 LATENT_FRAMES = 4
 """Frames per latent after the first. Source: Wan's autoencoder, which all programs that count latents use."""
 
+KEY_VALUES = {"timeout": 3600.0, "logs": ""}
+"""Settings that cannot change a frame, but that the keys of stored videos contain. Keys always get these values."""
+
 PartInfo = tuple[ChunkTiming | None, bool]
 """The timing of a batch of frames, and whether the program saved them with lossy compression."""
 

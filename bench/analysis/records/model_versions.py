@@ -4,17 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from itertools import count
+from itertools import count, product
 
+from baselines.adapters.program.command import KEY_VALUES
 from bench.analysis.records.merged_keys import rename_keys
 from bench.analysis.records.results_folder import RunRecords
+from bench.config.profile import Settings
 from bench.identity.comparison import list_differences, list_mixed_files, shorten_outside_path
 from bench.store.records import Record
-from bench.store.run_info import settings_of_runs
+from bench.store.run_info import ENVIRONMENT, is_program, select_video_settings, settings_of_runs, without_limits
 
 
 def separate_versions(first: RunRecords, other: RunRecords) -> RunRecords:
     """Return the second run with keys that equal those of the first exactly where the model is the same."""
+    for method in other.info.methods:
+        other = rename_keys(other, _align_limits(first, other, method))
     owners = {key: method for method in first.info.methods for key in _list_keys(first, method)}
     new_keys: dict[str, str] = {}
     for method in other.info.methods:
@@ -47,6 +51,41 @@ def _align_copies(first: RunRecords, other: RunRecords, method: str) -> dict[str
     return dict(zip(keys, first_keys, strict=True)) if has_fingerprints and is_other_part(first, other, method) else {}
 
 
+def _align_limits(first: RunRecords, other: RunRecords, method: str) -> dict[str, str]:
+    """Return the first run's key for each video of a program whose keys differ because of its `timeout` or `logs`.
+
+    Releases up to 0.11.0 put these settings into the keys.
+    """
+    settings, other_settings = _find_settings(first, method), _find_settings(other, method)
+    if settings is None or other_settings is None:
+        return {}
+    sections = [select_video_settings(own, method) for own in (settings, other_settings)]
+    if not all(map(is_program, sections)) or sections[0]["run"] != sections[1]["run"]:
+        return {}
+    has_default_limits = all(section[name] == value for section in sections for name, value in KEY_VALUES.items())
+    if has_default_limits or _describe_settings(first, method) != _describe_settings(other, method):
+        return {}
+    first_keys = {sample: key for key, sample in _list_samples(first, method).items()}
+    new_keys = {key: first_keys[sample] for key, sample in _list_samples(other, method).items() if sample in first_keys}
+    if sections[0][ENVIRONMENT]:  # Its values are not stored, so only the videos can show that they are the same.
+        hashes = {record.key: record.video_sha256 for record in first.records}
+        common = [record for record in other.records if new_keys.get(record.key) in hashes]
+        pairs = [(hashes[new_keys[record.key]], record.video_sha256) for record in common]
+        if common and {own == theirs for own, theirs in pairs if own and theirs} != {True}:
+            return {}
+    return new_keys
+
+
+def _list_samples(run: RunRecords, method: str) -> dict[str, tuple[str, int]]:
+    """Return the prompt and the seed of a model's videos by key. A shard lacks the records of most videos."""
+    records = [record for record in run.records if record.method == method]
+    recorded = {record.key: (repr(record.prompt.identity), record.seed) for record in records}
+    samples = [(repr(prompt.identity), seed) for prompt, seed in product(run.info.prompts, run.info.seeds)]
+    keys = _list_keys(run, method)
+    planned = dict(zip(keys, samples, strict=True)) if len(keys) == len(samples) else {}
+    return planned if recorded.items() <= planned.items() else recorded
+
+
 def is_other_part(first: RunRecords, other: RunRecords, method: str) -> bool:
     """Return whether two runs have a model with the same settings and files, for different prompts or seeds."""
     settings = _describe_settings(first, method)
@@ -75,10 +114,17 @@ def _describe_settings(run: RunRecords, method: str) -> Sequence[object] | None:
             return [shorten(item) for item in value]
         return shorten_outside_path(value) if isinstance(value, str) and shorten_outside_path(value) in names else value
 
-    for settings in settings_of_runs(run.info):
-        if method in settings.get("methods", {}):
-            return shorten(settings["methods"][method]), settings.get("video"), settings.get("first_chunk")
-    return None
+    settings = _find_settings(run, method)
+    if settings is None:
+        return None
+    section = dict(without_limits(select_video_settings(settings, method)))
+    first_chunk, _ = section.pop("first_chunk"), section.pop("run")
+    return shorten(section), settings.get("video"), first_chunk
+
+
+def _find_settings(run: RunRecords, method: str) -> Settings | None:
+    """Return the settings of the first among merged runs that has generated a method's videos."""
+    return next((settings for settings in settings_of_runs(run.info) if method in settings.get("methods", {})), None)
 
 
 def list_different_files(first: Sequence[Record], other: Sequence[Record]) -> list[str]:
