@@ -15,12 +15,13 @@ from itertools import pairwise
 MIN_SECRET_LENGTH = 6
 """Shorter values are not redacted, because they would also match ordinary text."""
 
-SECRET_NAME = re.compile(
-    r"(^|[-_.])((api|access|auth|hf)?(key|token)|secret|passw(or)?d|pass(phrase)?|credentials?|auth(orization)?)$"
-    r"|password|secret",
+SECRET_VARIABLE = re.compile(r"(key|token|pass|passwd|passphrase|credentials?|auth)$|password|secret", re.IGNORECASE)
+
+SECRET_OPTION = re.compile(
+    r"-*((\w+[-_.])*(api|access|auth|hf|hub|licen[cs]e|private|wandb)[-_.]?)?(key|token)|[\w.-]*(password|secret)[\w-]*",
     re.IGNORECASE,
 )
-"""Matches the names of variables and options that hold a secret, such as HF_TOKEN or --api-key, but not --tokenizer."""
+"""Matches --api-key and --token, but not --tokenizer or --checkpoint-key, which a user needs to repeat a call."""
 
 URL_PASSWORD = re.compile(r"(://[^/\s:@]*:)[^/\s@]+@")
 
@@ -29,14 +30,14 @@ def find_secrets(environment: Mapping[str, str], argv: Sequence[str] = ()) -> di
     """Return the values of the variables and options whose names suggest a secret, by name.
 
     Example:
-        >>> find_secrets({}, ["run", "--api-key", "sk-0123", "--hf_token=hf_4567", "--tokenizer", "t5-large"])
+        >>> find_secrets({}, ["run", "--api-key", "sk-0123", "--hf_token=hf_4567", "--ckpt_key", "generator"])
         {'API_KEY': 'sk-0123', 'HF_TOKEN': 'hf_4567'}
     """
-    secrets = {name: value for name, value in environment.items() if SECRET_NAME.search(name)}
+    secrets = {name: value for name, value in environment.items() if SECRET_VARIABLE.search(name)}
     for word, following in pairwise([*argv, ""]):
         name, has_value, value = word.partition("=")
         is_option = word.startswith("-") and not following.startswith("-")
-        if re.fullmatch(r"[\w.-]+", name) and SECRET_NAME.search(name) and (has_value or is_option):
+        if SECRET_OPTION.fullmatch(name) and (has_value or is_option):
             variable = re.sub(r"\W", "_", name.lstrip("-")).upper()
             while variable in secrets:
                 variable += "_"

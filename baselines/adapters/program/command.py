@@ -35,6 +35,7 @@ from baselines.adapters.program.installation import (
     has_clone,
     parse_requirements,
     select_interpreter,
+    select_used_templates,
 )
 from baselines.adapters.program.output import ChunkReader, find_newest_match
 from baselines.adapters.program.placeholders import (
@@ -236,7 +237,8 @@ class Command:
         yield from self._find_missing_files()
 
     def _find_missing_files(self) -> Iterator[Problem]:
-        return find_missing_files(self.argv, list(self.files.values()), parse_requirements(self.requires), self.cwd)
+        templates = select_used_templates(self.files, self.argv, self.env)
+        return find_missing_files(self.argv, templates, parse_requirements(self.requires), self.cwd)
 
     def _describe_missing_clone(self) -> str:
         if not self.cwd or has_clone(self.cwd):
@@ -434,7 +436,8 @@ class Command:
         env = build_environment({name: fill_placeholders(value, values) for name, value in self.env.items()})
         public_env = {name: env[name] for name, value in self.env.items() if PLACEHOLDER_PATTERN.fullmatch(value)}
         env.setdefault("PYTHONUTF8", "1")  # The prompt file is UTF-8, whatever the locale.
-        env.setdefault("PYTHONUNBUFFERED", "1")  # Otherwise the last output is lost if the program is killed.
+        if not self.serve:  # A served program flushes its messages, and needs each to be written in one piece.
+            env.setdefault("PYTHONUNBUFFERED", "1")  # Otherwise the last output is lost if the program is killed.
         argv = [fill_placeholders(word, values) for word in self.argv]
         argv, env = select_interpreter(argv, env, self.python, self.cwd)
         return Launch(argv, cwd, env, public_env, files, work)

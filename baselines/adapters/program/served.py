@@ -92,7 +92,7 @@ class _Listener:
         self.messages = queue.SimpleQueue[dict[str, Any]]()
         self._unfinished_line = b""
         self._output = OutputReader(process.stdout, self._read_output)
-        self._errors = OutputReader(process.stderr, lambda output: self.log.write(output))
+        self._errors = OutputReader(process.stderr, self._read_errors)
 
     def is_open(self) -> bool:
         """Return whether the program can still send messages."""
@@ -103,6 +103,11 @@ class _Listener:
         self._output.drain()
         self._errors.drain()
         self.log.close()
+
+    def _read_errors(self, output: bytes) -> None:
+        self.log.write(output)
+        if not output:
+            self.log.close()
 
     def _read_output(self, output: bytes) -> None:
         *lines, self._unfinished_line = (self._unfinished_line + output).split(b"\n")
@@ -118,6 +123,7 @@ class _Listener:
             else:
                 self.log.write(line + b"\n")
         if not output:
+            self.log.close()
             self.messages.put({})
 
 
@@ -144,7 +150,7 @@ class ServedProgram:
         assert self._group.process.stdin is not None
         self._input = self._group.process.stdin.fileno()
         self._listener = _Listener(self._group.process, log)
-        weakref.finalize(self, _shut_down, self._group, self._listener, folder)
+        weakref.finalize(self, _shut_down, self._group, folder)
 
     def prepare_for_request(self) -> bool:
         """Discard messages left over from the previous video, and return whether the program is still running."""
@@ -244,9 +250,8 @@ class ServedProgram:
         return bool(count)
 
 
-def _shut_down(program: ProcessGroup, listener: _Listener, folder: WorkFolder) -> None:
+def _shut_down(program: ProcessGroup, folder: WorkFolder) -> None:
     program.finish()
-    listener.flush()
     folder.cleanup()
 
 
