@@ -151,7 +151,7 @@ def _list_significant_drifts(report: Report) -> dict[str, list[bool]]:
     return significance
 
 
-def format_mean_text(summary: Summary | None, row: TableRow, unit: str = "") -> str:
+def format_mean_text(summary: Summary | None, row: TableRow, unit: str = "", decimals: int = 0) -> str:
     """Format a model's mean, followed by its confidence interval and video count."""
-    score = formatting.format_mean(summary or NO_SUMMARY, row.ok, unit)
+    score = formatting.format_mean(summary or NO_SUMMARY, row.ok, unit, decimals)
     return f"{score.number} {score.annotation}".strip()

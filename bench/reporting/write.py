@@ -231,7 +231,7 @@ def build_text_files(report: Report) -> dict[str, str]:
         terminal.TERMINAL_TABLE_FILE: terminal.format_summary(report, all_columns=True),
     }
     if report.has_table_1:
-        texts[TABLE_1_FILE] = format_table_1_latex(label_toy_models(report))
+        texts[TABLE_1_FILE] = format_table_1_latex(label_toy_models(report), report.scorecard.answer)
     if report.stability:
         texts["stability.tex"] = latex.format_stability_latex(report)
     if report.protocol is not None:

@@ -7,7 +7,6 @@ import pytest
 from bench.analysis.dataframes.comparisons import paired_values, significant_pairs
 from bench.analysis.leaderboard.main_columns import find_variants
 from bench.analysis.leaderboard.report import set_variants_apart
-from bench.analysis.leaderboard.table_1 import describe_significance
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.records.sources import gather
 from bench.analysis.stats.intervals import summarize_rows
@@ -77,7 +76,6 @@ def test_the_manual_shows_the_table(data):
 def test_the_readme_shows_table_1(data):
     text = (REPOSITORY / README).read_text(encoding="utf-8")
     assert format_readme_table_1(tabulate_results(data)) in text
-    assert describe_significance(data, data.scorecard.columns).rstrip(".") in text
 
 
 def test_the_readme_ranks_streaming_t2v_and_the_frozen_video_correctly(data):

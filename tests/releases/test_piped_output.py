@@ -9,21 +9,16 @@ import pytest
 
 from bench.reporting.terminal.summary import format_summary
 from bench.reporting.write import build_text_files
-from bench.store.records import StoredScore
-from tests.report.paper.test_table_1 import COLUMNS
-from tests.report.stable_runs import stability_run, stability_scores
-from tests.support.reports import make_report
+from tests.report.stable_runs import stability_scores
+from tests.support.table_1 import build_checked_report
 
 MEANS = ["model", "MAWE ↓", "SCuts ↓", "CLIP ↑"]
 
 
 @pytest.fixture(scope="module")
 def report():
-    table_1 = {column.name: StoredScore(2.0, version="1") for column in COLUMNS[:3]}
-    lasting, failing = stability_scores() | table_1, stability_scores(2.0, "blur") | table_1
-    info, records = stability_run({"sound": [lasting, lasting], "weak": [lasting, failing]})
-    generated = [replace(record, source="") for record in records]
-    return make_report(replace(info, metrics=(*COLUMNS[:3], *info.metrics)), generated)
+    lasting, failing = stability_scores(), stability_scores(2.0, "blur")
+    return build_checked_report({"sound": [lasting, lasting], "weak": [lasting, failing]}, mawe={"weak": 1.0})
 
 
 def split_cells(text):
@@ -34,14 +29,21 @@ def split_cells(text):
 def test_the_failed_videos_and_the_main_finding_have_the_columns_of_0_9(report, is_file):
     lines = split_cells(build_text_files(report)["table1.txt"] if is_file else format_summary(report))
     header = lines.index([*MEANS, "failed", "main finding"])
-    assert lines[header + 1 : header + 3] == [
-        ["Sound", "2.00", "2.00", "2.00", "0/2"],
-        ["Weak", "2.00", "2.00", "2.00", "1/2", "blur 1/2"],
-    ]
+    sound, weak = lines[header + 1 : header + 3]
+    assert sound[:5] == ["Sound", "2.00", "2.00", "2.00", "0/2"]
+    assert weak[:6] == ["Weak", "1.00", "2.00", "2.00", "1/2", "blur 1/2"]
 
 
-def test_a_pipe_starts_with_the_table_of_0_10(report):
-    header, _, weak, *_ = split_cells(format_summary(report))
-    assert header == MEANS
-    assert weak[:4] == ["Weak", "2.00", "2.00", "2.00"]
-    assert "1/2 failed" in weak[4]
+def test_a_pipe_starts_with_its_only_table_which_has_the_marks_of_0_10(report):
+    lines = split_cells(format_summary(report))
+    assert lines[0][:4] == MEANS
+    assert [line[0] for line in lines if len(line) > 1] == ["model", "Sound", "Weak"]
+    assert lines[1][5:] == ["–", "second-best MAWE; no failure found"]
+    assert lines[2][6:] == ["best MAWE"]
+
+
+def test_the_counts_of_videos_keep_their_place_after_the_means(report):
+    sound, weak = report.rows
+    rows = (sound, replace(weak, ok=1, failed=1, planned=3))
+    header, *_ = split_cells(format_summary(replace(report, rows=rows)))
+    assert header == [*MEANS, "n", "excluded", "pending", "failed", "main finding"]

@@ -199,14 +199,14 @@ def test_a_note_names_motion_metrics_for_columns_that_frozen_videos_win(run):
     for metrics, words in (
         (
             (SubjectConsistency.info, DynamicDegree.info),
-            "scores best on Subject consistency: read it beside Dynamic degree.",
+            "scores well on Subject consistency: read it beside Dynamic degree.",
         ),
         ((SubjectConsistency.info,), "beside a measure of motion"),
     ):
         scored = [replace(r, scores={metric.name: StoredScore(1.0) for metric in metrics}) for r in records]
         notes = make_report(replace(info, metrics=metrics), scored).notes
         assert any(words in note for note in notes)
-    assert not any("A frozen video scores best" in note for note in make_report(info, records).notes)
+    assert not any("A frozen video scores well" in note for note in make_report(info, records).notes)
 
 
 def test_a_drift_over_fewer_videos_shows_their_count(survivors):

@@ -6,16 +6,16 @@ from functools import cache
 import pandas as pd
 import pytest
 
-from bench.analysis.leaderboard.table_1 import build_table_1, describe_significance
+from bench.analysis.leaderboard.table_1 import build_table_1
 from bench.analysis.metric_names import GUARD_METRICS
 from bench.analysis.ranking.marks import Ranking, is_better_mean, is_same_mean, mark_best, rank_models, sort_rows
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.stats.significance import fewest_prompts
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
-from tests.report.paper.test_table_1 import TWO_MODELS, build_report
 from tests.report.test_ranking import CLIP, MAWE, data_of
 from tests.support.curve_runs import build_report as build_curves_report
 from tests.support.curve_runs import make_video
+from tests.support.table_1 import TWO_MODELS, build_report
 
 SIGNIFICANT, INSIGNIFICANT = 0.001, 0.5
 
@@ -155,25 +155,9 @@ def test_rows_are_sorted_within_their_blocks(column, order):
     assert [row.method for row in sort_rows(rows, column)] == [*order, "incomparable", "still"]
 
 
-@pytest.mark.parametrize(
-    ("means", "num_prompts", "sentence"),
-    [
-        (TWO_MODELS, 12, "Significant leads: MAWE, SCuts and CLIP."),
-        (TWO_MODELS, 2, "Too few prompts for a significant lead."),
-        ({"seine": (5, 5, 5, 5), "svd": (5, 5, 5, 5)}, 12, "No lead is significant."),
-        ({"seine": (5, 5, 5, 5)}, 2, ""),
-    ],
-)
-def test_table_1_says_which_leads_are_significant(means, num_prompts, sentence):
-    table = build_table_1(build_report(means, num_prompts))
-    assert table.significance == sentence
-    assert table.has_marks == (means == TWO_MODELS)
+def test_table_1_of_pretrained_models_with_all_videos_has_no_caveats():
+    table = build_table_1(build_report(TWO_MODELS))
     assert (table.is_toy, table.subtitle, table.shows_video_counts) == (False, f"({table.scope})", False)
-
-
-def test_one_pair_with_shared_prompts_is_enough_for_a_sentence():
-    report = data_of({"a": [1.0, 2.0], "b": [2.0, 4.0], "c": [3.0, None]}, without=("a", [0]))
-    assert describe_significance(report, [MAWE]) == "Too few prompts for a significant lead."
 
 
 def test_table_1_has_models_above_the_rule_and_names_toys_that_have_videos():

@@ -236,7 +236,7 @@ def test_no_model_wins_if_the_best_mean_beats_no_other() -> None:
 def test_models_that_generate_their_own_first_chunk_are_marked() -> None:
     data = data_of({"freenoise": [1.0], "svd": [2.0]})
     assert [r.own_start for r in data.rows] == [False, True]
-    assert any(note.startswith("† Freenoise makes its own first frames") for note in data.notes)
+    assert "† Generates its own first frames." in data.notes
     assert [data.results.shared_frames(record) for record in data.results.records] == [0, 16]
 
 
@@ -392,8 +392,8 @@ def test_incomparable_scores_are_marked_in_every_format_and_never_win(changes: d
     assert (f"Seine cannot be compared on MAWE: the videos differ in {reason}" in apart) == bool(word)
     assert f"0.50 {NOT_COMPARED}" in format_results_markdown(data)
     assert r"0.50\rlap{$\neq$}" in format_results_latex(data)
-    assert f"{NOT_COMPARED}: not compared" in " ".join(data.notes)
-    assert r"$\neq$: not compared" in format_results_latex(data)
+    assert f"{NOT_COMPARED} Not compared" in " ".join(data.notes)
+    assert r"$\neq$ Not compared" in format_results_latex(data)
     wide = list(csv.DictReader(format_csv(tabulate_results(data)).splitlines()))
     long = list(csv.DictReader(format_csv(tabulate_mean_scores(data)).splitlines()))
     for entries, column in ((wide, "mawe_compared"), (long, "compared")):

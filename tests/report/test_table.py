@@ -64,7 +64,7 @@ def test_the_median_is_shown_for_a_skewed_mean(tmp_path: Path) -> None:
     report = write_report(store).parent
     lines = [(report / file).read_text().splitlines() for file in ("table1.md", "index.html")]
     for text in lines:
-        assert any("the median is shown where a few videos dominate the mean" in line.lower() for line in text)
+        assert any("A few videos dominate the mean where a median is shown." in line for line in text)
     lines = [[line for line in text if "data-header" not in line] for text in lines]  # The scorecard has only means.
     skewed, even = ([next(line for line in text if mean in line) for text in lines] for mean in ("96.64", "8.88"))
     assert all("median 5.92" in line for line in skewed)

@@ -55,7 +55,14 @@ from bench.analysis.sentences.detector import (
     describe_detector,
     find_detector_accuracies,
 )
-from bench.analysis.sentences.footnotes import Note, NoteKind, describe_outdated_scores, select_notes, write_footnotes
+from bench.analysis.sentences.footnotes import (
+    Note,
+    NoteKind,
+    describe_outdated_scores,
+    explain_excused_degradation,
+    select_notes,
+    write_footnotes,
+)
 from bench.analysis.sentences.model_events import describe_model_events
 from bench.analysis.sentences.names import format_metric_list
 from bench.analysis.temporal.derived_scores import describe_context
@@ -225,6 +232,7 @@ class Report:
             *warn_about_scores(self.rows, further_columns, self.results.records),
             *self._list_column_remarks(further_columns),
             *self.describe_unscored(self.columns),
+            *explain_excused_degradation(self.rows, columns),
         ]
         return [note for note in dict.fromkeys(notes) if note not in self.scorecard.all_notes]
 

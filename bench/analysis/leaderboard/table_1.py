@@ -2,21 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 
-from bench._system.console import join_words, pluralize
-from bench.analysis.dataframes.comparisons import has_too_few_prompts
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.leaderboard.stability_curves import summarize_curves
+from bench.analysis.leaderboard.stability_curves import find_shared_seconds, list_drift_curves
+from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import ScorecardRow
-from bench.analysis.scorecard.verdict import describe_scope, find_sole_leader
+from bench.analysis.scorecard.verdict import describe_scope
 from bench.analysis.sentences.scope import describe_toys
-from bench.analysis.titles import display_title, with_display_title
+from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
-
-DRIFT_METRIC = "clip"
-"""The metric of Table 1's drift column. CLIP falls when a video drifts away from its prompt."""
 
 
 @dataclass(frozen=True)
@@ -30,8 +26,8 @@ class Table1:
         columns: MAWE, SCuts and CLIP, or the columns that the user chose.
         main_rows: The paper's models in its order, followed by the user's.
         reference_rows: The rows under the rule: variants, trivial baselines and the ground truth.
-        drift_curves: The mean of `DRIFT_METRIC` in each window of the curves, by method. A very short video has none.
-        significance: One sentence on which leads are significant. Empty if there is nothing to compare.
+        drift_curves: The CLIP curve after the shared first chunk, by method. A very short video has none.
+        has_shared_chunk: Whether some models continue a shared first chunk.
     """
 
     scope: str
@@ -40,7 +36,7 @@ class Table1:
     main_rows: tuple[ScorecardRow, ...]
     reference_rows: tuple[ScorecardRow, ...]
     drift_curves: Mapping[str, tuple[float, ...]]
-    significance: str
+    has_shared_chunk: bool
 
     @property
     def rows(self) -> tuple[ScorecardRow, ...]:
@@ -54,21 +50,42 @@ class Table1:
         return f"({self.scope}){caveat}"
 
     @property
-    def has_marks(self) -> bool:
-        """True if some mean is marked as the best."""
-        return any(column.name in row.model.marks for row in self.rows for column in self.columns)
+    def models(self) -> tuple[TableRow, ...]:
+        """The scores and flags of all rows."""
+        return tuple(row.model for row in self.rows)
+
+    @property
+    def drift_legend(self) -> str:
+        """The sentence on the drift column. Empty without that column."""
+        if not self.drift_curves:
+            return ""
+        start = ", after the shared first chunk" if self.has_shared_chunk else ""
+        return f"CLIP drift: last time window minus the first{start}."
+
+    @property
+    def finding_meanings(self) -> list[str]:
+        """A sentence on each fault that a row names."""
+        findings = [finding for row in self.rows for finding in row.table_1_findings]
+        return [*dict.fromkeys(finding.meaning for finding in findings if finding.meaning)]
+
+    @property
+    def finding_legend(self) -> list[str]:
+        """`finding_meanings`, and a sentence on which faults are named. Empty if no row names one."""
+        if not self.finding_meanings:
+            return []
+        caveat = "; the checks are untested on toys" if any(model.is_toy for model in self.models) else ""
+        return [*self.finding_meanings, f"Only faults of most videos are listed{caveat}."]
 
     @property
     def shows_video_counts(self) -> bool:
         """True if a model lacks videos, or if the models differ in their numbers of videos."""
-        models = [row.model for row in self.rows]
-        return any(model.lacks_videos for model in models) or len({model.ok for model in models}) > 1
+        return any(model.lacks_videos for model in self.models) or len({model.ok for model in self.models}) > 1
 
 
 def build_table_1(report: Report) -> Table1:
     """Return Table 1 of a report for which `Report.has_table_1` is true."""
     scorecard = report.scorecard
-    models = [row for row in scorecard.rows if row.model.block == "systems" and not row.model.is_variant_below_rule]
+    models = [row for row in scorecard.rows if not row.model.is_below_rule]
     main_rows = tuple(models) or scorecard.rows
 
     is_toy = bool(describe_toys(report.rows, scorecard.columns, report.results.records))
@@ -84,28 +101,6 @@ def build_table_1(report: Report) -> Table1:
         columns=tuple(map(with_display_title, scorecard.columns)),
         main_rows=main_rows,
         reference_rows=scorecard.rows[len(main_rows) :],
-        drift_curves=_list_drift_curves(report),
-        significance=describe_significance(report, scorecard.columns),
+        drift_curves=list_drift_curves(report),
+        has_shared_chunk=find_shared_seconds(report.results) > 0,
     )
-
-
-def _list_drift_curves(report: Report) -> dict[str, tuple[float, ...]]:
-    windows = summarize_curves(report, [DRIFT_METRIC], intervals=False)
-    curves = {}
-    for method, means in windows.groupby("method", observed=True)["mean"]:
-        if len(means) > 1:
-            curves[method] = tuple(means)
-    return curves
-
-
-def describe_significance(report: Report, columns: Sequence[MetricInfo]) -> str:
-    """Name the columns in which the best model is significantly better than all its rivals."""
-    tests = report.comparisons[report.comparisons["metric"].isin([column.name for column in columns])]
-    if not tests["prompts"].any():
-        return ""
-    if has_too_few_prompts(tests):
-        return "Too few prompts for a significant lead."
-    titles = [display_title(column) for column in columns if find_sole_leader(report.rows, column, tests)]
-    if not titles:
-        return "No lead is significant."
-    return f"Significant {pluralize(len(titles), 'lead')}: {join_words(titles)}."

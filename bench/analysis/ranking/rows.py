@@ -12,6 +12,7 @@ from bench.analysis.dataframes.summary import index_summaries, is_lower_bound
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.analysis.ranking.flags import Flag, FlagKind, collect_flags
 from bench.analysis.ranking.mismatches import depends_on_duration, find_incomparable_metrics, find_mismatched_models
+from bench.analysis.ranking.precision import count_decimals
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.temporal.windows import column_metric, column_reading
@@ -62,6 +63,7 @@ class TableRow:
         lower_bounds: Columns whose mean is only a lower bound, because some videos end before they fail.
         has_other_duration: True if its videos last longer or shorter than most models' videos of the same prompt.
         usual_count: The median number of finished videos among the models that have any.
+        decimals: The fewest decimals that tell the models apart, by column. Only a user's metrics have an entry.
         is_in_table_1: True if the report opens with StreamingT2V's Table 1.
         is_variant_below_rule: True for a variant that Table 1 shows below its horizontal rule. It has no `marks`.
     """
@@ -91,6 +93,7 @@ class TableRow:
     lower_bounds: frozenset[str] = frozenset()
     has_other_duration: bool = False
     usual_count: int = 0
+    decimals: Mapping[str, int] = field(default_factory=dict)
     is_in_table_1: bool = False
     is_variant_below_rule: bool = False
 
@@ -105,6 +108,11 @@ class TableRow:
         if self.block != "systems":
             return ""
         return next((flag.unranked for flag in self.flags if flag.unranked), "")
+
+    @property
+    def is_below_rule(self) -> bool:
+        """True if Table 1 shows the row only for reference: a variant, a trivial baseline or the ground truth."""
+        return self.block != "systems" or self.is_variant_below_rule
 
     @property
     def reference_note(self) -> str:
@@ -146,6 +154,11 @@ class TableRow:
     def lacks_videos(self) -> bool:
         """True if the means leave out videos that raised an error, were skipped, are pending or were never planned."""
         return self.ok < self.expected
+
+    @property
+    def counted_title(self) -> str:
+        """The title, with the number of videos if some are missing, such as "Ours (6/12 videos)"."""
+        return f"{self.title} ({self.ok}/{self.expected} videos)" if self.lacks_videos else self.title
 
 
 def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow]:
@@ -195,8 +208,20 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
             )
         )
     usual_count = median_high([row.ok for row in rows if row.ok] or [0])
-    rows = [replace(row, usual_count=usual_count) for row in rows]
+    plugins = {metric.name for metric in info.metrics if not metric.is_built_in}
+    decimals = {
+        column.name: _choose_decimals(rows, column) for column in columns if column_metric(column.name) in plugins
+    }
+    rows = [replace(row, usual_count=usual_count, decimals=decimals) for row in rows]
     return sorted(rows, key=lambda row: (BLOCKS.index(row.block), find_published_row(row.method).position))
+
+
+def _choose_decimals(rows: Sequence[TableRow], column: MetricInfo) -> int:
+    """Return the decimals at which different means, and the two ends of each interval, are printed differently."""
+    summaries = [row.scores[column.name] for row in rows]
+    for_means = count_decimals(summary.mean for summary in summaries)
+    for_intervals = [count_decimals([summary.low, summary.high]) for summary in summaries]
+    return max([for_means, *for_intervals])
 
 
 def ranked_methods(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> dict[str, list[str]]:

@@ -18,6 +18,9 @@ from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.temporal.stability import StabilityStatistics, read_model_stability
 from bench.analysis.temporal.switch_scores import CUTS_MADE, RESPONSE
 
+STATIC_CAUSES = frozenset({"freeze", "moving_still", "loop", "reversal"})
+"""The kinds of failure after which a video shows nothing new."""
+
 
 @dataclass(frozen=True)
 class ModelStability(StabilityStatistics):
@@ -48,6 +51,12 @@ class ModelStability(StabilityStatistics):
     def is_static(self) -> bool:
         """True if the model is not ranked because its videos are frozen or loop."""
         return any(flag.kind is FlagKind.STATIC and flag.unranked for flag in self.row.flags)
+
+    @property
+    def mostly_stands_still(self) -> bool:
+        """True if most videos are broken, freeze or repeat, or if they stagnate where another model's videos move."""
+        num_static = sum(bool(video.broken) or video.cause in STATIC_CAUSES for video in self.videos.values())
+        return 2 * num_static > len(self.videos) or bool(self.moving_rivals)
 
     @property
     def has_other_detector(self) -> bool:

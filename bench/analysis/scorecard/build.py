@@ -13,6 +13,7 @@ from bench.analysis.ranking.stability import summarize_stability
 from bench.analysis.records.limiting_scores import list_limiting_scores
 from bench.analysis.results import Results
 from bench.analysis.scorecard import notes
+from bench.analysis.scorecard.answer import write_answer
 from bench.analysis.scorecard.card import Scorecard, build_rows
 from bench.analysis.scorecard.findings import name_counted_event
 from bench.analysis.scorecard.review import ReviewSummary
@@ -88,8 +89,11 @@ def build_scorecard(
         *describe_model_events(main_events, titles),
         *remarks,
     ]
+    answer = write_answer(rows, main_columns, comparisons) if any(row.is_in_table_1 for row in table) else ""
+    num_models = sum(row.block == "systems" and row.ok > 0 for row in table)
     scorecard = Scorecard(
-        verdict=write_verdict(rows, main_columns, comparisons, results),
+        verdict=answer if answer and num_models > 1 else write_verdict(rows, main_columns, comparisons, results),
+        answer=answer,
         columns=tuple(main_columns),
         rows=rows,
         all_notes=_list_distinct(all_notes),

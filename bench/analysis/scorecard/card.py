@@ -9,9 +9,9 @@ from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.model_events.pooling import ModelEvent
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability
-from bench.analysis.scorecard.findings import list_findings
+from bench.analysis.scorecard.findings import Finding, list_findings, select_for_table_1
 from bench.analysis.scorecard.motion import compare_motion
-from bench.analysis.sentences.footnotes import LOWER_BOUND
+from bench.analysis.sentences.footnotes import LEGEND, LOWER_BOUND
 from bench.store.records import Record
 from metrics.api import MetricInfo
 
@@ -32,6 +32,7 @@ class ScorecardRow:
         motion: Its motion as a multiple of the average model's on the same prompts, or None if that is unknown.
         findings: What speaks against it, the most important finding first.
         brief_finding: The first finding with only its count, such as "jumps 9/50". Empty if there is none.
+        table_1_findings: The findings that Table 1 shows. See `select_for_table_1`.
     """
 
     model: TableRow
@@ -39,6 +40,7 @@ class ScorecardRow:
     motion: float | None
     findings: tuple[str, ...]
     brief_finding: str
+    table_1_findings: tuple[Finding, ...] = ()
 
     @property
     def holds_up(self) -> bool:
@@ -72,6 +74,11 @@ class ScorecardRow:
         """The main findings, such as "blur 9/13, flashes every 60 frames (13/13)". Empty if there is none."""
         return ", ".join(self.findings[:MAX_SHOWN_FINDINGS])
 
+    @property
+    def table_1_finding_text(self) -> str:
+        """The findings in Table 1, such as "2 errors, jumps 31/48". Empty if there is none."""
+        return ", ".join(finding.brief for finding in self.table_1_findings)
+
 
 @dataclass(frozen=True)
 class Scorecard:
@@ -83,6 +90,7 @@ class Scorecard:
             and the motion. Empty if the verdict is about the time to failure.
         rows: The models, in the order of every table and figure.
         all_notes: Warnings and remarks, the most important first.
+        answer: The sentence under Table 1, or empty without that table. With several models, it is also the verdict.
         warnings: The caveats that must accompany the rows, except the one on toy weights.
         qualifications: The notes on how far the verdict can be trusted, and on what the columns cover.
         notes_on_checks: The notes on the checks for failures.
@@ -96,6 +104,7 @@ class Scorecard:
     columns: tuple[MetricInfo, ...]
     rows: tuple[ScorecardRow, ...]
     all_notes: tuple[str, ...]
+    answer: str = ""
     warnings: tuple[str, ...] = ()
     qualifications: tuple[str, ...] = ()
     notes_on_checks: tuple[str, ...] = ()
@@ -147,7 +156,7 @@ def write_legend(*, has_bound: bool, motion_reference: str) -> str:
     """Explain the signs of a scorecard. `motion_reference` names what moves 1×, and is empty if no motion is shown."""
     entries = []
     if has_bound:
-        entries.append(f"{LOWER_BOUND}: some videos end before failing.")
+        entries.append(LEGEND[LOWER_BOUND])
     if motion_reference:
         entries.append(f"Motion: 1× is {motion_reference}.")
     return " ".join(entries)
@@ -171,5 +180,6 @@ def build_rows(
         findings = list_findings(row, model, own_events)
         texts = tuple(finding.text for finding in findings)
         brief_finding = findings[0].brief if findings else ""
-        rows.append(ScorecardRow(row, model, motion.get(row.method), texts, brief_finding))
+        table_1_findings = tuple(select_for_table_1(row, model, findings))
+        rows.append(ScorecardRow(row, model, motion.get(row.method), texts, brief_finding, table_1_findings))
     return tuple(rows)

@@ -27,6 +27,18 @@ RECURRING_FAULTS = {"jump": "cuts", "flash": "flashes"}
 BRIEF_CAUSES = {"cuts": "jumps", "flashes": "flashes", "oversaturation": "saturation"}
 """Shorter names of some kinds of failure and of degradation, for a narrow column."""
 
+CAUSE_MEANINGS = {
+    "cuts": "abrupt changes between frames",
+    "flashes": "brief changes of brightness",
+    "moving_still": "only panning or zooming one image",
+    "freeze": "standing still",
+    "loop": "replaying earlier frames",
+    "reversal": "playing backwards",
+    "reset": "returning to their opening",
+    DEGRADATION: "this loss of quality",
+}
+"""The words that complete "videos that first fail by", for each kind of failure."""
+
 NOT_RANKED = "not ranked"
 
 
@@ -35,11 +47,27 @@ class Finding(NamedTuple):
 
     Attributes:
         text: The finding, such as "resets at 50.1 s (12/13)".
-        brief: The finding without its size, time or reason, such as "reset 12/13". Empty if Table 1 omits it.
+        brief: The finding without its size, time or reason, such as "reset 12/13".
+        meaning: A sentence for the legend that says which videos `brief` counts. Empty if it counts no fault.
+        is_widespread: True if most of the model's videos have the fault.
+        is_lack: True if it counts videos that are missing or broken.
     """
 
     text: str
     brief: str
+    meaning: str = ""
+    is_widespread: bool = False
+    is_lack: bool = False
+
+
+def _count_fault(text: str, word: str, count: int, total: int, videos: str) -> Finding:
+    """Return the finding on a fault of `count` videos. `videos` describes these videos for the legend."""
+    meaning = f"{word.capitalize()}: {videos}."
+    return Finding(text, f"{word} {count}/{total}", meaning, is_widespread=2 * count > total)
+
+
+def _count_lack(text: str) -> Finding:
+    return Finding(text, text, is_lack=True)
 
 
 def list_findings(row: TableRow, model: ModelStability | None, events: Sequence[ModelEvent]) -> list[Finding]:
@@ -52,19 +80,34 @@ def list_findings(row: TableRow, model: ModelStability | None, events: Sequence[
     """
     moving_model = None if model is None or model.is_static else model
     event = max(events, key=lambda event: len(event.frames) * event.videos / event.total, default=None)
-    findings = [Finding(text, text.partition(": ")[0]) for text in _name_exclusions(row, model) if text]
+    findings = list(_find_exclusions(row, model))
     faults = _find_main_faults(moving_model, event)
     if moving_model is not None:
         faults += _find_other_faults(moving_model)
-    missing_videos = [Finding(text, text) for text in _name_missing_videos(row, model)]
+    missing_videos = list(map(_count_lack, _name_missing_videos(row, model)))
     if row.failed and moving_model is not None and not moving_model.main_cause:
         findings += missing_videos + faults  # An error is worse than a fault that fails no video.
     else:
         findings += faults + missing_videos
     if row.pending:
         pending = f"{row.pending} pending"
-        findings.append(Finding(pending, "" if row.ok else pending))  # Table 1 counts the videos itself.
+        findings.append(Finding(pending, "") if row.ok else _count_lack(pending))  # Table 1 counts the videos itself.
     return findings
+
+
+def select_for_table_1(row: TableRow, model: ModelStability | None, findings: Sequence[Finding]) -> list[Finding]:
+    """Return the findings that Table 1 shows: all missing and broken videos, and one fault of most videos.
+
+    A trivial baseline or the ground truth gets its label instead of a fault.
+    """
+    lacks = [finding for finding in findings if finding.is_lack]
+    if row.block != "systems":
+        return [Finding(REFERENCE_TITLES[row.block], REFERENCE_TITLES[row.block]), *lacks]
+    faults = list(findings)
+    if model is not None:  # Most videos may fail although no single cause is that frequent.
+        faults.append(_count_fault("", "failures", len(model.failed), len(model.videos), "videos that fail any check"))
+    widespread = [fault for fault in faults if fault.is_widespread]
+    return [*lacks, *widespread[:1]]
 
 
 def name_counted_event(event: ModelEvent) -> str:
@@ -74,21 +117,26 @@ def name_counted_event(event: ModelEvent) -> str:
 
 def _find_main_faults(model: ModelStability | None, event: ModelEvent | None) -> list[Finding]:
     """Return the most frequent cause of failure, and then the event. If both are the same, they are one finding."""
-    findings = []
-    if model is not None and model.main_cause:
-        name, num_failed = name_main_cause(model), _count_main_cause(model)
-        count = f"{num_failed}/{len(model.videos)}"
-        kind = model.main_kind if model.main_cause == DEGRADATION else model.main_cause
-        brief = f"{BRIEF_CAUSES.get(kind, name)} {count}"
-        if event is not None and event.videos == num_failed and _is_main_cause(event, model):
-            return [Finding(name_counted_event(event), brief)]
-        findings.append(Finding(f"{name} {count}", brief))
-    if event is not None:
-        # A fault that fails no video must not read as worse than a failure in fewer videos.
-        is_minor = model is not None and not model.main_cause and bool(event.fault.unit)
-        name = f"minor {event.fault.verb}" if is_minor else event.fault.verb
-        findings.append(Finding(name_counted_event(event), f"{name} {event.videos}/{event.total}"))
-    return findings
+    if model is None or not model.main_cause:
+        return [] if event is None else [_describe_event(event, is_checked=model is not None)]
+    name, num_failed, total = name_main_cause(model), _count_main_cause(model), len(model.videos)
+    kind = model.main_kind if model.main_cause == DEGRADATION else model.main_cause
+    videos = f"videos that first fail by {CAUSE_MEANINGS.get(model.main_cause, name)}"
+    cause = _count_fault(f"{name} {num_failed}/{total}", BRIEF_CAUSES.get(kind, name), num_failed, total, videos)
+    if event is None:
+        return [cause]
+    if event.videos == num_failed and _is_main_cause(event, model):
+        return [cause._replace(text=name_counted_event(event))]
+    # In Table 1, the count of the event would be taken for the number of videos that fail.
+    return [cause, Finding(name_counted_event(event), "")]
+
+
+def _describe_event(event: ModelEvent, *, is_checked: bool) -> Finding:
+    """Return the finding on an event of a model in whose videos no failure was found."""
+    word, videos = event.fault.verb, "videos with this fault at the same frames"
+    if is_checked and event.fault.unit:  # It must not read as worse than a failure in fewer videos.
+        word, videos = f"minor {word}", f"{videos}, too faint to fail them"
+    return _count_fault(name_counted_event(event), word, event.videos, event.total, videos)
 
 
 def name_main_cause(model: StabilityStatistics) -> str:
@@ -118,21 +166,23 @@ def _is_main_cause(event: ModelEvent, model: ModelStability) -> bool:
     return any(abs(frame / event.fps - onset) < SAME_EVENT_SECONDS for frame in event.frames for onset in onsets)
 
 
-def _name_exclusions(row: TableRow, model: ModelStability | None) -> Iterator[str]:
+def _find_exclusions(row: TableRow, model: ModelStability | None) -> Iterator[Finding]:
     """Yield the reasons why the model, or some of its videos, cannot be taken at face value."""
-    yield row.reference_note
-    yield REFERENCE_TITLES.get(row.block, "")
+    for label in filter(None, (row.reference_note, REFERENCE_TITLES.get(row.block))):
+        yield Finding(label, label.partition(": ")[0])
     if row.broken:
         kind, _ = Counter(row.broken).most_common(1)[0]
-        yield f"{len(row.broken)} broken ({content.KINDS[kind]})"
+        yield _count_lack(f"{len(row.broken)} broken ({content.KINDS[kind]})")
     for flag in row.flags:
         # If the videos were checked for failures, a few static ones are among the failed videos.
         if flag.kind is FlagKind.STATIC and (flag.unranked or model is None):
-            yield flag.label
+            word, _, _ = flag.label.rpartition(" ")
+            meaning = f"{word.capitalize()}: videos that are mostly static or repeat."
+            yield Finding(flag.label, flag.label, meaning, is_widespread=bool(flag.unranked))
     if row.is_incomparable or (model is not None and model.has_other_detector):
-        yield "not comparable"
+        yield Finding("not comparable", "not comparable")
     elif row.unranked:
-        yield NOT_RANKED
+        yield Finding(NOT_RANKED, NOT_RANKED)
 
 
 def _find_other_faults(model: ModelStability) -> Iterator[Finding]:
@@ -140,17 +190,20 @@ def _find_other_faults(model: ModelStability) -> Iterator[Finding]:
     total = len(model.videos)
     for kind, count in model.uncounted.items():
         noun = FAILURE_KINDS[kind].noun
-        yield Finding(f"{noun} in {count} (not counted)", f"{BRIEF_CAUSES.get(kind, noun)} {count}/{total}")
+        videos = "videos with this failure, for which not all models were checked"
+        yield _count_fault(f"{noun} in {count} (not counted)", BRIEF_CAUSES.get(kind, noun), count, total, videos)
     if model.mostly_stagnates:
         checked = [video for video in model.videos.values() if video.has_stagnation_score]
-        stagnant = f"{sum(video.stagnation_onset is not None for video in checked)}/{len(checked)}"
-        yield Finding(f"hardly changes {stagnant}", f"stagnates {stagnant}")
+        count = sum(video.stagnation_onset is not None for video in checked)
+        text = f"hardly changes {count}/{len(checked)}"
+        yield _count_fault(text, "stagnates", count, len(checked), "videos that hardly change in the end")
     lasting = [video for video in model.videos.values() if video.onset is None]
     if count := sum(video.degradation_onset is not None for video in lasting):
         text = f"{count_noun(count, 'video degrades', 'videos degrade')} briefly"
-        yield Finding(text, f"minor decay {count}/{total}")
+        yield _count_fault(text, "minor decay", count, total, "videos that lose some quality, and recover")
     if count := sum(video.subject_onset is not None for video in lasting):
-        yield Finding(f"subject changes in {count_noun(count, 'video')}", f"new subject {count}/{total}")
+        text = f"subject changes in {count_noun(count, 'video')}"
+        yield _count_fault(text, "new subject", count, total, "videos whose subject changes")
     if not model.onsets and not all(video.has_degradation_score for video in lasting):
         yield Finding("degradation unchecked", "partly unchecked")
 

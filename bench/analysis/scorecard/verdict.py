@@ -161,16 +161,10 @@ def _describe_motion(tied: Sequence[ScorecardRow], results: Results) -> str:
     return f", but {fastest.model.title} moves {factor:.1f} times as much as {second.model.title}"
 
 
-def find_sole_leader(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame) -> TableRow | None:
-    """Return the model that has the best mark in a column and is significantly better than all its rivals, if any.
-
-    The variants below the rule of Table 1 are no rivals.
-    """
-    if column.name in GUARD_METRICS:
-        return None
-    contenders = [row for row in rows if not row.is_variant_below_rule]
-    leaders = rank_models(contenders, column, comparisons).leaders
-    return next((row for row in contenders if leaders == [row.method] and row.marks.get(column.name) == "best"), None)
+def _find_sole_leader(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame) -> TableRow | None:
+    """Return the model that has the best mark in a column and is significantly better than all its rivals, if any."""
+    leaders = rank_models(rows, column, comparisons).leaders
+    return next((row for row in rows if leaders == [row.method] and row.marks.get(column.name) == "best"), None)
 
 
 def _judge_metrics(models: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame) -> str:
@@ -185,12 +179,12 @@ def _judge_metrics(models: Sequence[TableRow], columns: Sequence[MetricInfo], co
         return "The models cannot be ranked"
 
     won_columns: dict[str, list[MetricInfo]] = {}
-    among = ", variants aside," if any(row.is_variant_below_rule for row in models) else ""
+    among = ""
     for column in contests:
-        if leader := find_sole_leader(models, column, comparisons):
+        if leader := _find_sole_leader(models, column, comparisons):
             won_columns.setdefault(leader.title, []).append(column)
             if rank_models(models, column, comparisons).left_out:
-                among = among or AMONG_RANKED
+                among = AMONG_RANKED
     if has_too_few_prompts(tests):
         return "Too few prompts to name a winner"
     if not won_columns:

@@ -12,6 +12,8 @@ import pandas as pd
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.comparisons import has_too_few_prompts, name_test
 from bench.analysis.inline_code import without_backticks
+from bench.analysis.metric_names import TIME_TO_FAILURE, is_survival_time
+from bench.analysis.ranking.marks import is_better_mean
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.caveats import MOTION_METRICS, WON_BY_FROZEN_VIDEOS
@@ -22,9 +24,13 @@ from bench.store.external_videos import may_be_outdated, outdated_reason
 from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
+from metrics.stability import STABLE_TIME
 
 OWN_START = "†"
 """Marks a model that generates its own first frames."""
+
+UNRANKED_SIGN = "‡"
+"""Marks a model of Table 1 that is not ranked."""
 
 NOT_COMPARED = "≠"
 """Marks a score that cannot be compared with the scores of the other models."""
@@ -32,8 +38,18 @@ NOT_COMPARED = "≠"
 LOWER_BOUND = "≥"
 """Marks a mean time that includes videos which end before they fail."""
 
-MEDIAN_NOTE = "the median is shown where a few videos dominate the mean"
-"""Explains the median beside some means. See `bench.analysis.stats.intervals.Summary.is_skewed`."""
+LEGEND = {
+    OWN_START: f"{OWN_START} Generates its own first frames.",
+    UNRANKED_SIGN: f"{UNRANKED_SIGN} Not ranked.",
+    NOT_COMPARED: f"{NOT_COMPARED} Not compared with the other models.",
+    LOWER_BOUND: f"{LOWER_BOUND}: some videos end before failing.",
+}
+"""The explanation of each sign, for every table and figure."""
+
+OUTLIERS = "A few videos dominate the mean"
+"""The reason for a median. See `bench.analysis.stats.intervals.Summary.is_skewed`."""
+
+MEDIAN_NOTE = f"{OUTLIERS} where a median is shown."
 
 UNVERIFIED_CAUSE = (
     "an earlier release decoded held frames of animations and some uses of --rate differently, and the video files are "
@@ -119,12 +135,8 @@ def select_notes(notes: Iterable[Note], columns: Sequence[MetricInfo]) -> Iterat
 
 
 def _explain_marks(rows: Sequence[TableRow], records: Sequence[Record]) -> Iterator[Note]:
-    own_start = [row.title for row in rows if row.own_start]
-    if own_start:
-        makes = pluralize(len(own_start), "makes its", "make their")
-        does = pluralize(len(own_start), "does", "do")
-        text = f"{OWN_START} {join_words(own_start)} {makes} own first frames and {does} not continue the shared ones."
-        yield Note(NoteKind.OWN_START, text)
+    if any(row.own_start for row in rows):
+        yield Note(NoteKind.OWN_START, LEGEND[OWN_START])
 
     intervals = describe_intervals(rows, records)
     if intervals:
@@ -134,16 +146,15 @@ def _explain_marks(rows: Sequence[TableRow], records: Sequence[Record]) -> Itera
 
     if any(score.is_skewed for row in rows for score in row.scores.values()):
         advice = "The two then differ by more than half of the mean."
-        yield Note(NoteKind.MEDIAN, f"{MEDIAN_NOTE.capitalize()}.", advice)
+        yield Note(NoteKind.MEDIAN, MEDIAN_NOTE, advice)
 
     if any(row.lower_bounds for row in rows):
-        yield Note(NoteKind.LOWER_BOUND, f"{LOWER_BOUND}: a lower bound, because some videos end before they fail.")
+        yield Note(NoteKind.LOWER_BOUND, LEGEND[LOWER_BOUND])
 
     excluded = [row.title for row in rows if _has_incomparable_mean(row)]
     if excluded:
-        reason = "their prompts, video formats or settings differ"
-        text = f"{NOT_COMPARED}: not compared with the other models ({join_words(excluded)}): {reason}."
-        yield Note(NoteKind.NOT_COMPARED, text)
+        advice = f"The prompts, video formats or settings of {join_words(excluded)} differ."
+        yield Note(NoteKind.NOT_COMPARED, LEGEND[NOT_COMPARED], advice)
 
 
 def _has_incomparable_mean(row: TableRow) -> bool:
@@ -200,7 +211,7 @@ def _warn_of_few_prompts(comparisons: pd.DataFrame) -> str:
 
 
 def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[Note]:
-    """Yield a warning about the columns on which a frozen video scores best."""
+    """Yield a warning about the columns on which a frozen video scores well."""
     affected = []
     showing_motion = []
     for column in columns:
@@ -215,8 +226,20 @@ def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[Note]:
         return
     pronoun = pluralize(len(affected), "it", "them")
     motion = join_words(showing_motion) or "a measure of motion"
-    text = f"A frozen video scores best on {join_words(affected)}: read {pronoun} beside {motion}."
+    text = f"A frozen video scores well on {join_words(affected)}: read {pronoun} beside {motion}."
     yield Note(NoteKind.FROZEN_WINNERS, text)
+
+
+def explain_excused_degradation(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[str]:
+    """Return a sentence if a table shows a time to failure that is longer than the stable time beside it."""
+    times = {column.name for column in columns if is_survival_time(column)}
+    if times != {TIME_TO_FAILURE.name, STABLE_TIME}:
+        return []
+    for row in rows:
+        failure, stable = row.scores[TIME_TO_FAILURE.name].mean, row.scores[STABLE_TIME].mean
+        if failure is not None and stable is not None and is_better_mean(TIME_TO_FAILURE, failure, stable):
+            return ["Unlike the stable time, the time to failure excuses mild degradation that recovers."]
+    return []
 
 
 def describe_outdated_scores(records: Sequence[Record]) -> Iterator[Note]:

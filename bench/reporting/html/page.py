@@ -26,7 +26,7 @@ from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.metric_names import is_time_to_failure
-from bench.analysis.sentences.footnotes import LOWER_BOUND, MEDIAN_NOTE, NOT_COMPARED, OWN_START, describe_intervals
+from bench.analysis.sentences.footnotes import describe_intervals
 from bench.analysis.temporal.breaks import KINDS
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_unit
@@ -48,6 +48,7 @@ from bench.reporting.tables.breaks import describe_evidence
 from bench.reporting.tables.causes import count_first_failures, name_first_failure
 from bench.reporting.tables.display import find_shared_flags, split_columns
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
+from bench.reporting.tables.legend import explain_signs
 from bench.reporting.templates import create_environment
 from bench.store.records import describe_status
 from metrics.api import MetricInfo
@@ -214,15 +215,7 @@ def write_score_caption(report: Report, columns: Sequence[MetricInfo]) -> str:
         sentences.append("Bold scores have or share a significant lead.")
     elif not report.comparisons.empty and significant_pairs(report.comparisons).empty:
         sentences.append("No difference is significant.")
-    if any(cell.sign == NOT_COMPARED for cell in cells):
-        sentences.append(f"{NOT_COMPARED} marks scores that are not compared with the other models.")
-    if any(cell.bound for cell in cells):
-        sentences.append(f"{LOWER_BOUND} marks a lower bound: some videos end before they fail.")
-    if any(cell.median for cell in cells):
-        sentences.append(f"{MEDIAN_NOTE.capitalize()}.")
-    if any(row.own_start for row in report.rows):
-        sentences.append(f"{OWN_START} marks models that generate their own first frames.")
-    return " ".join(sentences)
+    return " ".join([*sentences, *explain_signs(report.rows, columns)])
 
 
 def _describe_details(report: Report) -> dict[str, object]:

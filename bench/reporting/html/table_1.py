@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from markupsafe import Markup
+
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.stability_curves import select_curve_rows
 from bench.analysis.leaderboard.table_1 import build_table_1
@@ -12,12 +14,13 @@ from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.flags import Flag, FlagKind
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import Scorecard
-from bench.analysis.sentences.footnotes import MEDIAN_NOTE, NOT_COMPARED, OWN_START, describe_intervals
+from bench.analysis.sentences.footnotes import describe_intervals
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.table_1_curves import CUMULATIVE_FIGURE, WINDOWS_FIGURE
 from bench.reporting.tables.display import find_shared_flags
 from bench.reporting.tables.drift import DRIFT_HEADER, format_drift, scale_curves
-from bench.reporting.tables.formatting import UNRANKED_SIGN, format_score
+from bench.reporting.tables.formatting import format_unranked_sign
+from bench.reporting.tables.legend import explain_marks, explain_signs
 
 CURVE_WIDTH, CURVE_HEIGHT = 64, 18
 """The size of a model's curve in pixels."""
@@ -30,22 +33,15 @@ def describe_table_1(report: Report) -> dict[str, object]:
     table = build_table_1(report)
     heights = scale_curves(table.drift_curves)
     drawn = {row.method for row in select_curve_rows(report)}
-
-    signs = []
-    if any(row.own_start for row in report.rows):
-        signs.append(f"{OWN_START} Generates its own first frames, without the shared first chunk.")
-    if any(row.ok and row.unranked for row in report.rows):
-        signs.append(f"{UNRANKED_SIGN} Not ranked.")
-    if any(format_score(row, column).sign for row in report.rows for column in table.columns):
-        signs.append(f"{NOT_COMPARED} Not compared.")
-    if any(format_score(row, column).median for row in report.rows for column in table.columns):
-        signs.append(f"{MEDIAN_NOTE.capitalize()}.")
+    marks = explain_marks(table.models, table.columns, best="<b>{}</b>", second="<u>{}</u>")
+    signs = explain_signs(table.models, table.columns, is_table_1=True)
     return {
         "table_1": table,
-        "table_1_signs": signs,
+        "table_1_marks": Markup(marks),  # noqa: S704 (it has no text of the user)
+        "table_1_legend": [*signs, table.drift_legend, *table.finding_legend],
         "table_1_flags": _select_flags(report.rows),
         "table_1_intervals": describe_intervals(report.rows, report.results.records),
-        "unranked_sign": UNRANKED_SIGN,
+        "format_unranked_sign": format_unranked_sign,
         "drift_header": DRIFT_HEADER,
         "drifts": {method: format_drift(curve).replace("-", "−") for method, curve in table.drift_curves.items()},
         "drift_points": {method: _list_points(curve) for method, curve in heights.items()},

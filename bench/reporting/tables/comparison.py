@@ -13,6 +13,7 @@ from typing import Any
 from xml.etree import ElementTree
 
 from bench._system.console import escape_text
+from bench.analysis.ranking.precision import count_decimals
 from bench.analysis.regression.gate import Margin, VersionComparison
 from bench.analysis.regression.power import PowerAnalysis
 from bench.analysis.sentences.footnotes import LOWER_BOUND
@@ -27,6 +28,7 @@ from bench.reporting.tables.formatting import ARROWS, format_header, format_valu
 from bench.reporting.templates import escape_markdown
 from bench.reporting.terminal.scorecard import format_card
 from bench.reporting.terminal.screen import PIPE, Screen
+from metrics.registry import BUILT_IN
 
 COLUMN_HEADERS = (
     "metric",
@@ -100,10 +102,11 @@ def format_comparison_row(row: Any) -> tuple[str, ...]:
     interval = "–"
     if row.interval == "sign-flip":
         interval = f"[{format_difference(row.low, row.unit)}, {format_difference(row.high, row.unit)}]"
+    decimals = 0 if row.metric in BUILT_IN else count_decimals([row.old, row.new])
     return (
         f"{row.title} {ARROWS[row.better]}",
-        _format_mean(row.old, row.unit, is_lower_bound=row.old_is_lower_bound),
-        _format_mean(row.new, row.unit, is_lower_bound=row.new_is_lower_bound),
+        _format_mean(row.old, row.unit, decimals, is_lower_bound=row.old_is_lower_bound),
+        _format_mean(row.new, row.unit, decimals, is_lower_bound=row.new_is_lower_bound),
         format_difference(row.difference, row.unit),
         interval,
         "–" if row.p_adjusted is None else f"{row.p_adjusted:.2g}",
@@ -145,8 +148,8 @@ def format_power_table(old: str, estimates: Sequence[PowerAnalysis], screen: Scr
     return format_card("Prompts needed to detect a regression with 80% power:", rows, lines, screen)
 
 
-def _format_mean(mean: float | None, unit: str, *, is_lower_bound: bool) -> str:
-    text = format_value(mean, unit)
+def _format_mean(mean: float | None, unit: str, decimals: int, *, is_lower_bound: bool) -> str:
+    text = format_value(mean, unit, decimals)
     return f"{LOWER_BOUND} {text}" if is_lower_bound else text
 
 

@@ -24,6 +24,8 @@ def build_first_seconds_table(report: Report) -> list[tuple[str, ...]]:
     columns = [["model", *(row.title for row in rows)]]
     for name, start, stop in windows.itertuples(index=False):
         metric = report.by_name[name]
-        cells = [format_value(values.get((row.method, name, start)), metric.unit) for row in rows]
+        cells = [
+            format_value(values.get((row.method, name, start)), metric.unit, row.decimals.get(name, 0)) for row in rows
+        ]
         columns.append([f"{display_title(metric)} {start:g}–{stop:g} s", *cells])
     return list(zip(*columns, strict=True))

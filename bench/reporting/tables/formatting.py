@@ -5,10 +5,13 @@ Example:
     ('6069.7', '52.34', '0.04', '0.0012', '–')
     >>> format_value(0.98645, "cosine"), format_value(0.00004, "cosine")
     ('0.9865', '4e-05')
+    >>> format_value(0.99812, decimals=4), format_value(0.0123456, decimals=5), format_value(1.236e-7, decimals=10)
+    ('0.9981', '0.01235', '1.236e-07')
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import groupby
@@ -18,7 +21,7 @@ from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.metric_names import GUARD_METRICS
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.rows import Block, TableRow
-from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START
+from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, UNRANKED_SIGN
 from bench.analysis.stats.intervals import DECIBELS, Summary
 from metrics.api import MetricInfo
 from metrics.reference.fidelity import IDENTICAL_PSNR
@@ -30,9 +33,6 @@ FEWER_VIDEOS = "§"
 
 HAS_MEDIAN = "ᵐ"
 """Marks a mean that a few videos dominate, in a table whose caption gives the median."""
-
-UNRANKED_SIGN = "‡"
-"""Marks a model of Table 1 that is not ranked."""
 
 TABLE_1_FILE = "mawe-scuts-clip.tex"
 """The file with the three columns of Table 1. `table1.tex` has all metrics."""
@@ -49,12 +49,13 @@ def is_identical(value: float, unit: str) -> bool:
     return unit == DECIBELS and value > IDENTICAL_PSNR - 1
 
 
-def format_value(value: float | None, unit: str = "") -> str:
+def format_value(value: float | None, unit: str = "", decimals: int = 0) -> str:
     """Format a number with one decimal from 100, two decimals from 0.1, and two significant digits below that.
 
     Args:
         value: The number. None is formatted as a dash.
         unit: The metric's unit. Units in `FOUR_DECIMAL_UNITS` get four decimals.
+        decimals: The fewest decimals to show. See `count_decimals`.
     """
     if value is None:
         return "–"
@@ -62,12 +63,20 @@ def format_value(value: float | None, unit: str = "") -> str:
         return "identical"
     size = abs(value)
     if unit in FOUR_DECIMAL_UNITS and (size >= 0.001 or size == 0):
-        return f"{value:.4f}"
+        return f"{value:.{max(4, decimals)}f}"
     if size >= 100:
-        return f"{value:.1f}"
+        return f"{value:.{max(1, decimals)}f}"
     if size >= 0.0995 or size == 0:  # Two significant digits would round 0.0995 to 0.1.
-        return f"{value:.2f}"
-    return f"{value:.2g}"
+        return f"{value:.{max(2, decimals)}f}"
+    return format_significant(value, 2, decimals)
+
+
+def format_significant(value: float, digits: int, decimals: int = 0) -> str:
+    """Format a number with `digits` significant digits, or with more if it needs them to show `decimals` decimals."""
+    if not decimals or not value or not math.isfinite(value):
+        return f"{value:.{digits}g}"
+    needed_digits = decimals + math.floor(math.log10(abs(value))) + 1
+    return f"{value:#.{needed_digits}g}" if needed_digits > digits else f"{value:.{digits}g}"
 
 
 def format_cost(value: float | None) -> str:
@@ -122,7 +131,7 @@ class FormattedScore:
         return " ".join(parts)
 
 
-def format_mean(summary: Summary, videos: int, unit: str = "", mark: str = "", sign: str = "") -> FormattedScore:
+def format_mean(summary: Summary, videos: int, unit: str = "", decimals: int = 0) -> FormattedScore:
     """Format the summary of a model that has `videos` finished videos.
 
     Example:
@@ -132,12 +141,12 @@ def format_mean(summary: Summary, videos: int, unit: str = "", mark: str = "", s
     """
     interval = median = count = ""
     if summary.low is not None and summary.high is not None:
-        interval = f"[{format_value(summary.low, unit)}, {format_value(summary.high, unit)}]"
+        interval = f"[{format_value(summary.low, unit, decimals)}, {format_value(summary.high, unit, decimals)}]"
     if summary.is_skewed:
-        median = format_value(summary.median, unit)
+        median = format_value(summary.median, unit, decimals)
     if summary.n not in (0, videos):
         count = f"{summary.n} of {videos}"
-    return FormattedScore(format_value(summary.mean, unit), mark, sign, interval, median, count)
+    return FormattedScore(format_value(summary.mean, unit, decimals), interval=interval, median=median, count=count)
 
 
 def is_bold(row: TableRow, column: MetricInfo) -> bool:
@@ -157,10 +166,9 @@ def format_score(row: TableRow, column: MetricInfo) -> FormattedScore:
     if summary.mean is not None and not row.is_compared_on(column.name):
         sign = NOT_COMPARED
     mark = "best" if is_bold(row, column) else ""
-    score = format_mean(summary, row.ok, column.unit, mark, sign)
-    if summary.n and column.name in row.lower_bounds:
-        return replace(score, bound=LOWER_BOUND)
-    return score
+    bound = LOWER_BOUND if summary.n and column.name in row.lower_bounds else ""
+    score = format_mean(summary, row.ok, column.unit, row.decimals.get(column.name, 0))
+    return replace(score, mark=mark, sign=sign, bound=bound)
 
 
 def format_video_count(row: TableRow) -> str:
@@ -178,6 +186,11 @@ def format_published(row: TableRow) -> str:
     if not row.published:
         return ""
     return " / ".join(f"{row.published[metric]:g}" for metric in TABLE_1)
+
+
+def format_unranked_sign(row: TableRow) -> str:
+    """Return the sign that follows the name of a model of Table 1 that has videos but is not ranked, or ""."""
+    return UNRANKED_SIGN if row.ok and row.unranked else ""
 
 
 def format_model_name(row: TableRow) -> str:

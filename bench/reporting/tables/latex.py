@@ -19,14 +19,13 @@ from bench._system.console import count_noun, pluralize
 from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS
 from bench.analysis.hardware import UNKNOWN_HARDWARE
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.leaderboard.table_1 import describe_significance
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.ranking.flags import Flag
 from bench.analysis.ranking.marks import rank_models
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.results_folder import STORED_LABELS
 from bench.analysis.sentences.caveats import write_caveats
-from bench.analysis.sentences.footnotes import NOT_COMPARED, Note, NoteKind, select_notes
+from bench.analysis.sentences.footnotes import NOT_COMPARED, Note, NoteKind, explain_excused_degradation, select_notes
 from bench.analysis.temporal.windows import column_metric
 from bench.reporting.tables.display import arrange_for_display, find_shared_flags, select_scored_columns
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
@@ -59,6 +58,7 @@ A row of medians counts as half a model.
 CAPTION_NOTES = (
     NoteKind.OWN_START,
     NoteKind.OUTDATED_FRAMES,
+    NoteKind.NOT_COMPARED,
     NoteKind.LOWER_BOUND,
     NoteKind.INTERVALS,
     NoteKind.MEDIAN,
@@ -253,7 +253,7 @@ def _list_small_print(flags: str, cells: Sequence[FormattedScore], show_interval
 def format_marked_mean(cell: FormattedScore, minus_sign: str = "-") -> str:
     """Return a mean with its signs, in bold if its mark is "best", and underlined if it is "second"."""
     text = escape_latex(cell.number)
-    if text.startswith("-"):
+    if cell.number.startswith("-"):  # The dash of a missing score also starts with "-" once it is escaped.
         text = minus_sign + text.removeprefix("-")
     if cell.mark == "best":
         text = rf"\textbf{{{text}}}"
@@ -317,6 +317,7 @@ def _list_caveats(report: Report, layout: _ScoreLayout) -> Iterator[str]:
         sentences += report.protocol.caveats
     if report.duration_note:
         sentences += [report.duration_note, *report.describe_uncut(layout.columns)]
+    sentences += explain_excused_degradation(report.rows, layout.columns)
     sentences += write_caveats(report.rows, layout.columns, report.results.records, advise=False)
     for sentence in sentences:
         if sentence[:1].islower():  # It starts with a model's name, which must keep its spelling.
@@ -334,8 +335,7 @@ def explain_bold(report: Report, columns: Sequence[MetricInfo]) -> str:
     """Return LaTeX source on what bold means in these columns, or that nothing is bold. Empty without tests."""
     if report.has_table_1:
         has_bold = any(is_bold(row, column) for row in report.rows for column in columns)
-        legend = f"Bold: {explain_best_means(report.rows)}." if has_bold else ""
-        return escape_latex(f"{legend} {describe_significance(report, columns)}".strip())
+        return escape_latex(f"Bold: {explain_best_means(report.rows)}.") if has_bold else ""
     has_leader = [report.has_winner(column.name) for column in columns]
     if not any(has_leader):
         return "No column has a significant leader." if len(report.comparisons) else ""
@@ -353,8 +353,6 @@ def _explain_marks(report: Report, layout: _ScoreLayout) -> Iterator[str]:
     has_marks = any(cell.mark for cell in cells)
     if bold := explain_bold(report, layout.columns):
         yield bold
-    if any(cell.sign == NOT_COMPARED for cell in cells):
-        yield escape_latex(f"{NOT_COMPARED}: not compared with the other models.")
     for note in _select_notes(report, layout.columns, cells):
         explains_winner = has_marks and note.kind is NoteKind.TESTS
         if explains_winner or note.kind in CAPTION_NOTES:

@@ -9,12 +9,12 @@ from typing import NamedTuple
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.leaderboard.main_columns import find_table_1_columns
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.leaderboard.table_1 import describe_significance
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.scorecard.card import NO_VALUE, ScorecardRow, write_legend
+from bench.analysis.scorecard.card import NO_VALUE, write_legend
 from bench.analysis.sentences.detector import find_detector_accuracies
-from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START
+from bench.analysis.sentences.footnotes import LEGEND, LOWER_BOUND, explain_excused_degradation
+from bench.analysis.sentences.names import format_range
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
 from bench.reporting.tables.causes import count_first_failures
 from bench.reporting.tables.display import arrange_for_display, select_scored_columns
@@ -24,14 +24,14 @@ from bench.reporting.tables.formatting import (
     FEWER_VIDEOS,
     HAS_MEDIAN,
     TABLE_1_FILE,
-    UNRANKED_SIGN,
     FormattedScore,
     format_counted_name,
     format_header,
     format_score,
-    list_medians,
+    format_unranked_sign,
 )
 from bench.reporting.tables.latex import explain_bold, format_marked_mean, has_detector_column, list_comments
+from bench.reporting.tables.legend import explain_marks, explain_signs
 from bench.reporting.tables.review import describe_review, format_mean_time
 from bench.reporting.tables.tex_source import TexRow, TexTable, escape_latex, render_tex_tables
 from metrics.api import MetricInfo
@@ -62,8 +62,13 @@ def format_paper_table(report: Report) -> str:
     return _format_table(report, _select_columns(report), motion)
 
 
-def format_table_1_latex(report: Report) -> str:
-    """Return `mawe-scuts-clip.tex`: the rows and the marks of Table 1, with the paper's three columns."""
+def format_table_1_latex(report: Report, answer: str) -> str:
+    """Return `mawe-scuts-clip.tex`: the rows and the marks of Table 1, with the paper's three columns.
+
+    Args:
+        report: The content. Its titles may have a prefix for print.
+        answer: The sentence under Table 1, as the screen and the page show it.
+    """
     report = replace(arrange_for_display(report), review=None)
     columns = find_table_1_columns(report.results, report.columns)
     cells = [_format_cell(row, column) for row in report.rows for column in columns]
@@ -75,20 +80,18 @@ def format_table_1_latex(report: Report) -> str:
             title = VARIANTS
         else:
             title = ""
-        name = format_counted_name(row) + (f" {UNRANKED_SIGN}" if row.ok and row.unranked else "")
+        name = f"{format_counted_name(row)} {format_unranked_sign(row)}".rstrip()
         means = [_format_table_1_mean(row, column) for column in columns]
         groups.setdefault(title, []).append([escape_latex(name), *means])
 
-    sentences = []
-    if any(column.name in row.marks for row in report.rows for column in columns):
-        scope = ", excluding variants" if VARIANTS in groups else ""
-        sentences.append(f"Bold: best mean; underlined: second best{scope}.")
-    sentences.append(describe_significance(report, columns))
-    if any(row.ok and row.unranked for row in report.rows):
-        sentences.append(f"{UNRANKED_SIGN}: not ranked.")
-    marks = escape_latex(" ".join(filter(None, sentences)))
+    opening = [_describe_means(report), answer, *_list_caveats(report, columns)]
+    signs = [
+        *explain_signs(report.rows, columns, is_table_1=True, median_sign=HAS_MEDIAN),
+        _explain_partial_means(cells),
+    ]
+    marks = explain_marks(report.rows, columns, best=r"\textbf{{{}}}", second=r"\underline{{{}}}")
     table = TexTable(
-        caption=_write_caption(report, columns, cells, marks, has_motion=False),
+        caption=_join_caption(opening, marks, signs),
         headers=[format_header(column) for column in columns],
         groups=list(groups.items()),
         notes=[*list_comments(report, columns, cells), *_list_partial_means(report.rows, columns)],
@@ -229,29 +232,51 @@ def _list_partial_means(rows: Sequence[TableRow], columns: Sequence[MetricInfo])
 def _write_caption(
     report: Report, columns: Sequence[MetricInfo], cells: Sequence[FormattedScore], marks: str, *, has_motion: bool
 ) -> str:
-    """Return a caption on the videos, on any toy networks, and on the signs. `marks` is the source on bold numbers."""
+    """Return the caption of `paper-table.tex`. `marks` is the LaTeX source of the sentence on bold numbers."""
     details = [describe_prompt_count(report.results)]
     detectors = list(find_detector_accuracies(report.results.records))
     if detectors and has_detector_column(columns):
         details.append(f"degradation {pluralize(len(detectors), 'detector')}: {'; '.join(detectors)}")
-    reviewed_rows = list(report.review.rows.values()) if report.review else []
-    legend = _list_legend(report.rows, cells, reviewed_rows)
-    if medians := list_medians(report.rows, columns):
-        legend.append(f"{HAS_MEDIAN}: a few videos dominate the mean ({medians})")
-    on_videos = [
-        f"Mean scores over {_count_videos(report.rows)} per model ({'; '.join(details)}).",
+    sample = f"Mean scores over {_count_videos(report.rows)} per model ({'; '.join(details)})."
+
+    signs = []
+    if report.review and report.review.rows:
+        signs.append(describe_review(report.review))
+        if any(LOWER_BOUND in row.time_text for row in report.review.rows.values()):
+            signs.append(LEGEND[LOWER_BOUND])
+    signs += [
+        *explain_signs(report.rows, columns, median_sign=HAS_MEDIAN),
+        _explain_partial_means(cells),
+        write_legend(has_bound=False, motion_reference=report.scorecard.motion_reference if has_motion else ""),
+    ]
+    return _join_caption([sample, *_list_caveats(report, columns)], marks, signs)
+
+
+def _join_caption(opening: Sequence[str], marks: str, signs: Sequence[str]) -> str:
+    """Return the source of a caption, without empty or repeated sentences. Only `marks` is already LaTeX source."""
+    sentences = [*map(escape_latex, opening), marks, *map(escape_latex, signs)]
+    return " ".join(dict.fromkeys(filter(None, sentences)))
+
+
+def _describe_means(report: Report) -> str:
+    """Return the first sentence of Table 1's caption, such as "Means over 50 prompts, 240 frames."."""
+    sample = [describe_prompt_count(report.results)]
+    if len(report.results.seeds) > 1:
+        sample.append(f"{len(report.results.seeds)} seeds")
+    frames = [record.num_frames for record in report.results.records if record.status == "ok"]
+    sample.append(f"{format_range(str(min(frames)), str(max(frames)))} frames")
+    return f"Means over {', '.join(sample)}."
+
+
+def _list_caveats(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
+    """Return the sentences of a caption on toy networks, and on what the scores cover. Some may be empty."""
+    return [
         describe_toys(report.rows, columns, report.results.records),
         report.duration_note,
         *report.describe_uncut(columns),
+        *explain_excused_degradation(report.rows, columns),
         "Broken videos count as failed." if any(row.broken for row in report.rows) else "",
     ]
-    on_signs = [
-        describe_review(report.review) if report.review and reviewed_rows else "",
-        f"{'; '.join(legend)}." if legend else "",
-        write_legend(has_bound=False, motion_reference=report.scorecard.motion_reference if has_motion else ""),
-    ]
-    sentences = [*map(escape_latex, on_videos), marks, *map(escape_latex, on_signs)]
-    return " ".join(filter(None, sentences))
 
 
 def _count_videos(rows: Sequence[TableRow]) -> str:
@@ -263,20 +288,9 @@ def _count_videos(rows: Sequence[TableRow]) -> str:
     return f"{fewest} to {most} videos"
 
 
-def _list_legend(
-    rows: Sequence[TableRow], cells: Sequence[FormattedScore], reviewed_rows: Sequence[ScorecardRow]
-) -> list[str]:
-    """Return a few words on each sign that occurs in the table."""
-    legend = []
-    if any(cell.bound for cell in cells) or any(LOWER_BOUND in row.time_text for row in reviewed_rows):
-        legend.append(f"{LOWER_BOUND}: lower bound")
-    partial_counts = sorted({cell.count for cell in cells if cell.count})
-    if len(partial_counts) == 1:
-        legend.append(f"{FEWER_VIDEOS}: mean over {partial_counts[0]} videos")
-    elif partial_counts:
-        legend.append(f"{FEWER_VIDEOS}: mean over fewer videos")
-    if any(cell.sign == NOT_COMPARED for cell in cells):
-        legend.append(f"{NOT_COMPARED}: not comparable")
-    if any(row.own_start for row in rows):
-        legend.append(f"{OWN_START}: own first frames, without the shared first chunk")
-    return legend
+def _explain_partial_means(cells: Sequence[FormattedScore]) -> str:
+    """Return the sentence on `FEWER_VIDEOS`, or "" if every mean covers all of its model's videos."""
+    counts = {cell.count for cell in cells if cell.count}
+    if not counts:
+        return ""
+    return f"{FEWER_VIDEOS}: mean over {counts.pop() if len(counts) == 1 else 'fewer'} videos."

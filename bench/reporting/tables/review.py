@@ -6,7 +6,7 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.scorecard.card import NO_VALUE, ScorecardRow
 from bench.analysis.scorecard.review import COMBINATION_RULE, ReviewSummary
-from bench.analysis.sentences.footnotes import LOWER_BOUND
+from bench.analysis.sentences.footnotes import LEGEND, LOWER_BOUND
 from bench.reporting.tables.formatting import format_model_name, format_score, format_value
 from bench.reporting.tables.tex_source import TexRow, TexTable, escape_latex
 
@@ -33,7 +33,7 @@ def build_review_tables(report: Report, main_label: str) -> list[TexTable]:
         lines.append(line)
     sentences = [describe_review(review), review.agreement]
     if any(LOWER_BOUND in row.time_text for row in (*review.rows.values(), *review.automatic_rows.values())):
-        sentences.append(f"{LOWER_BOUND}: lower bound.")
+        sentences.append(LEGEND[LOWER_BOUND])
     caption = escape_latex(" ".join(filter(None, sentences)))
     return [TexTable(caption, headers, [("", lines)], label=f"{main_label}-review", units=units, is_plain=True)]
 

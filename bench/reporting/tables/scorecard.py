@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
+from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import NO_VALUE, Scorecard, ScorecardRow
 from bench.analysis.titles import with_display_title
-from bench.reporting.tables.formatting import format_header, format_score
+from bench.reporting.tables.formatting import format_header, format_score, is_bold
 from metrics.api import MetricInfo
 
 FINDING_HEADER = "main finding"
@@ -17,22 +18,22 @@ TIME_HEADER = "mean time to failure"
 
 
 class Cell(NamedTuple):
-    """A number in a row. It `leads` if the model has or shares a significant lead in the column."""
+    """A number in a row. See `is_bold` for the meaning of bold."""
 
     header: str
     text: str
-    leads: bool = False
+    is_bold: bool = False
 
 
 def list_cells(scorecard: Scorecard, row: ScorecardRow, change_case: Callable[[str], str]) -> list[Cell]:
     """Return the numbers of a row. `change_case` applies to the headers that are not the title of a metric."""
     cells = []
     for column in map(with_display_title, scorecard.columns):
-        cells.append(Cell(format_header(column), format_plain_score(row.model, column), column.name in row.model.leads))
+        cells.append(Cell(format_header(column), format_plain_score(row.model, column), is_bold(row.model, column)))
     if scorecard.shows_failures:
         cells.append(Cell(change_case("failed"), row.failed_text))
     if not scorecard.columns:
-        cells.append(Cell(change_case(TIME_HEADER), row.time_text, row.leads))
+        cells.append(Cell(change_case(TIME_HEADER), row.time_text, is_bold(row.model, TIME_TO_FAILURE)))
     if scorecard.shows_motion:
         cells.append(Cell(change_case("motion"), row.motion_text))
     return cells

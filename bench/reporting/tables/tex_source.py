@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from itertools import zip_longest
 
 from bench._system.console import escape_text, to_one_line
-from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START
+from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, UNRANKED_SIGN
 from bench.reporting.tables.formatting import FEWER_VIDEOS, HAS_MEDIAN
 
 PREAMBLE = r"% \usepackage[T1]{fontenc} \usepackage{booktabs,graphicx,textcomp}"
@@ -57,9 +57,10 @@ _LATEX_ESCAPES = str.maketrans(
         ">": r"\textgreater{}",
         "|": r"\textbar{}",
         "–": "--",
+        "…": r"\ldots{}",
         "×": r"$\times$",
         OWN_START: r"\textdagger{}",
-        "‡": r"\textdaggerdbl{}",
+        UNRANKED_SIGN: r"\textdaggerdbl{}",
         LOWER_BOUND: r"$\geq$",
         NOT_COMPARED: r"$\neq$",
         FEWER_VIDEOS: r"\textsuperscript{\S}",

@@ -18,6 +18,7 @@ from bench._system.portability import make_relative
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, fail_if_broken
 from bench.analysis.dataframes.summary import summarize_records
 from bench.analysis.metric_names import is_survival_time, is_time_to_failure
+from bench.analysis.ranking.precision import count_decimals
 from bench.analysis.records.common_duration import with_capped_times
 from bench.analysis.records.time_to_failure import add_time_to_failure
 from bench.analysis.sentences.footnotes import LOWER_BOUND
@@ -26,7 +27,7 @@ from bench.analysis.temporal.stability import read_record_stability
 from bench.analysis.titles import display_title
 from bench.config.provenance import current_release
 from bench.reporting.tables.causes import count_first_failures, name_first_failure
-from bench.reporting.tables.formatting import format_header, is_identical
+from bench.reporting.tables.formatting import format_header, format_significant, is_identical
 from bench.reporting.terminal.plan_table import VIDEOS_AT_EACH_END, format_path, shorten_prompt
 from bench.reporting.terminal.screen import PIPE, Screen
 from bench.store.files import write_json
@@ -40,6 +41,8 @@ from metrics.runtime.availability import is_torch_installed
 
 MAX_LISTED_VIDEOS = 1000
 """Maximum number of videos that are listed in full. The JSON file always has all videos."""
+
+SIGNIFICANT_DIGITS = 4
 
 RESULTS_FORMAT = 1
 """The `format` version that `score --json` writes. Files without that field have version 1."""
@@ -63,11 +66,12 @@ def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo],
     """Return a text table with the scores and the status of each video."""
     names = [metric.name for metric in metrics]
     columns = _select_columns(records, metrics)
+    decimals = _choose_decimals(records, columns)
     rows = [("video", "prompt", "model", "frames", *map(format_header, columns), "status")]
     for record in map(fail_if_broken, records):
         prompt = shorten_prompt(record.prompt.text)
         frames = str(record.num_frames or "-")
-        scores = [_format_video_score(record, metric) for metric in columns]
+        scores = [_format_video_score(record, metric, decimals[metric.name]) for metric in columns]
         status = "; ".join([_describe_status(record, names), *record.flags])
         rows.append((format_path(record.source), prompt, record.title, frames, *scores, status))
     return screen.format_table(rows)
@@ -77,17 +81,28 @@ def format_model_table(records: Sequence[Record], metrics: Sequence[MetricInfo],
     """Return a text table with the number of videos and the mean scores of each model."""
     columns = _select_columns(records, metrics)
     by_method = _group_by_method(map(fail_if_broken, records))
+    decimals = _choose_decimals(records, columns)
     count_names = ("videos", "scored", "excluded")
     rows = [("model", *count_names, *map(format_header, columns))]
     for model in summarize_models(records, metrics):
         counts = [str(model[name]) for name in count_names]
         videos = by_method[model["method"]]
-        means = [_format_score(model["mean"][metric.name], metric, videos) for metric in columns]
+        means = [_format_score(model["mean"][metric.name], metric, videos, decimals[metric.name]) for metric in columns]
         rows.append((model["title"], *counts, *means))
     causes = [", ".join(count_first_failures(videos)) for videos in by_method.values()]
     if any(causes) and any(map(is_time_to_failure, columns)):
         rows = [(*row, cause or "-") for row, cause in zip(rows, ["first failures", *causes], strict=True)]
     return screen.format_table(rows)
+
+
+def _choose_decimals(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> dict[str, int]:
+    """Return the fewest decimals that tell the models' means apart, by metric. A built-in metric needs none."""
+    plugins = [metric for metric in metrics if not metric.is_built_in]
+    means: dict[str, list[float | None]] = {metric.name: [] for metric in metrics}
+    summaries = summarize_records(records, plugins) if plugins else {}
+    for (name, _), summary in summaries.items():
+        means[name].append(summary.mean)
+    return {name: count_decimals(values) for name, values in means.items()}
 
 
 def _group_by_method(records: Iterable[Record]) -> dict[str, list[Record]]:
@@ -275,19 +290,19 @@ def _get_value(record: Record, metric: str) -> float | None:
     return score.value if score is not None else None
 
 
-def _format_video_score(record: Record, metric: MetricInfo) -> str:
-    score = _format_score(_get_value(record, metric.name), metric, [record])
+def _format_video_score(record: Record, metric: MetricInfo, decimals: int) -> str:
+    score = _format_score(_get_value(record, metric.name), metric, [record], decimals)
     cause = name_first_failure(record) if is_time_to_failure(metric) and not record.broken else ""
     return f"{score} ({cause})" if cause else score
 
 
-def _format_score(value: float | None, metric: MetricInfo, records: Sequence[Record]) -> str:
+def _format_score(value: float | None, metric: MetricInfo, records: Sequence[Record], decimals: int) -> str:
     """Format the score or the mean score of some videos. It is a lower bound if a video ends before it fails."""
     if value is None:
         return "-"
     if is_identical(value, metric.unit):
         return "identical"
     scores = [record.scores[metric.name] for record in records if metric.name in record.scores]
-    if is_survival_time(metric) and any(score.parts.get("capped") for score in scores):
-        return f"{LOWER_BOUND}{value:.4g}"
-    return f"{value:.4g}"
+    is_lower_bound = is_survival_time(metric) and any(score.parts.get("capped") for score in scores)
+    number = format_significant(value, SIGNIFICANT_DIGITS, decimals)
+    return f"{LOWER_BOUND}{number}" if is_lower_bound else number

@@ -21,6 +21,7 @@ from itertools import takewhile, zip_longest
 from rich.cells import cell_len, set_cell_size
 
 from bench._system.console import escape_text
+from bench._system.shortening import shorten_titles
 from bench._system.wrapping import measure_terminal, wrap_text
 from bench.reporting.terminal.text_table import format_text_table
 
@@ -91,11 +92,11 @@ class Screen:
         if self.width is None:
             return format_text_table(table)
         names, *others = zip(*table, strict=True)
-        names = shorten_names(names, self.measure_room_for_names(table))
+        names = shorten_titles(names, self.measure_room_for_names(table))
         room = self.width - _measure(names)
         parts: list[list[Sequence[str]]] = [[]]
         for column in others:
-            cells = _shorten_cells(column, room - COLUMN_GAP)
+            cells = shorten_titles(column, room - COLUMN_GAP)
             if sum(COLUMN_GAP + _measure(kept) for kept in (*parts[-1], cells)) > room:
                 parts.append([])
             parts[-1].append(cells)
@@ -181,7 +182,10 @@ def _group_alike(short_names: Mapping[str, str]) -> list[list[str]]:
 
 
 def _shorten_words(cells: Sequence[str], width: int) -> tuple[str, ...]:
-    return tuple(" ".join(shorten(word, width) for word in cell.split(" ")) for cell in cells)
+    """Shorten the long words of a column, so that different words stay different."""
+    words = [*dict.fromkeys(word for cell in cells for word in cell.split(" "))]
+    short_words = dict(zip(words, shorten_titles(words, width), strict=True))
+    return tuple(" ".join(short_words[word] for word in cell.split(" ")) for cell in cells)
 
 
 def _choose_widths(columns: Sequence[Sequence[str]], width: int) -> list[int]:
@@ -209,10 +213,6 @@ def _format_wrapped_row(row: Sequence[str], widths: Sequence[int]) -> str:
         padded = [set_cell_size(part, width) for part, width in zip(parts, widths, strict=True)]
         lines.append((" " * COLUMN_GAP).join(padded).rstrip())
     return "\n".join(lines)
-
-
-def _shorten_cells(cells: Sequence[str], width: int) -> tuple[str, ...]:
-    return tuple(shorten(cell, width) for cell in cells)
 
 
 def _measure(cells: Sequence[str]) -> int:

@@ -12,14 +12,14 @@ from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.leaderboard.table_1 import build_table_1
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
-from bench.analysis.scorecard.card import ScorecardRow
+from bench.analysis.scorecard.card import MAX_SHOWN_FINDINGS, NO_VALUE, ScorecardRow
 from bench.analysis.scorecard.findings import NOT_RANKED
 from bench.analysis.titles import display_title, with_display_title
 from bench.reporting.tables.display import arrange_for_display, select_scored_columns, split_columns
 from bench.reporting.tables.first_seconds import build_first_seconds_table
 from bench.reporting.tables.formatting import format_header, format_score, format_value
 from bench.reporting.tables.protocol import format_protocol_text
-from bench.reporting.tables.scorecard import format_plain_score
+from bench.reporting.tables.scorecard import FINDING_HEADER, format_plain_score, tabulate_scorecard
 from bench.reporting.terminal.scorecard import format_scorecard, tabulate_with_findings
 from bench.reporting.terminal.screen import PIPE, Screen
 from bench.reporting.terminal.table_1 import format_table_1, tabulate_means
@@ -132,7 +132,7 @@ def _list_table_1_paragraphs(report: Report, screen: Screen, requested: Collecti
         if screen.width is None:
             yield _format_failures(report)
         notes = [*scorecard.review_sentences, *scorecard.notes_on_checks, *scorecard.notes_on_events]
-        yield screen.wrap("\n".join([scorecard.verdict, *notes]))
+        yield screen.wrap("\n".join([*_list_further_verdict(report), *notes]))
     yield format_table_1(table, scorecard, screen)
 
 
@@ -141,18 +141,24 @@ def _list_piped_table_1_paragraphs(report: Report, requested: Collection[str]) -
     table = build_table_1(report)
     scorecard = report.scorecard
     metrics = [*table.columns, *_find_extra_columns(report, requested)]
-    yield _format_scores(report, metrics, len(select_scored_columns(report)) - len(metrics), PIPE)
+    num_hidden = len(select_scored_columns(report)) - len(metrics)
+    yield _format_scores(report, metrics, num_hidden, PIPE, with_failures=scorecard.shows_failures)
+    notes = [*_list_further_verdict(report), *scorecard.review_sentences, *scorecard.warnings]
+    notes += [*scorecard.qualifications, *scorecard.notes_on_checks, *scorecard.notes_on_events]
+    yield "\n".join([f"Table 1 {table.subtitle}", scorecard.answer, *table.finding_meanings, *notes])
     yield from _list_further_tables(report, PIPE)
-    yield _format_failures(report)
-    notes = [*scorecard.review_sentences, *scorecard.warnings, *scorecard.qualifications]
-    notes += [*scorecard.notes_on_checks, *scorecard.notes_on_events]
-    yield "\n".join([f"Table 1 {table.subtitle}", scorecard.verdict, *notes])
+
+
+def _list_further_verdict(report: Report) -> list[str]:
+    """Return the verdict unless it is the answer under Table 1. For a single model, it describes the failures."""
+    scorecard = report.scorecard
+    return [] if scorecard.verdict == scorecard.answer else [scorecard.verdict]
 
 
 def _format_failures(report: Report) -> str:
     """Return the means with the columns "failed" and "main finding", or "" if no video was checked for failures.
 
-    This is a table of its own, because programs read both it and the header of the first table.
+    In table1.txt, this is a table of its own, because programs find it by its header.
     """
     if not report.scorecard.shows_failures:
         return ""
@@ -180,14 +186,22 @@ def _choose_metrics(report: Report, *, all_columns: bool) -> tuple[list[MetricIn
     return metrics[:MAX_TERMINAL_COLUMNS], len(metrics[MAX_TERMINAL_COLUMNS:]) + len(other_columns)
 
 
-def _format_scores(report: Report, metrics: Sequence[MetricInfo], num_hidden: int, screen: Screen) -> str:
-    """Return a table of each model's scores, numbers of videos and findings, with the notes on its columns."""
+def _format_scores(
+    report: Report, metrics: Sequence[MetricInfo], num_hidden: int, screen: Screen, *, with_failures: bool = False
+) -> str:
+    """Return a table of each model's scores, numbers of videos and findings, with the notes on its columns.
+
+    With `with_failures`, the failed videos and the main findings have columns. Otherwise they are among the remarks.
+    """
     rows = report.ordered_rows
     columns = [("model", *(row.title for row in rows))]
     for metric in metrics:
         columns.append((format_header(metric), *(format_plain_score(row, metric) for row in rows)))
     columns += _count_videos(rows)
-    columns.append(("", *("; ".join(_list_remarks(report, row, metrics)) for row in report.scorecard.rows)))
+    remarks = ["; ".join(_list_remarks(report, row, metrics, with_failures)) for row in report.scorecard.rows]
+    if with_failures:
+        columns += _tabulate_failures(report, remarks)
+    columns.append(("", *remarks))
     table = screen.format_table(list(zip(*columns, strict=True)))
     if num_hidden:
         hidden = count_noun(num_hidden, "more metric is", "more metrics are")
@@ -205,7 +219,8 @@ def _format_segments(report: Report, screen: Screen) -> str:
     rows = [(f"{display_title(table.metric)} per prompt", *table.headers)]
     for row in report.ordered_rows:
         if row.ok:
-            means = [format_value(summary.mean, table.metric.unit) for summary in table.means[row.method]]
+            decimals = row.decimals.get(table.metric.name, 0)
+            means = [format_value(summary.mean, table.metric.unit, decimals) for summary in table.means[row.method]]
             rows.append((row.title, *means))
     return screen.format_table(rows)
 
@@ -222,7 +237,22 @@ def _count_videos(rows: Sequence[TableRow]) -> list[tuple[str, ...]]:
     return [(title, *map(str, values)) for title, values in counts.items()]
 
 
-def _list_remarks(report: Report, row: ScorecardRow, columns: Sequence[MetricInfo]) -> Iterator[str]:
+def _tabulate_failures(report: Report, remarks: Sequence[str]) -> list[tuple[str, ...]]:
+    """Return the columns of the scorecard that follow its means: "failed", any blind review, and "main finding"."""
+    scorecard = report.scorecard
+    columns = list(zip(*tabulate_scorecard(scorecard), strict=True))[1 + len(scorecard.columns) :]
+    if any(row.findings for row in scorecard.rows):
+        findings = []
+        for row, remark in zip(scorecard.rows, remarks, strict=True):
+            placeholder = NO_VALUE if remark else ""  # A program would take the remark for the finding.
+            findings.append(row.finding_text or placeholder)
+        columns.append((FINDING_HEADER, *findings))
+    return columns
+
+
+def _list_remarks(
+    report: Report, row: ScorecardRow, columns: Sequence[MetricInfo], has_failure_columns: bool
+) -> Iterator[str]:
     """Yield a model's marks in Table 1, its medians and findings, and why it is not ranked or not compared."""
     model = row.model
     if report.has_table_1:
@@ -235,11 +265,13 @@ def _list_remarks(report: Report, row: ScorecardRow, columns: Sequence[MetricInf
     for column in columns:
         if median := format_score(model, column).median:
             yield f"median {column.title} {median}"
-    if report.scorecard.columns and row.stability is not None and row.stability.onsets:
+    has_failed = row.stability is not None and bool(row.stability.onsets)
+    if report.scorecard.columns and has_failed and not has_failure_columns:
         yield f"{row.failed_text} failed"
     if row.holds_up:
         yield "no failure found"
-    yield from (finding for finding in row.findings if finding != NOT_RANKED)
+    findings = row.findings[MAX_SHOWN_FINDINGS:] if has_failure_columns else row.findings
+    yield from (finding for finding in findings if finding != NOT_RANKED)
     if model.own_start:
         yield "own first frames"
     scored = [column for column in columns if model.scores[column.name].n]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from rich.cells import cell_len
@@ -10,19 +10,19 @@ from rich.cells import cell_len
 from bench._system.console import count_noun, escape_text
 from bench._system.wrapping import wrap_text
 from bench.analysis.leaderboard.table_1 import Table1
+from bench.analysis.ranking.marks import is_better_mean
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import Scorecard, ScorecardRow
-from bench.analysis.scorecard.findings import NOT_RANKED, REFERENCE_TITLES
-from bench.analysis.sentences.footnotes import NOT_COMPARED, OWN_START
+from bench.analysis.sentences.footnotes import OWN_START
 from bench.reporting.tables.drift import DRIFT_HEADER, draw_blocks, format_drift, scale_curves
-from bench.reporting.tables.formatting import format_header, format_score, list_medians
+from bench.reporting.tables.formatting import format_header, format_score, format_unranked_sign
+from bench.reporting.tables.legend import explain_marks, explain_signs
 from bench.reporting.tables.scorecard import FINDING_HEADER, format_plain_score
 from bench.reporting.terminal.scorecard import align_right
 from bench.reporting.terminal.screen import Screen, Table
 from metrics.api import MetricInfo
 
 MARKS = {"best": "*", "second": "+"}
-MARK_LEGEND = "* best mean, + second best."
 
 MEDIAN_SIGN = "~"
 """Marks a mean that a few videos dominate. A note gives the median."""
@@ -38,53 +38,84 @@ RESERVED_LINES = 4
 
 
 def format_table_1(table: Table1, scorecard: Scorecard, screen: Screen) -> str:
-    """Return the title, the table and its notes.
+    """Return the title, the table, the answer, the legend and the notes.
 
-    If the screen is too short, the optional notes are dropped, and then the unranked rows below the rule. The legend
-    and the warnings are never dropped.
+    If the screen is too short, the optional notes are dropped, and then as few rows below the rule as possible. The
+    answer, the legend and the warnings are never dropped.
     """
     title = screen.wrap(f"Table 1 {table.subtitle}")
 
-    def lay_out(shown: Table1, optional_notes: Sequence[str], separator: str = "\n", hint: str = "") -> str:
-        notes = [hint, _explain_signs(shown), scorecard.brief_review, *scorecard.warnings, *optional_notes]
+    def lay_out(hidden: Sequence[ScorecardRow], optional_notes: Sequence[str], separator: str = "\n") -> str:
+        shown = replace(table, reference_rows=tuple(row for row in table.reference_rows if row not in hidden))
+        legend = _write_legend(table, shown)
+        notes = [legend, scorecard.brief_review, *scorecard.warnings, *optional_notes]
         wrapped_notes = screen.wrap("\n".join(filter(None, notes)))
-        return separator.join(filter(None, (title, _format_rows(shown, screen), wrapped_notes)))
+        paragraphs = (title, _format_rows(shown, screen, len(hidden)), screen.wrap(scorecard.answer), wrapped_notes)
+        return separator.join(filter(None, paragraphs))
 
-    layouts = [lay_out(table, scorecard.qualifications, separator="\n\n")]
-    for count in reversed(range(len(scorecard.qualifications) + 1)):
-        layouts.append(lay_out(table, scorecard.qualifications[:count]))
-    ranked_variants = tuple(row for row in table.reference_rows if row.model.ranked)
-    num_unranked = len(table.reference_rows) - len(ranked_variants)
-    if num_unranked and not screen.details:
-        hint = f"{count_noun(num_unranked, 'more row')}, not ranked: --details"
-        layouts.append(lay_out(replace(table, reference_rows=ranked_variants), (), hint=hint))
-    return next((layout for layout in layouts if screen.has_room(layout, RESERVED_LINES)), layouts[0])
+    def list_layouts() -> Iterator[str]:
+        """Yield ever shorter layouts."""
+        header, *_ = _tabulate(table, screen)
+        shows_drift = DRIFT_HEADER in header or SHORT_DRIFT_HEADER in header
+        notes = [*scorecard.qualifications, table.drift_legend] if shows_drift else scorecard.qualifications
+        yield lay_out((), notes, separator="\n\n")
+        for count in reversed(range(len(notes) + 1)):
+            yield lay_out((), notes[:count])
+        optional_rows = [] if screen.details else _list_optional_rows(table)
+        for count in range(1, len(optional_rows) + 1):
+            yield lay_out(optional_rows[:count], ())
 
-
-def _explain_signs(table: Table1) -> str:
-    """Return a paragraph that explains the signs of a table, and that gives its medians."""
-    models = [row.model for row in table.rows]
-    legend = [MARK_LEGEND if table.has_marks else "", table.significance]
-    if any(model.own_start for model in models):
-        legend.append(f"{OWN_START} Own first frames.")
-    if any(format_score(model, column).sign for model in models for column in table.columns):
-        legend.append(f"{NOT_COMPARED} Not compared.")
-    if medians := list_medians(models, table.columns):
-        legend.append(f"{MEDIAN_SIGN} Has outliers; {medians}.")
-    return " ".join(filter(None, legend))
+    fitting = (layout for layout in list_layouts() if screen.has_room(layout, RESERVED_LINES))
+    return next(fitting, "") or next(list_layouts())
 
 
-def _format_rows(table: Table1, screen: Screen) -> str:
+def _list_optional_rows(table: Table1) -> list[ScorecardRow]:
+    """Return the rows below the rule that a short screen may hide, the least informative first.
+
+    A ranked variant and a row with missing or broken videos always stay. A row that beats the best means comes last,
+    because it shows that the metrics can be gamed.
+    """
+    optional = []
+    for row in table.reference_rows:
+        if not (row.model.ranked or row.model.lacks_videos or row.model.broken):
+            optional.append(row)
+    return sorted(optional, key=lambda row: sum(_beats_best(table, row.model, column) for column in table.columns))
+
+
+def _beats_best(table: Table1, model: TableRow, column: MetricInfo) -> bool:
+    """Return whether a model's mean is better than the one that is marked as the best."""
+    best_means = (row.scores[column.name].mean for row in table.models if row.marks.get(column.name) == "best")
+    mean, best_mean = model.scores[column.name].mean, next(best_means, None)
+    return mean is not None and best_mean is not None and is_better_mean(column, mean, best_mean)
+
+
+def _write_legend(table: Table1, shown: Table1) -> str:
+    """Return a paragraph on the marks, signs and findings of the shown rows. Hidden rows still count for the marks."""
+    sentences = [
+        explain_marks(table.models, table.columns, best=f"{MARKS['best']} {{}}", second=f"{MARKS['second']} {{}}"),
+        *explain_signs(shown.models, table.columns, is_table_1=True, median_sign=MEDIAN_SIGN),
+        *shown.finding_legend,
+    ]
+    return " ".join(filter(None, sentences))
+
+
+def _tabulate(table: Table1, screen: Screen) -> Table:
     """Return the header and the rows, with the fullest choice of optional columns that fits the screen."""
     means = tabulate_means(table)
     candidates = [_add_columns(means, columns) for columns in _list_optional_columns(table)]
-    cells = next((candidate for candidate in candidates if screen.fits(candidate)), means)
+    return next((candidate for candidate in candidates if screen.fits(candidate)), candidates[-1])
+
+
+def _format_rows(table: Table1, screen: Screen, num_hidden: int) -> str:
+    """Return the aligned header and rows. The rule says how many rows below it are hidden."""
+    cells = _tabulate(table, screen)
     name_width = screen.measure_room_for_names(cells)
     above_rule = _wrap_names(cells[: 1 + len(table.main_rows)], name_width)
     below_rule = _wrap_names(cells[1 + len(table.main_rows) :], name_width)
     lines = screen.format_table([*above_rule, *below_rule]).split("\n")
-    if below_rule:
-        lines.insert(len(above_rule), RULE * max(map(cell_len, lines)))
+    if below_rule or num_hidden:
+        hint = f" {count_noun(num_hidden, 'more row')}: --details" if num_hidden else ""
+        lines.insert(len(above_rule), hint.rjust(max(map(cell_len, lines)), RULE))
     return "\n".join(lines)
 
 
@@ -103,10 +134,10 @@ def _wrap_names(rows: Table, width: int) -> Table:
 
 def tabulate_means(table: Table1) -> Table:
     """Return the header, and each model's name and marked means. Missing videos get a column too."""
-    models = [row.model for row in table.rows]
+    models = table.models
     cells = [("model", *map(format_header, table.columns))]
     for model in models:
-        name = model.title + (OWN_START if model.own_start else "")
+        name = model.title + (OWN_START if model.own_start else "") + format_unranked_sign(model)
         cells.append((name, *(_format_mean(model, column) for column in table.columns)))
     counts = ["videos", *(f"{model.ok}/{model.expected}" for model in models)]
     return align_right(_add_columns(cells, [counts] if table.shows_video_counts else []))
@@ -120,15 +151,21 @@ def _format_mean(model: TableRow, column: MetricInfo) -> str:
 
 
 def _list_optional_columns(table: Table1) -> list[list[list[str]]]:
-    """Return the choices of further columns, from the widest to the narrowest. A column starts with its header."""
+    """Return the choices of further columns, from the widest to the narrowest. A column starts with its header.
+
+    The findings stay if they count errors, or missing or broken videos.
+    """
     curves, drifts, findings = [], [], []
     if table.drift_curves:
         curves = [[DRIFT_HEADER, *_format_drifts(table, with_curves=True)]]
         drifts = [[SHORT_DRIFT_HEADER, *_format_drifts(table, with_curves=False)]]
-    names = [_name_finding(row) for row in table.rows]
+    names = [row.table_1_finding_text for row in table.rows]
     if any(names):
         findings = [[FINDING_HEADER, *names]]
-    return [curves + findings, drifts + findings, findings, curves]
+    choices = [curves + findings, drifts + findings, findings]
+    if any(finding.is_lack for row in table.rows for finding in row.table_1_findings):
+        return choices
+    return [*choices, curves, []]
 
 
 def _add_columns(table: Table, columns: Sequence[Sequence[str]]) -> Table:
@@ -144,12 +181,3 @@ def _format_drifts(table: Table1, *, with_curves: bool) -> list[str]:
         curve = draw_blocks(heights[method]) if with_curves else ""
         cells[method] = f"{curve} {change:>{width}}"
     return [cells.get(row.model.method, "") for row in table.rows]
-
-
-def _name_finding(row: ScorecardRow) -> str:
-    """Return the main finding or, for a row that takes no part in the ranking, what kind of row it is."""
-    if row.model.ok and row.model.block != "systems":
-        return REFERENCE_TITLES[row.model.block]
-    if row.model.ok and row.model.unranked:
-        return NOT_RANKED
-    return row.brief_finding

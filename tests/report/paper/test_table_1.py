@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
@@ -12,7 +11,6 @@ from bench.analysis.leaderboard.main_columns import find_variants
 from bench.analysis.leaderboard.report import set_variants_apart
 from bench.analysis.sentences.detector import describe_accuracy_by_length
 from bench.config.catalog import find_plugins
-from bench.config.prompt import Prompt
 from bench.reporting.export.data_files import tabulate_mean_scores
 from bench.reporting.figures.model_plot import ModelPlot
 from bench.reporting.figures.saving import SavedFigure
@@ -21,42 +19,12 @@ from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews
 from bench.reporting.tables.display import arrange_for_display
 from bench.reporting.terminal.paths import format_paths
-from bench.reporting.terminal.screen import PIPE, Screen
+from bench.reporting.terminal.screen import PIPE
 from bench.reporting.terminal.summary import format_summary
 from bench.reporting.write import build_text_files
-from bench.store.records import StoredScore
-from generators.api import MethodInfo
-from metrics.api import MetricInfo
-from tests.report.sample import record, run_info
 from tests.report.stable_runs import stability_run, stability_scores
 from tests.support.reports import make_report
-
-COLUMNS = (
-    MetricInfo("mawe", "MAWE", "grey levels² per pixel of motion", "lower", "1"),
-    MetricInfo("scuts", "SCuts", "cuts", "lower", "1"),
-    MetricInfo("clip", "CLIP", "100 × cosine", "higher", "1"),
-    MetricInfo("seams", "Seams", "× inside of chunks", "lower", "1"),
-)
-TWO_MODELS = {"seine": (10, 10, 30, 5), "svd": (20, 20, 20, 5)}
-TRIVIAL_BASELINES = ("naive", "pan", "still")
-TERMINAL = Screen(80, details=False, height=24)
-
-
-def build_report(means, num_prompts=12, **changes):
-    """Return a report whose models have these means. Neighboring models deviate by 1 in opposite directions."""
-    prompts = tuple(Prompt(f"p{index}", f"Prompt {index}") for index in range(num_prompts))
-    records = []
-    for position, (model, values) in enumerate(means.items()):
-        for index, prompt in enumerate(prompts):
-            noise = (-1.0) ** (position + index)
-            pairs = zip(COLUMNS, values, strict=True)
-            scores = {column.name: StoredScore(value + noise, version="1") for column, value in pairs}
-            scores["stillness"] = StoredScore(0.0, version="1")
-            records.append(record(model, prompt, 0.0, scores=scores, **changes))
-    cells = tuple(f"{video.method}/{video.key}" for video in records)
-    info = replace(run_info(tuple(means), Path()), metrics=COLUMNS, prompts=prompts, cells=cells, plugins=())
-    baselines = {name: MethodInfo(name, name, "", "none", True, "floor") for name in TRIVIAL_BASELINES}
-    return make_report(replace(info, method_infos=baselines), records)
+from tests.support.table_1 import TERMINAL, TRIVIAL_BASELINES, TWO_MODELS, build_report
 
 
 def build_mixed_report():
@@ -69,23 +37,6 @@ def build_mixed_report():
         "seine": (10, 9, 30, 5),
     }
     return set_variants_apart(build_report(means), frozenset({"variant"}))
-
-
-@pytest.mark.parametrize(
-    ("means", "num_prompts", "line"),
-    [
-        (TWO_MODELS, 12, "Seine is significantly best on MAWE, SCuts and CLIP (12 prompts"),
-        (TWO_MODELS, 4, "Too few prompts to name a winner (4 prompts"),
-        (
-            {"seine": (10, 5, 30, 5), "svd": (20, 5, 30.1, 5), "other": (30, 9, 10, 5)},
-            12,
-            "Seine is significantly best on MAWE (12 prompts",
-        ),
-        ({"seine": (5, 5, 5, 5), "svd": (5, 5, 5, 5)}, 12, "No clear winner on MAWE, SCuts or CLIP"),
-    ],
-)
-def test_the_verdict_names_a_leader_only_with_significance(means, num_prompts, line):
-    assert build_report(means, num_prompts).scorecard.verdict.startswith(line)
 
 
 def test_the_terminal_shows_three_columns_unless_the_user_chooses_others():
@@ -120,7 +71,10 @@ def test_the_terminal_orders_and_marks_the_rows_like_the_paper():
         "Variant  40.00    20.00   10.00",
         "Still     1.00     1.00   50.00   trivial baseline",
         "",
-        "* best mean, + second best. Significant lead: MAWE.",
+        "Best model: Seine, the only one that no other model significantly beats on MAWE,",
+        "SCuts or CLIP.",
+        "",
+        "* Best and + second-best mean above the first rule.",
         "The trivial baseline Still beats every model on MAWE, SCuts and CLIP.",
     ]
 
@@ -154,8 +108,8 @@ def test_a_requested_metric_becomes_a_column_of_table_1(screen):
     assert re.findall(r"^model.*", text, re.MULTILINE) == ["model  MAWE ↓  SCuts ↓  CLIP ↑  Jump at seams ↓"]
 
 
-@pytest.mark.parametrize(("num_models", "shows_baselines"), [(12, True), (14, False)])
-def test_a_full_screen_keeps_its_warnings_and_leaves_room_for_the_paths(num_models, shows_baselines):
+@pytest.mark.parametrize(("num_models", "num_hidden"), [(11, 0), (12, 1), (14, 3)])
+def test_a_full_screen_keeps_its_warnings_and_leaves_room_for_the_paths(num_models, num_hidden):
     means = {f"model_{index}": (index, index, index, 1) for index in range(num_models)}
     report = build_report(means | dict.fromkeys(TRIVIAL_BASELINES, (0, 0, 99, 1)))
     text = format_summary(replace(report, warnings=("A warning.",)), TERMINAL)
@@ -163,8 +117,20 @@ def test_a_full_screen_keeps_its_warnings_and_leaves_room_for_the_paths(num_mode
     lines = [*text.splitlines(), *format_paths("page/index.html", files, None, TERMINAL).splitlines()]
     assert len(lines) < 24
     assert "A warning." in lines
-    assert ("3 more rows, not ranked: --details" not in lines) is shows_baselines
+    assert re.findall(r"─ (\d) more rows?: --details", text) == ([str(num_hidden)] if num_hidden else [])
+    assert sum(line.endswith("trivial baseline") for line in lines) == len(TRIVIAL_BASELINES) - num_hidden
     assert [line.split()[-1] for line in lines[-3:]] == [f"page/{name}" for name in ("index.html", *files)]
+
+
+def test_a_full_screen_keeps_the_baseline_that_beats_the_models_and_any_row_that_lacks_videos():
+    means = {f"model_{index}": (index + 5, index + 5, index, 1) for index in range(13)}
+    report = build_report(means | {"still": (0, 0, 99, 1), "naive": (50, 50, 0, 1), "pan": (50, 50, 0, 1)})
+    rows = tuple(replace(row, planned=13, failed=1) if row.method == "naive" else row for row in report.rows)
+    text = format_summary(replace(report, rows=rows), TERMINAL)
+    assert re.findall(r"(?m)^(\w+) .*(trivial baseline.*)", text) == [
+        ("Still", "trivial baseline"),
+        ("Naive", "trivial baseline, 1 error"),
+    ]
 
 
 def test_the_latex_table_has_the_same_marks_and_the_wide_tables_point_to_it():

@@ -65,13 +65,13 @@ def test_the_table_is_the_first_of_at_most_five_files_for_a_paper():
 @pytest.mark.parametrize(
     ("prompts", "count"),
     [
-        pytest.param(MINI_PROMPTS[:4], "(4 of the 50 prompts)", id="part of the set"),
-        pytest.param(MINI_PROMPTS, "(50 prompts)", id="the whole set"),
-        pytest.param(load_prompts(["A red kite", "A blue boat"]).prompts, "(2 prompts)", id="own prompts"),
+        pytest.param(MINI_PROMPTS[:4], "4 of the 50 prompts", id="part of the set"),
+        pytest.param(MINI_PROMPTS, "50 prompts", id="the whole set"),
+        pytest.param(load_prompts(["A red kite", "A blue boat"]).prompts, "2 prompts", id="own prompts"),
     ],
 )
-def test_the_caption_counts_the_prompts_that_ran(prompts, count):
-    assert count in write_caption(prompts=prompts)
+def test_the_caption_starts_with_the_prompts_that_ran_and_the_length(prompts, count):
+    assert write_caption(prompts=prompts).startswith(rf"\caption{{Means over {count}, 24 frames.")
 
 
 def test_the_caption_says_which_networks_are_toys():

@@ -4,53 +4,27 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
 from bench.analysis.leaderboard.report import set_variants_apart
-from bench.config.prompt import Prompt
+from bench.analysis.scorecard.findings import Finding
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews
 from bench.reporting.tables.display import arrange_for_display
 from bench.reporting.terminal.summary import format_summary
-from bench.reporting.write import build_text_files
-from bench.store.records import StoredScore
-from generators.api import MethodInfo
-from tests.report.paper.test_table_1 import COLUMNS, TERMINAL, build_report
-from tests.report.sample import record, run_info
-from tests.support.reports import make_report
+from tests.report.stable_runs import stability_scores
+from tests.support.table_1 import (
+    STEADY,
+    TERMINAL,
+    build_checked_report,
+    build_from_values,
+    build_report,
+    find_row,
+    write_formats,
+)
 
-PROMPTS = tuple(Prompt(f"p{index}", f"Prompt {index}") for index in range(12))
-STEADY = [5.0 + index / 10 for index in range(12)]
 VARIANT = frozenset({"variant"})
-
-
-def build_from_values(mawe, *, planned=None):
-    """Return a report from each model's MAWE per prompt. None is an error, and `planned` limits the grid."""
-    records, cells = [], []
-    for model, values in mawe.items():
-        for prompt, value in zip(PROMPTS, values, strict=False):
-            scores = {column.name: StoredScore(1.0, version="1") for column in COLUMNS}
-            video = record(model, prompt, 0.0, scores=scores | {"mawe": StoredScore(value, version="1")})
-            records.append(video if value else replace(video, status="failed", reason="out of memory", scores={}))
-        cells += [f"{model}/{index}" for index in range(planned or len(values))]
-    info = replace(run_info(tuple(mawe), Path()), metrics=COLUMNS, prompts=PROMPTS, cells=tuple(cells), plugins=())
-    own_start = {"own": MethodInfo("own", "Own", "", "none", continues_start=False)}
-    return make_report(replace(info, method_infos=own_start), records)
-
-
-def write_formats(report):
-    """Return Table 1 in each format, without the comments of LaTeX and without the markup of the page."""
-    files = {name: re.sub(r"(?m)^%.*", "", text) for name, text in build_text_files(report).items()}
-    page = render_page(arrange_for_display(report), {}, Previews({}, ()), ((), ""), {})
-    section = re.search(r'<section id="table-1">.*?</section>', page, re.DOTALL)[0]
-    page_text = re.sub(r"<.*?>", " ", " ".join(section.split()).replace("</tr>", "\n"))
-    return files | {"page": page_text, "terminal": format_summary(report, TERMINAL), "pipe": format_summary(report)}
-
-
-def find_row(text, title):
-    return next(line for line in text.splitlines() if line.lstrip("| ").startswith(title))
 
 
 def list_marks(report, column="mawe"):
@@ -84,6 +58,8 @@ def test_a_model_with_its_own_first_frames_is_marked_and_the_sign_is_explained()
     for name, sign in (("terminal", "†"), ("page", "†"), ("mawe-scuts-clip.tex", r"\textdagger")):
         assert sign in find_row(formats[name], "Own")
         assert formats[name].count(sign) == 2
+    for name in ("terminal", "page", "mawe-scuts-clip.tex", "paper-table.tex", "scores.tex", "table1.md"):
+        assert " Generates its own first frames." in " ".join(formats[name].split()), name
     assert "own first frames" in find_row(formats["pipe"], "Own")
 
 
@@ -105,8 +81,8 @@ def test_a_variant_below_the_rule_takes_no_mark_and_no_lead():
     report = build_report({"variant": (5, 5, 5, 5), "a": (10, 5, 5, 5), "b": (20, 5, 5, 5), "c": (30, 5, 5, 5)})
     report = set_variants_apart(report, VARIANT)
     assert list_marks(report) == {"a": "best", "b": "second"}
-    assert report.scorecard.verdict.startswith("A is significantly best, variants aside, on MAWE")
-    assert "Significant lead: MAWE." in format_summary(report, TERMINAL)
+    assert report.scorecard.answer.startswith("Best model: A, ")
+    assert report.scorecard.answer.endswith("(not counting variants).")
 
 
 @pytest.mark.parametrize(("others", "has_row_order"), [("a", False), ("ab", True)], ids=["ablation", "user's order"])
@@ -125,14 +101,16 @@ def test_bold_is_the_best_mean_in_every_file():
     formats = write_formats(report)
     for name in ("mawe-scuts-clip.tex", "paper-table.tex", "scores.tex", "table1.tex", "table1.md"):
         assert re.findall(r"(?:textbf\{|\*\*)([\d.]+)", formats[name]) == ["10.00", "5.10"], name
-        assert re.search(r"Bold\W+best mean", formats[name]), name
+        assert re.search(r"Bold\W+best mean|textbf\{Best", formats[name]), name
 
 
 @pytest.mark.parametrize("title", ["Short", "A model with a long name"])
 def test_a_finding_keeps_its_count_within_80_columns(title):
     report = build_from_values({"partial": [None, 4.0] * 6, "whole": STEADY})
     partial, whole = report.scorecard.rows
-    whole = replace(whole, model=replace(whole.model, title=title), brief_finding="washing out 12/12")
+    whole = replace(
+        whole, model=replace(whole.model, title=title), table_1_findings=(Finding("", "washing out 12/12"),)
+    )
     vars(report)["scorecard"] = replace(report.scorecard, rows=(partial, whole))
     text = format_summary(report, TERMINAL)
     assert find_row(text, title).endswith("washing out 12/12")
@@ -148,6 +126,53 @@ def test_a_long_name_keeps_its_settings_within_80_columns(more_settings):
     text = format_summary(report, TERMINAL)
     assert {*title.split()} <= {*text.partition("─")[0].split()}
     assert max(map(len, text.splitlines())) <= 80
+
+
+@pytest.mark.parametrize(
+    ("kinds", "finding", "meaning"),
+    [
+        (["blur"] * 3, "blur 3/4", "Blur: videos that first fail by this loss of quality."),
+        (["blur", "noise", "darkening"], "failures 3/4", "Failures: videos that fail any check."),
+        (["blur"] * 2, "", ""),
+    ],
+    ids=["most videos", "no cause is that frequent", "half of the videos"],
+)
+def test_a_finding_needs_most_videos_and_its_word_is_explained(kinds, finding, meaning):
+    videos = [stability_scores(2.0, kind) for kind in kinds] + [stability_scores()] * (4 - len(kinds))
+    formats = write_formats(build_checked_report({"weak": videos, "sound": [stability_scores()] * 4}))
+    for name in ("terminal", "page"):
+        assert set(re.findall(r"[a-z]+ \d/4", formats[name])) == ({finding} if finding else set()), name
+        assert meaning in " ".join(formats[name].split()), name
+
+
+def test_errors_stay_beside_a_finding_and_a_long_name():
+    report = build_checked_report({"weak": [stability_scores(2.0)] * 4, "sound": [stability_scores()] * 4})
+    weak, sound = report.rows
+    weak = replace(weak, title="Weak (guidance_scale=3.0, num_inference_steps=25)", planned=6, failed=2)
+    formats = write_formats(replace(report, rows=(weak, sound)))
+    for name in ("terminal", "page"):
+        assert "2 errors, blur 4/4" in formats[name], name
+
+
+def test_the_failures_beside_table_1_have_only_the_best_time_in_bold():
+    onsets = {"a": [None] * 11 + [6.0], "b": [None] * 11 + [4.0], "c": [2.0] * 12}
+    report = build_checked_report({model: list(map(stability_scores, times)) for model, times in onsets.items()})
+    assert [row.leads for row in report.scorecard.rows] == [True, True, False]
+    page = render_page(arrange_for_display(report), {}, Previews({}, ()), ((), ""), {})
+    assert re.findall(r'to failure" class="best">\D*([\d.]+)', page) == ["11.5"]
+
+
+def test_the_legend_does_not_call_a_mean_the_best_beside_a_better_one_that_is_not_ranked():
+    assert "of the ranked models" not in write_formats(build_from_values({"a": STEADY, "b": [9.0] * 12}))["terminal"]
+    formats = write_formats(build_from_values({"a": STEADY, "b": [9.0] * 12, "few": [1.0] * 2}))
+    for name in ("terminal", "page", "mawe-scuts-clip.tex"):
+        assert "mean of the ranked models." in " ".join(formats[name].split()), name
+
+
+def test_a_missing_score_is_typeset_as_a_dash():
+    report = build_from_values({"lost": [None] * 12, "b": STEADY})
+    for name in ("mawe-scuts-clip.tex", "paper-table.tex"):
+        assert " & -- & -- & --" in find_row(write_formats(report)[name], "Lost")
 
 
 def test_a_negative_mean_is_typeset_with_a_minus_sign():

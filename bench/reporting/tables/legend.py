@@ -1,0 +1,79 @@
+"""The legend of a score table. The terminal, the page, LaTeX and the README differ only in how they set its marks."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from bench.analysis.ranking.marks import is_better_mean
+from bench.analysis.ranking.rows import TableRow
+from bench.analysis.sentences.footnotes import (
+    LEGEND,
+    LOWER_BOUND,
+    MEDIAN_NOTE,
+    NOT_COMPARED,
+    OUTLIERS,
+    OWN_START,
+    UNRANKED_SIGN,
+)
+from bench.reporting.tables.formatting import format_score, format_unranked_sign, list_medians
+from metrics.api import MetricInfo
+
+
+def explain_marks(rows: Sequence[TableRow], columns: Sequence[MetricInfo], *, best: str, second: str) -> str:
+    """Return the sentence on the best and second-best means of Table 1, or "" if no mean is marked.
+
+    Args:
+        rows: The rows of the table.
+        columns: Its columns.
+        best: The template that sets a word like a best mean, such as "<b>{}</b>".
+        second: The template for a second-best mean.
+    """
+    marks = {row.marks.get(column.name) for row in rows for column in columns}
+    if "best" not in marks:
+        return ""
+    words = [best.format("Best")]
+    if "second" in marks:
+        words += ["and", second.format("second-best")]
+    words.append("mean")
+    above_rule = [row for row in rows if not row.is_below_rule]
+    if any(_passes_over_better_mean(above_rule, column) for column in columns):
+        words.append("of the ranked models")
+    if len(above_rule) < len(rows):
+        words.append("above the first rule")
+    return " ".join(words) + "."
+
+
+def _passes_over_better_mean(rows: Sequence[TableRow], column: MetricInfo) -> bool:
+    """Return whether a mean without a mark is better than a marked one, as that of a frozen model may be."""
+    marked, unmarked = [], []
+    for row in rows:
+        mean = row.scores[column.name].mean
+        if mean is not None and column.name in row.marks:
+            marked.append(mean)
+        elif mean is not None:
+            unmarked.append(mean)
+    return any(is_better_mean(column, mean, marked_mean) for mean in unmarked for marked_mean in marked)
+
+
+def explain_signs(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], *, is_table_1: bool = False, median_sign: str = ""
+) -> list[str]:
+    """Return a sentence on each sign that occurs in a table.
+
+    Args:
+        rows: The rows of the table.
+        columns: Its columns.
+        is_table_1: Whether the table is Table 1. Only that table has a sign for unranked models.
+        median_sign: The sign that replaces a median, which the legend then gives. Empty if the cells have the medians.
+    """
+    cells = [format_score(row, column) for row in rows for column in columns]
+    occurs = {
+        OWN_START: any(row.own_start for row in rows),
+        UNRANKED_SIGN: is_table_1 and any(map(format_unranked_sign, rows)),
+        NOT_COMPARED: any(cell.sign for cell in cells),
+        LOWER_BOUND: any(cell.bound for cell in cells),
+    }
+    sentences = [sentence for sign, sentence in LEGEND.items() if occurs[sign]]
+    if medians := list_medians(rows, columns):
+        sentences.append(f"{median_sign} {OUTLIERS}; {medians}." if median_sign else MEDIAN_NOTE)
+    return sentences

@@ -1,0 +1,56 @@
+"""Every table prints enough digits of a user's metric to tell its models apart."""
+
+from __future__ import annotations
+
+import random
+from dataclasses import replace
+
+import pytest
+
+from bench.analysis.ranking.precision import count_decimals
+from bench.reporting.tables.formatting import format_value
+from bench.reporting.terminal.scores_table import format_model_table, format_video_table
+from bench.store.records import StoredScore
+from metrics.api import MetricInfo
+from tests.support.reports import make_report
+from tests.support.table_1 import STEADY, build_from_values, write_formats
+
+MINE = MetricInfo("mine", "Mine", "", "higher", "1", is_plugin=True)
+
+
+def build_with_own_metric(means, metric=MINE):
+    results = build_from_values(dict.fromkeys(means, STEADY)).results
+    records = []
+    for index, record in enumerate(results.records):
+        score = StoredScore(means[record.method] + (-1) ** index * 1e-4, version="1")
+        records.append(replace(record, scores={**record.scores, metric.name: score}))
+    info = replace(results.info, metrics=(*results.info.metrics, metric))
+    return replace(make_report(info, records), has_column_order=True)
+
+
+def test_close_means_differ_in_every_table():
+    report = build_with_own_metric({"a": 0.99812, "b": 0.99814})
+    formats = write_formats(report)
+    formats["score"] = format_model_table(report.results.records, [MINE])
+    for name in ("terminal", "pipe", "page", "score", "table1.md", "table1.tex", "scores.tex", "paper-table.tex"):
+        assert "0.99812" in formats[name], name
+        assert "0.99814" in formats[name], name
+    assert "0.99822" in format_video_table(report.results.records, [MINE])
+
+
+def test_the_ends_of_an_interval_differ():
+    assert "0.9980 [0.9979, 0.9981]" in write_formats(build_with_own_metric({"a": 0.998}))["table1.md"]
+
+
+def test_a_built_in_metric_keeps_its_digits():
+    report = build_with_own_metric({"a": 0.99812, "b": 0.99814}, replace(MINE, is_plugin=False))
+    assert "0.998" not in write_formats(report)["pipe"]
+
+
+@pytest.mark.parametrize("scale", [1e-9, 1e-3, 0.05, 1.0, -1.0, 250.0, 1e6])
+def test_different_values_are_printed_in_their_order_at_any_scale(scale):
+    rng = random.Random(0)
+    for spread in (1e-4, 1e-2, 1.0):
+        values = sorted(scale * (1 + spread * step / 100) for step in rng.sample(range(100), 5))
+        printed = [float(format_value(value, decimals=count_decimals(values))) for value in values]
+        assert printed == sorted(set(printed))
