@@ -7,7 +7,7 @@ Usage:
     python -m bench run --methods all --prompts 1 --out results/one-prompt
     python -m bench.studies.readme --frames results/one-prompt
 
-After a new run of the toy benchmark, update its bundle, its tables and its figure:
+After a new run of the toy benchmark, update its bundle, from which the README's table is computed, and then the rest:
     python -m bench.studies.publish results/mini-50 results/published/mini-50.zip --showcase mini-03
     python -m bench.studies.readme results/mini-50
     python -m bench.studies.paper_curves results/mini-50/report --out docs/studies/toy-benchmark/curves.png
@@ -18,30 +18,28 @@ from __future__ import annotations
 import argparse
 import re
 import shutil
-from collections.abc import Hashable, Mapping
-from dataclasses import replace
 from itertools import dropwhile, takewhile
 from pathlib import Path
-from typing import Any
 
 import numpy as np
-import pandas as pd
 from matplotlib.figure import Figure
 
-from bench.analysis.leaderboard.report import build_run_report
-from bench.analysis.protocols.table_1 import TABLE_1, find_published_row
+from bench.analysis.leaderboard.report import Report, build_run_report
+from bench.analysis.protocols.table_1 import find_published_row
+from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
-from bench.analysis.sentences.footnotes import OWN_START
-from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.errors import ConfigError
-from bench.reporting.tables.formatting import BLOCK_TITLES, format_value
+from bench.reporting.tables.formatting import BLOCK_TITLES, format_counted_name, format_header, format_score
+from bench.reporting.tables.legend import explain_marks, explain_signs
 from bench.reporting.tables.scorecard import FINDING_HEADER, tabulate_scorecard
 from bench.store.bundles import open_records
 from bench.store.ffv1 import pick_frames
 from bench.store.store import Store
+from metrics.api import MetricInfo
 
 PAGE = Path("docs/studies/toy-benchmark.md")
 README = Path("README.md")
+TOY_BUNDLE = Path("results/published/mini-50.zip")
 CURVES = Path("docs/assets/curves.svg")
 FRAMES = Path("docs/assets/frames.png")
 
@@ -84,27 +82,38 @@ def format_readme_scorecard(store: Store) -> str:
     return f"**{scorecard.verdict}**\n\n{lines}\n{scorecard.legend}\n"
 
 
-def format_readme_table_1(results: pd.DataFrame) -> str:
-    """Return the paper's models in a report's `table1.csv` as Markdown, with the published values beside the toys'."""
-    headers = COLUMNS[: len(TABLE_1)]
+def format_readme_table_1(report: Report) -> str:
+    """Return the paper's models as Markdown, with the published values beside the toys', the answer and the legend."""
+    columns = report.scorecard.columns
+    rows = [row for row in report.rows if row.published]
     table = [
-        ["Model", *(f"Toy {header}" for header in headers), "Paper: MAWE / SCuts / CLIP"],
-        ["---", *["---:"] * (len(headers) + 1)],
+        ["Model", *(f"{source} {format_header(column)}" for source in ("Toy", "Paper") for column in columns)],
+        ["---", *["---:"] * (2 * len(columns))],
     ]
-    for row in results.dropna(subset=["mawe_published"]).to_dict("records"):
-        name = f"{row['title']} {OWN_START}" if row["own_start"] else row["title"]
-        if row["ok"] < row["planned"]:
-            name += f" ({row['ok']}/{row['planned']} videos)"
-        published = " / ".join(f"{row[f'{metric}_published']:g}" for metric in TABLE_1)
-        table.append([name, *(_format_mean(row, metric) for metric in TABLE_1), published])
-    return "".join(f"| {' | '.join(cells)} |\n" for cells in table)
+    for row in rows:
+        toy_means = [_format_mean(row, column) for column in columns]
+        published_means = [_format_published_mean(row, column, rows) for column in columns]
+        table.append([format_counted_name(row), *toy_means, *published_means])
+    lines = "".join(f"| {' | '.join(cells)} |\n" for cells in table)
+    marks = explain_marks(rows, columns, best=MARKS["best"], second=MARKS["second"])
+    legend = " ".join([marks, *explain_signs(rows, columns)])
+    return f"{lines}\nThe report on the toys concludes: “**{report.scorecard.answer}**”\n\n{legend}\n"
 
 
-def _format_mean(row: Mapping[Hashable, Any], metric: str) -> str:
-    """Return a mean of `table1.csv` with its mark, and with its median if a few videos dominate it."""
-    summary = replace(NO_SUMMARY, mean=row[f"{metric}_mean"], median=row[f"{metric}_median"])
-    text = MARKS.get(row[f"{metric}_mark"], "{}").format(format_value(summary.mean))
-    return f"{text} (median {format_value(summary.median)})" if summary.is_skewed else text
+def _format_mean(row: TableRow, column: MetricInfo) -> str:
+    """Return a mean with its mark, and with its median if a few videos dominate it."""
+    score = format_score(row, column)
+    text = MARKS.get(row.marks.get(column.name, ""), "{}").format(score.number)
+    return f"{text} (median {score.median})" if score.median else text
+
+
+def _format_published_mean(row: TableRow, column: MetricInfo, rows: list[TableRow]) -> str:
+    """Return a model's mean in the paper, marked if it is the best or the second best of `rows`."""
+    means = sorted((other.published[column.name] for other in rows), reverse=column.better == "higher")
+    marks = dict(zip(means, MARKS.values(), strict=False))
+    mean = row.published[column.name]
+    decimals = max(len(f"{other:g}".partition(".")[2]) for other in means)
+    return marks.get(mean, "{}").format(f"{mean:.{decimals}f}")
 
 
 def short_table(markdown: str) -> str:
@@ -190,7 +199,8 @@ def main() -> None:
     report = options.run / "report" if (options.run / "report").is_dir() else options.run
     replace_table(PAGE, short_table((report / "table1.md").read_text(encoding="utf-8")))
     if (report / CURVES.name).is_file():
-        replace_table(README, format_readme_table_1(pd.read_csv(report / "table1.csv")), TABLE_1_MARK)
+        toy_report = build_run_report(gather([open_records(str(TOY_BUNDLE))]))
+        replace_table(README, format_readme_table_1(toy_report), TABLE_1_MARK)
         shutil.copyfile(report / CURVES.name, CURVES)
 
 

@@ -14,7 +14,6 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
 from bench.planning.task import TaskPlanner
-from bench.reporting.export.data_files import tabulate_results
 from bench.reporting.html.filmstrips import build_filmstrips
 from bench.reporting.html.previews import Previews
 from bench.reporting.templates import format_results_markdown
@@ -75,7 +74,7 @@ def test_the_manual_shows_the_table(data):
 
 def test_the_readme_shows_table_1(data):
     text = (REPOSITORY / README).read_text(encoding="utf-8")
-    assert format_readme_table_1(tabulate_results(data)) in text
+    assert format_readme_table_1(data) in text
 
 
 def test_the_readme_ranks_streaming_t2v_and_the_frozen_video_correctly(data):
