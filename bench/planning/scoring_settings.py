@@ -31,6 +31,7 @@ from bench.config.profile import (
     restore_profile,
 )
 from bench.config.protocol import VideoRequirements, get_requirements
+from bench.config.sections import as_section
 from bench.config.settings import COLOR_CONVERSION, construct, with_local_weights
 from bench.errors import BenchError, ConfigError
 from bench.planning.grid import metric_settings
@@ -237,7 +238,7 @@ def with_flow(catalog: Catalog, profile: Profile, flow: str, weights: str, overr
         defaults = {field.name: field.default for field in fields(cls)}
         if "flow" not in defaults:
             continue
-        section = dict(sections.get(name, {}))
+        section = as_section(sections.get(name, {}))
         estimator = flow or str(section.get("flow", defaults["flow"]))
         if estimator not in getattr(cls, "flows", [estimator]):
             continue

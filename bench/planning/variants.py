@@ -56,7 +56,6 @@ def select_variant(
         ConfigError: The overrides set different models for the two metrics.
     """
     names = _select_built_in(VARIANT_METRICS, catalog)
-    profile = _without_bundled_setting(profile, [name for name in VARIANT_METRICS if name not in names])
     chosen = catalog.choose_metrics(profile.run.metrics)
     if set(names) & set(chosen):
         asks_for_failures = FAILURE_GROUP in profile.run.metrics and FAILURE_GROUP not in catalog.metrics
@@ -129,15 +128,6 @@ def _set_model(
     if devices:  # with equal settings, both metrics share one pass through the network
         sections = {name: {**section, "device": devices[0]} for name, section in sections.items()}
     return msgspec.structs.replace(profile, metrics={**profile.metrics, **sections})
-
-
-def _without_bundled_setting(profile: Profile, plugins: Sequence[str]) -> Profile:
-    """Remove the bundled variant that packaged profiles name from the sections of metrics that plugins replace."""
-    sections = dict(profile.metrics)
-    for name in plugins:
-        if _profile_model(profile, [name]) in BUNDLED:
-            sections[name] = {key: value for key, value in sections[name].items() if key != "model"}
-    return msgspec.structs.replace(profile, metrics=sections)
 
 
 def _profile_model(profile: Profile, names: Sequence[str]) -> object:

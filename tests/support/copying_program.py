@@ -27,10 +27,12 @@ def write_clip(path: Path) -> None:
         container.mux(stream.encode())
 
 
-def write_profile(clip: Path, *, extends: str = "modern", video: str = OWN_FORMAT, settings: str = "") -> str:
+def write_profile(
+    clip: Path, *, extends: str = "modern", video: str = OWN_FORMAT, settings: str = "", device: str = "cpu"
+) -> str:
     """Write a profile with the method `copy` into the current folder, and return its name."""
     argv = [sys.executable, "-S", "-c", "import shutil, sys; shutil.copy(*sys.argv[1:])", str(clip.absolute()), "{out}"]
-    lines = [f'extends = "{extends}"', 'name = "own"', video, "run.threads = 1"]
+    lines = [f'extends = "{extends}"', 'name = "own"', video, f'run = {{ threads = 1, device = "{device}" }}']
     lines += ["[methods.copy]", 'class = "command"', 'title = "Copy"', f"argv = {json.dumps(argv)}", settings]
     Path("own.toml").write_text("\n".join(lines), encoding="utf-8")
     return "own.toml"

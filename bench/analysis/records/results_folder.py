@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
 
+from bench._compat.native_formats import with_stated_formats
 from bench._system.console import pluralize, to_one_line
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.protocols.table_1 import upgrade_table_1
@@ -76,6 +77,7 @@ def read_results_folder(store: Store, *, all_runs: bool = False, hidden_rows: Co
     records = [record for record in (*listed, *unlisted) if record.key not in foreign]
     records += _with_current_prompt_ids([_read_series(store, video.record) for video in included], info)
     records = [_without_local_paths(_upgrade_record(record, info.profile)) for record in records]
+    records = with_stated_formats(records, stored_info)
     records, outdated_notes = drop_outdated_scores(records, info.reference)
     places = {record.key: (store, record) for record in records}
     shown = _move_to_rows(records, included)

@@ -50,6 +50,13 @@ def read_stored_frames():
     return np.concatenate(list(read_verified_video(store.video_path(record), record.num_frames)))
 
 
+def forget_native_format():
+    """Store the record as the releases up to 0.11.0 did."""
+    store = Store("ran")
+    (record,) = store.records()
+    store.save(replace(record, native_format=None))
+
+
 def decode_clip(num_frames=NUM_FRAMES, color_conversion="exact"):
     return np.concatenate(list(VideoReader(CLIP, color_conversion=color_conversion).frames(num_frames=num_frames)))
 
@@ -70,9 +77,7 @@ def test_both_commands_give_the_same_frames_and_scores(profile, color_conversion
 def test_a_folder_keeps_the_color_conversion_of_its_programs(run):
     write_profile(CLIP, extends="table1")
     run("--frames 8")
-    store = Store("ran")
-    (record,) = store.records()
-    store.save(replace(record, native_format=None))  # As earlier releases stored it.
+    forget_native_format()
 
     assert "keeps the exact color conversion for Copy" in run("--frames 8 --seeds 1").err
     assert np.array_equal(read_stored_frames(), decode_clip(8, "exact"))
@@ -112,6 +117,13 @@ def test_the_report_repeats_the_note_also_from_a_bundle(run, capsys):
     assert call("report", "ran.zip", "--out", "page") == 0
     assert CROPPED in capsys.readouterr().out
     assert CROPPED in Path("page/index.html").read_text(encoding="utf-8")
+
+
+def test_the_note_also_appears_for_the_videos_of_earlier_releases(run):
+    write_profile(CLIP, video=SQUARE, settings=STATED)
+    run("--quiet")
+    forget_native_format()
+    assert CROPPED in run("").out
 
 
 def test_the_plan_has_one_line_per_conversion_and_none_for_our_own_padding(run):

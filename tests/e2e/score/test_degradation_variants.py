@@ -84,7 +84,7 @@ def test_run_follows_score_in_a_new_folder_only(tmp_path, monkeypatch):
     monkeypatch.setenv("TORCH_HOME", str(tmp_path / "torch"))
     monkeypatch.chdir(tmp_path)
     write_clip(tmp_path / "clip.mp4")
-    profile = write_profile(tmp_path / "clip.mp4")  # Its device is "cuda", which a program's run must not need.
+    profile = write_profile(tmp_path / "clip.mp4", device="cuda:99")  # Programs never needed the device.
     assert run_into("before") == ({TEXTURE}, False)
     assert call("fetch", "degradation") == 0
     assert run_into("before", seeds=[0, 1]) == ({TEXTURE}, False)
