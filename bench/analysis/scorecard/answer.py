@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Sequence
 
 import pandas as pd
@@ -20,23 +21,33 @@ def write_answer(rows: Sequence[ScorecardRow], columns: Sequence[MetricInfo], co
     """Return one sentence on which models are best in these columns, or on why none can be named.
 
     Only ranked models whose videos move compete, because a frozen or looping video scores well on all three metrics of
-    the paper. The variants below the rule do not compete either. The sentence says which models it does not count.
+    the paper. The variants below the rule do not compete either. The sentence names each of these groups that
+    would change it.
     """
-    models = [row for row in rows if row.model.block == "systems" and row.model.ok]
-    ranked = [row for row in models if row.model.ranked]
-    static = [row.model for row in ranked if row.stability is not None and row.stability.mostly_stands_still]
-    moving = [row.model for row in ranked if row.model not in static]
-    contenders = [row for row in moving if not row.is_variant_below_rule]
+    groups: dict[str, list[TableRow]] = defaultdict(list)
+    for row in rows:
+        is_unranked_variant = row.model.is_variant_below_rule and not row.model.ranked
+        if row.model.block == "systems" and row.model.ok and not is_unranked_variant:
+            groups[_name_excluded_group(row)].append(row.model)
+    contenders = groups.pop("", [])
 
     claim = _name_best_models(contenders, columns, comparisons)
     not_counted = []
-    if claim != _name_best_models(moving, columns, comparisons):
-        not_counted.append("variants")
-    if any(row.model.unranked and not row.model.is_variant_below_rule for row in models):
-        not_counted.append("unranked models")
-    if static:
-        not_counted.append("models whose videos mostly stand still or repeat")
+    for name, excluded in groups.items():
+        if _name_best_models([*contenders, *excluded], columns, comparisons) != claim:
+            not_counted.append(name)
     return f"{claim} (not counting {join_words(not_counted)})." if not_counted else f"{claim}."
+
+
+def _name_excluded_group(row: ScorecardRow) -> str:
+    """Return the group of models that do not compete to which a model belongs, or "" if it competes."""
+    if row.model.is_variant_below_rule:
+        return "variants"
+    if not row.model.ranked:
+        return "unranked models"
+    if row.stability is not None and row.stability.mostly_stands_still:
+        return "models whose videos mostly stand still or repeat"
+    return ""
 
 
 def _name_best_models(models: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame) -> str:

@@ -196,7 +196,7 @@ def _find_other_faults(model: ModelStability) -> Iterator[Finding]:
         checked = [video for video in model.videos.values() if video.has_stagnation_score]
         count = sum(video.stagnation_onset is not None for video in checked)
         text = f"hardly changes {count}/{len(checked)}"
-        yield _count_fault(text, "stagnates", count, len(checked), "videos that hardly change in the end")
+        yield _count_fault(text, "stagnates", count, len(checked), "videos that hardly change")
     lasting = [video for video in model.videos.values() if video.onset is None]
     if count := sum(video.degradation_onset is not None for video in lasting):
         text = f"{count_noun(count, 'video degrades', 'videos degrade')} briefly"

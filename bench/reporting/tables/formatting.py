@@ -217,9 +217,9 @@ def list_medians(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> str
 def explain_best_means(rows: Sequence[TableRow]) -> str:
     """Return what bold means in a report with Table 1, for a table that has no rule above the variants."""
     variants = [row.title for row in rows if row.is_variant_below_rule and row.ranked and row.ok]
-    if not variants:
-        return "best mean, significant or not"
-    return f"best mean, significant or not, without the {pluralize(len(variants), 'variant')} {join_words(variants)}"
+    meaning = "best mean" if all(row.ranked for row in rows) else "best mean of the ranked models"
+    exception = f", without the {pluralize(len(variants), 'variant')} {join_words(variants)}" if variants else ""
+    return f"{meaning}, significant or not{exception}"
 
 
 def format_cost_label(row: TableRow) -> str:

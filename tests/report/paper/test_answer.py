@@ -101,6 +101,12 @@ def test_a_model_that_hardly_moves_does_not_win():
     )
 
 
+def test_models_that_do_not_compete_are_not_mentioned_if_they_would_change_nothing():
+    moving, stagnant = [stability_scores()] * 3, [stability_scores(stagnation=1.0)] * 3
+    report = build_checked_report({"slow": stagnant, "a": moving, "b": moving})
+    assert report.scorecard.answer == "Too few prompts to name a best model: the tests need at least 7 per model."
+
+
 @pytest.mark.parametrize(
     ("cause", "count", "is_static"), [("freeze", 3, True), ("loop", 3, True), ("loop", 2, False), ("cuts", 4, False)]
 )

@@ -169,6 +169,13 @@ def test_the_legend_does_not_call_a_mean_the_best_beside_a_better_one_that_is_no
         assert "mean of the ranked models." in " ".join(formats[name].split()), name
 
 
+def test_other_tables_do_not_call_a_mean_the_best_beside_a_trivial_baseline():
+    formats = write_formats(build_report({"a": (5, 5, 5, 5), "b": (9, 9, 1, 9), "still": (1, 1, 9, 1)}))
+    for name in ("paper-table.tex", "scores.tex", "table1.md"):
+        assert "best mean of the ranked models" in formats[name], name
+    assert "mean above the first rule." in formats["mawe-scuts-clip.tex"]
+
+
 def test_a_missing_score_is_typeset_as_a_dash():
     report = build_from_values({"lost": [None] * 12, "b": STEADY})
     for name in ("mawe-scuts-clip.tex", "paper-table.tex"):
