@@ -316,8 +316,8 @@ def report(
     from bench.store.bundles import open_runs
 
     options = ReportOptions(
-        methods=",".join(_split_names(methods)),
-        metrics=",".join(_split_names(metrics)),
+        methods=_join_selection(methods),
+        metrics=_join_selection(metrics),
         drift=drift,
         scale=scale,
         sort=sort,
@@ -414,7 +414,7 @@ def load(*folders: str | Path, methods: Names = "", all_runs: bool = False) -> S
 
     if not folders:
         raise ConfigError('pass at least one results folder, such as load("results/table1")')
-    return load_scores(folders, ",".join(_split_names(methods)), warns=True, all_runs=all_runs)
+    return load_scores(folders, _join_selection(methods), warns=True, all_runs=all_runs)
 
 
 def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[PreparedWork, RunSummary | None]:
@@ -532,6 +532,11 @@ def _split_names(names: Names) -> list[str]:
     from bench._system.console import split_commas
 
     return split_commas(names) if isinstance(names, str) else [*names]
+
+
+def _join_selection(names: Names) -> str:
+    """Return names or titles as `report --methods` takes them. A quoted title keeps the spaces after its commas."""
+    return names if isinstance(names, str) else ",".join(names)
 
 
 def _build_overrides(settings: Mapping[str, object] | None, executor: str) -> dict[str, object]:

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from bench import load
 from bench.analysis.records.sources import gather
 from tests.support.stores import PROMPTS, info, record, run
 
@@ -86,4 +87,4 @@ def test_rows_that_nothing_else_tells_apart_show_their_names(tmp_path):
 )
 def test_the_title_of_an_earlier_release_selects_its_row(tmp_path, value, earlier_label):
     store = store_sweep(tmp_path, [{"x": "/logs/a/m.pt"}, {"x": value}])
-    assert gather([store], methods=f'"Ours (x={earlier_label})"').info.methods == ("row1",)
+    assert set(load(store.path, methods=f'"Ours (x={earlier_label})"').method) == {"row1"}
