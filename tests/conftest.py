@@ -171,9 +171,8 @@ def laid_out_figures() -> set[str]:
 def blank_figures(monkeypatch: pytest.MonkeyPatch, laid_out_figures: set[str]) -> None:
     """Lay out each figure but write empty files, because rendering takes most of a report's time.
 
-    The layout raises the errors and warnings of a real drawing. It runs once per figure, for the PDF, which has
-    everything that the SVG has, and also a legend and markers. Many tests report the same results, so a figure that
-    has passed is not laid out again.
+    The layout raises the errors and warnings of a real drawing. It runs once per figure, for the PDF. Many tests
+    report the same results, so a figure that has passed is not laid out again.
     """
 
     def save_blank(figure, path, **options):

@@ -26,10 +26,12 @@ from bench.reporting.export import bundle, data_files, parquet, vbench_files, wo
 from bench.reporting.export.blind_archives import write_blind_archives
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures.contact_sheets import draw_sheets
+from bench.reporting.figures.curves_caption import format_caption_comment, write_windows_caption
 from bench.reporting.figures.filmstrip import choose_filmstrip_videos, draw_filmstrip
+from bench.reporting.figures.labels import with_distinct_titles
 from bench.reporting.figures.plots import draw_figures
 from bench.reporting.figures.saving import SavedFigure
-from bench.reporting.figures.style import explain_missing_glyphs, shorten_titles
+from bench.reporting.figures.style import explain_missing_glyphs
 from bench.reporting.figures.survival_chart import draw_survival
 from bench.reporting.figures.table_1_curves import DATA_FILE as CURVES_FILE
 from bench.reporting.figures.table_1_curves import draw_table_1_curves
@@ -69,7 +71,7 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     with_failures = with_time_to_failure(sources)  # A bundle gets `sources`, because this column is never stored.
     report = build_full_report(with_failures, options)
     report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))
-    filmstrip_videos = choose_filmstrip_videos(_arrange_for_figures(report), options.filmstrip)
+    filmstrip_videos = choose_filmstrip_videos(arrange_for_figures(report), options.filmstrip)
     folder = ReportFolder(path)
 
     # 2. Print the answer.
@@ -84,8 +86,8 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
         figures = _draw_plots(report, tables, folder)
         videos = _write_videos(report, filmstrip_videos, options, folder, progress)
         progress.show_step("filmstrips and the page")
-        draw_sheets(_arrange_for_figures(report), videos.previews, folder)
-        draw_filmstrip(_arrange_for_figures(report), filmstrip_videos, videos.previews, folder)
+        draw_sheets(arrange_for_figures(report), videos.previews, folder)
+        draw_filmstrip(arrange_for_figures(report), filmstrip_videos, videos.previews, folder)
 
     # 4. Write the page, which links to all of them.
     for_page = arrange_for_display(report)
@@ -102,17 +104,18 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     return path / "index.html"
 
 
-def _arrange_for_figures(report: Report) -> Report:
-    return shorten_titles(label_toy_models(arrange_for_display(report)))
+def arrange_for_figures(report: Report) -> Report:
+    """Return the report with the order and the titles that the figures show."""
+    return with_distinct_titles(label_toy_models(arrange_for_display(report)))
 
 
 def _draw_plots(report: Report, tables: Mapping[str, pd.DataFrame], folder: ReportFolder) -> dict[str, SavedFigure]:
     """Write the figures that show scores, and return them by name."""
-    for_figures = _arrange_for_figures(report)
+    for_figures = arrange_for_figures(report)
     figures = draw_figures(replace(report, rows=for_figures.rows), folder)
     figures |= draw_time_curves(for_figures, tables[TIME_WINDOWS_FILE], folder)
     if report.has_table_1:
-        figures |= draw_table_1_curves(arrange_for_display(report), tables[CURVES_FILE], folder)
+        figures |= draw_table_1_curves(for_figures, tables[CURVES_FILE], folder)
     if report.stability:
         figures["survival"] = draw_survival(for_figures, folder)
     return figures
@@ -161,6 +164,9 @@ def _write_tables(
     """Write the CSV, text, Markdown, LaTeX and Parquet files, and the exports that the options request."""
     texts = {name: format_csv(table) for name, table in tables.items()}
     texts |= build_text_files(report)
+    if report.has_table_1 and not tables[CURVES_FILE].empty:
+        caption = write_windows_caption(arrange_for_figures(report), tables[CURVES_FILE])
+        texts[TABLE_1_FILE] += format_caption_comment(caption)
     if options.export:
         texts |= vbench_files.build_vbench_files(report.with_whole_videos)
     for name, text in texts.items():
@@ -177,7 +183,9 @@ def find_highlighted_model(report: Report, name: str) -> str:
     """Return the method that `--highlight` names, or "" if it names none. A model can be given by name or by title."""
     if not name:
         return ""
-    methods = {row.title: row.method for row in report.rows}
+    shown = {row.method for row in report.rows}
+    methods = {title: method for title, method in report.results.sources.stored_titles.items() if method in shown}
+    methods |= {row.title: row.method for row in report.rows}
     methods |= {row.method: row.method for row in report.rows}  # A name takes precedence over another model's title.
     for spelling in (name, make_method_name(name)):
         if spelling in methods:

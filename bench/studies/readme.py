@@ -7,7 +7,7 @@ Usage:
     python -m bench run --methods all --prompts 1 --out results/one-prompt
     python -m bench.studies.readme --frames results/one-prompt
 
-After a new run of the toy benchmark, update its bundle, from which the README's table is computed, and then the rest:
+After a new run of the toy benchmark, update its bundle, the source of the README's table and curves, and then the rest:
     python -m bench.studies.publish results/mini-50 results/published/mini-50.zip --showcase mini-03
     python -m bench.studies.readme results/mini-50
     python -m bench.studies.paper_curves results/mini-50/report --out docs/studies/toy-benchmark/curves.png
@@ -20,18 +20,23 @@ import re
 import shutil
 from itertools import dropwhile, takewhile
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import numpy as np
 from matplotlib.figure import Figure
 
 from bench.analysis.leaderboard.report import Report, build_run_report
+from bench.analysis.leaderboard.stability_curves import tabulate_drawn_curves
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
 from bench.errors import ConfigError
+from bench.reporting.figures.table_1_curves import WINDOWS_FIGURE, draw_table_1_curves
+from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.formatting import BLOCK_TITLES, format_counted_name, format_header, format_score
 from bench.reporting.tables.legend import explain_marks, explain_signs
 from bench.reporting.tables.scorecard import FINDING_HEADER, tabulate_scorecard
+from bench.reporting.write import arrange_for_figures
 from bench.store.bundles import open_records
 from bench.store.ffv1 import pick_frames
 from bench.store.store import Store
@@ -143,6 +148,16 @@ def _mark_as_toy(name: str) -> str:
     return f"{title} (toy){mark}{rest}"
 
 
+def draw_curves(methods: list[str], path: Path) -> None:
+    """Save the stability curves of some models of the toy benchmark as SVG."""
+    report = build_run_report(gather([open_records(str(TOY_BUNDLE))], ",".join(methods)))
+    with TemporaryDirectory() as name:
+        folder = ReportFolder(Path(name))
+        figures = draw_table_1_curves(arrange_for_figures(report), tabulate_drawn_curves(report), folder)
+        shutil.copyfile(folder.path / figures[WINDOWS_FIGURE].file, path)
+    print(f"updated {path}")
+
+
 def draw_frames(store: Store, path: Path) -> None:
     """Save frames of a run's first prompt, with a column for each of the paper's models and a row for each time."""
     prompt = store.info().prompts[0]
@@ -201,7 +216,7 @@ def main() -> None:
     if (report / CURVES.name).is_file():
         toy_report = build_run_report(gather([open_records(str(TOY_BUNDLE))]))
         replace_table(README, format_readme_table_1(toy_report), TABLE_1_MARK)
-        shutil.copyfile(report / CURVES.name, CURVES)
+        draw_curves([row.method for row in toy_report.rows if row.published], CURVES)
 
 
 if __name__ == "__main__":

@@ -16,9 +16,7 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting import write_report
 from bench.reporting.figures.model_plot import ModelPlot
-from bench.reporting.figures.plots import _plot_means, draw_figures
-from bench.reporting.figures.saving import list_labeled_lines
-from bench.reporting.figures.style import COLORS, MARKERS
+from bench.reporting.figures.plots import _label_models, _plot_means, draw_figures
 from bench.reporting.folder import ReportFolder
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
@@ -98,20 +96,14 @@ def test_an_unreadable_series_affects_only_that_metrics_curves(store: Store, tmp
     assert not (copy.path / "report" / "curve-wobble.svg").exists()
 
 
-def test_models_with_the_same_color_have_different_markers() -> None:
-    assert len(set(COLORS)) == len(COLORS) >= 14
-    assert len({(COLORS[i % len(COLORS)], MARKERS[i % len(MARKERS)]) for i in range(100)}) == 100
-
-
 def test_points_over_fewer_videos_are_hollow_and_the_legend_counts_them(data: Report) -> None:
     points = pd.DataFrame({"stop": [10, 20, 30], "mean": [1.0, 2.0, np.nan], "n": [3, 2, 0]})
-    plot = ModelPlot(data, ["beta"], "", "", "")
-    axes = plot.axes
-    _plot_means(plot, data, "beta", points["stop"], points)
-    _, hollow = axes.get_lines()
+    plot = ModelPlot(data, _label_models(data, {"beta": points}), "", "", "")
+    _plot_means(plot, data, {"beta": points}, "stop")
+    _, hollow = plot.axes.get_lines()
     assert (list(hollow.get_xdata()), list(hollow.get_ydata())) == ([20], [2.0])
     assert hollow.get_markerfacecolor() == "white"
-    assert [line.get_label() for line in list_labeled_lines(axes)] == ["Beta (2 of 3)"]
+    assert [text.get_text() for text in plot.figure.legends[0].get_texts()] == ["Beta (2 of 3)"]
 
 
 def test_a_metric_without_a_curve_does_not_hide_other_curves(data: Report, tmp_path: Path) -> None:

@@ -3,23 +3,24 @@
 from __future__ import annotations
 
 import math
-import re
 import shutil
 from dataclasses import replace
-from importlib import resources
-from itertools import product
+from itertools import combinations
 from pathlib import Path
 
+import cv2
 import matplotlib as mpl
+import numpy as np
 import pandas as pd
 import pytest
-from matplotlib.colors import rgb_to_hsv, to_rgb
+from matplotlib.colors import to_rgb
 
 from bench.analysis.leaderboard.report import Report, build_short_report
 from bench.analysis.results import Results
 from bench.config.catalog import find_plugins
 from bench.reporting import write_report
-from bench.reporting.figures.saving import list_labeled_lines, save_figure
+from bench.reporting.figures.model_plot import ModelPlot
+from bench.reporting.figures.saving import save_figure
 from bench.reporting.figures.style import COLORS, create_figure, report_style
 from bench.reporting.figures.timelines import draw_timelines
 from bench.reporting.folder import ReportFolder
@@ -61,40 +62,18 @@ def test_figures_ignore_the_users_matplotlib_settings(tmp_path: Path) -> None:
         assert drawn("styled") == plain
 
 
-def test_the_legend_is_sorted_by_last_value_and_keeps_labels_with_a_leading_underscore() -> None:
-    axes = create_figure(4.0, 3.0).add_subplot()
-    for label, values in {"low": [9, 1], "none": [math.nan] * 2, "_v2_final": [0, 5], "mid": [2, math.nan]}.items():
-        axes.plot([1, 2], values, label=label)
-    axes.plot([1, 2], [2, 3])  # without a name
-    assert [line.get_label() for line in list_labeled_lines(axes)] == ["_v2_final", "mid", "low", "none"]
-
-
 def test_figures_label_toy_models(data: Report) -> None:
     first, *others = data.rows
     pictured = label_toy_models(replace(data, rows=(replace(first, is_toy=True), *others)))
     assert [row.title for row in pictured.rows] == ["toy Alpha", "Beta", "Gamma", "Delta"]
 
 
-def test_a_model_without_any_value_is_drawn_among_many(tmp_path: Path) -> None:
-    with report_style():
-        figure = create_figure(4, 3)
-        axes = figure.subplots()
-        for number, color in enumerate(COLORS[:6]):
-            axes.plot(range(20), [number or math.nan] * 20, color=color, label=f"model {number}")
-        save_figure(figure, "curves", "", "", ReportFolder(tmp_path))
-    assert (tmp_path / "curves.pdf").read_bytes().startswith(b"%PDF")
-    assert len({line.get_marker() for line in axes.get_lines()}) == 6
-
-
-def test_markers_are_placed_on_points_that_have_a_value(tmp_path: Path, blank_figures: None) -> None:
-    values = [1.0 if index in (7, 8, 13) else math.nan for index in range(60)]  # Every tenth point is a gap.
-    with report_style():
-        figure = create_figure(4, 3)
-        axes = figure.subplots()
-        for number, color in enumerate(COLORS[:6]):
-            axes.plot(values, color=color, label=f"model {number}")
-        save_figure(figure, "curves", "", "", ReportFolder(tmp_path))
-    assert [line.get_markevery() for line in axes.get_lines()] == [[7, 8, 13]] * 6
+def test_markers_are_placed_on_points_that_have_a_value(data: Report, tmp_path: Path, blank_figures: None) -> None:
+    plot = ModelPlot(data, {"alpha": "Alpha", "beta": "Beta"}, "", "", "")
+    plot.draw_line("alpha", range(60), [1.0 if index in (7, 8, 13) else math.nan for index in range(60)])
+    plot.draw_line("beta", range(60), [math.nan] * 60)
+    plot.save("curves", "", "", ReportFolder(tmp_path))
+    assert [line.get_markevery() for line in plot.axes.get_lines()] == [[7, 8, 13], []]
 
 
 def test_blank_figures_still_raise_the_errors_of_drawing(tmp_path: Path, blank_figures: None) -> None:
@@ -104,14 +83,11 @@ def test_blank_figures_still_raise_the_errors_of_drawing(tmp_path: Path, blank_f
         save_figure(figure, "curves", "", "", ReportFolder(tmp_path))
 
 
-def test_no_model_has_the_hue_of_a_verdict() -> None:
-    css = resources.files("bench.reporting").joinpath("page", "page.css").read_text()
-    verdicts = re.findall(r"--(?:good|warn|bad)(?:-fill)?: (#\w{6})", css)
-    assert len(verdicts) == 12  # three verdicts, as text and as fill, in light and dark mode
-    for color, verdict in product(COLORS, verdicts):
-        hue, saturation, _ = rgb_to_hsv(to_rgb(color))
-        distance = abs(hue - rgb_to_hsv(to_rgb(verdict))[0])
-        assert saturation < 0.3 or 360 * min(distance, 1 - distance) > 30, (color, verdict)
+def test_the_first_ten_colors_differ_clearly_and_none_fades_in_gray_print() -> None:
+    colors = np.array([[to_rgb(color) for color in COLORS]], np.float32)
+    (lab_colors,) = cv2.cvtColor(colors, cv2.COLOR_RGB2Lab)
+    assert min(np.linalg.norm(first - second) for first, second in combinations(lab_colors[:10], 2)) > 25
+    assert cv2.cvtColor(colors, cv2.COLOR_RGB2GRAY).max() < 0.65
 
 
 @pytest.mark.parametrize(

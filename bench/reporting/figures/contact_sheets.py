@@ -12,7 +12,8 @@ import numpy as np
 from PIL import Image
 
 from bench.analysis.leaderboard.report import Report
-from bench.reporting.figures.style import can_draw, create_figure, escape_label, report_style
+from bench.reporting.figures.labels import wrap_label
+from bench.reporting.figures.style import can_draw, create_figure, report_style
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import STRIP_HEIGHT, Preview, Previews
 from bench.store.records import Record
@@ -29,8 +30,12 @@ MARGIN = 14
 TEXT_WIDTH = 190
 """Width of the captions in pixels."""
 
-CAPTION_COLUMNS = 22
-CAPTION_LINES = 4
+CAPTION_SIZE = 9.0
+MAX_CAPTION_LINES = 6
+"""The lines that fit beside a filmstrip. They hold a model's whole title."""
+
+PROMPT_COLUMNS, PROMPT_LINES = 22, 4
+"""A longer prompt is cut off."""
 
 
 def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> None:
@@ -62,15 +67,11 @@ def is_contact_sheet(name: str) -> bool:
 
 def _choose_caption(record: Record) -> str:
     """Return a video's prompt. If it has none, or no font can display it, return the prompt's id or the key."""
-    visible_text = " ".join(_wrap(record.prompt.text))
+    visible_text = " ".join(textwrap.wrap(record.prompt.text, PROMPT_COLUMNS)[:PROMPT_LINES])
     for caption in (visible_text, record.prompt.id):
         if caption and can_draw(caption):
             return caption
     return record.key
-
-
-def _wrap(caption: str) -> list[str]:
-    return textwrap.wrap(caption, CAPTION_COLUMNS)[:CAPTION_LINES]
 
 
 def _draw_sheet(rows: Sequence[tuple[str, Preview]], name: str, folder: ReportFolder) -> None:
@@ -100,8 +101,9 @@ def _draw_captions(captions: Sequence[str], height: int) -> Image.Image:
     figure = create_figure(width / DPI, height / DPI)
     for position, caption in enumerate(captions, start=1):
         middle = 1 - (MARGIN + ROW_PITCH * position - STRIP_HEIGHT / 2) / height
-        lines = "\n".join(_wrap(escape_label(caption)))
-        figure.text(MARGIN / width, middle, lines, va="center", fontsize=9, fontweight="bold")
+        lines = wrap_label(caption, (TEXT_WIDTH - 4) / DPI, size=CAPTION_SIZE, is_bold=True).split("\n")
+        text = "\n".join(lines[:MAX_CAPTION_LINES])
+        figure.text(MARGIN / width, middle, text, va="center", fontsize=CAPTION_SIZE, fontweight="bold")
     canvas = FigureCanvasAgg(figure)
     canvas.draw()
     return Image.fromarray(np.asarray(canvas.buffer_rgba()))

@@ -20,9 +20,9 @@ from bench._system.console import log_message, to_one_line
 from bench._system.resources import count_usable_cores
 from bench.analysis.leaderboard.report import Report
 from bench.errors import ConfigError, StoreError
-from bench.reporting.figures.paper_layout import COLUMN_WIDTH, FONT_SIZE
+from bench.reporting.figures.labels import count_lines, wrap_label
 from bench.reporting.figures.saving import save_pdf
-from bench.reporting.figures.style import can_draw, create_figure, escape_label, format_legend_label, report_style
+from bench.reporting.figures.style import COLUMN_WIDTH, can_draw, create_figure, escape_label, paper_style
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import Previews, decode_scored_frames
 from bench.reporting.html.transcode import decode_plain_video
@@ -148,7 +148,7 @@ def draw_filmstrip(report: Report, videos: Sequence[Record], previews: Previews,
     if not rows:
         return
     labels = [f"{time:g} s" if is_timed else f"#{time:g}" for time in times]
-    with report_style():
+    with paper_style():
         save_pdf(_draw_rows(report, rows, labels, _wrap_prompt(videos[0].prompt.text)), FILMSTRIP_FILE, folder)
 
 
@@ -200,25 +200,26 @@ def _draw_rows(
     for method, frames in rows.items():
         height, width = frames[0].shape[:2]
         row_heights[method] = (pitch - GAP) * height / width
-    figure_height = sum(row_heights.values()) + LABEL_HEIGHT * (len(prompt_lines) + len(rows) + 1)
+    titles = {
+        row.method: wrap_label(row.title, COLUMN_WIDTH, is_bold=True) for row in report.rows if row.method in rows
+    }
+    num_lines = len(prompt_lines) + sum(map(count_lines, titles.values())) + 1
+    figure_height = sum(row_heights.values()) + LABEL_HEIGHT * num_lines
     figure = create_figure(COLUMN_WIDTH, figure_height)
     axes = figure.add_axes((0, 0, 1, 1))
     for number, line in enumerate(prompt_lines, 1):
-        axes.text(0, number * LABEL_HEIGHT - 0.035, line, fontsize=FONT_SIZE)
+        axes.text(0, number * LABEL_HEIGHT - 0.035, line)
     bottom = LABEL_HEIGHT * len(prompt_lines)
-    for row in report.rows:
-        if row.method not in rows:
-            continue
-        top = bottom + LABEL_HEIGHT
-        bottom = top + row_heights[row.method]
-        weight = "bold" if row.method == report.highlight else "normal"
-        axes.text(0, top - 0.035, format_legend_label(row), fontsize=FONT_SIZE, fontweight=weight)
-        for position, frame in enumerate(rows[row.method]):
+    for method, title in titles.items():
+        top = bottom + LABEL_HEIGHT * count_lines(title)
+        bottom = top + row_heights[method]
+        axes.text(0, top - 0.035, title, fontweight="bold" if method == report.highlight else "normal")
+        for position, frame in enumerate(rows[method]):
             left, right = position * pitch, (position + 1) * pitch - GAP
             axes.imshow(frame, extent=(left, right, bottom, top), interpolation="none")
     for position, label in enumerate(labels):
         center = (position + 0.5) * pitch - GAP / 2
-        axes.text(center, figure_height - 0.025, label, fontsize=FONT_SIZE, ha="center")
+        axes.text(center, figure_height - 0.025, label, ha="center")
     axes.set(xlim=(0, COLUMN_WIDTH), ylim=(figure_height, 0))
     axes.set_axis_off()
     return figure

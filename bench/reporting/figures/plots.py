@@ -8,7 +8,7 @@ Example:
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -27,17 +27,18 @@ from bench.reporting.figures.curves import (
     start_like_the_paper,
     use_log_scale_if_wide,
 )
+from bench.reporting.figures.labels import format_label
 from bench.reporting.figures.model_plot import ModelPlot, has_small_multiples
 from bench.reporting.figures.saving import SavedFigure, save_figure
 from bench.reporting.figures.style import (
     COLORS,
-    FIGURE_WIDTH,
+    COLUMN_WIDTH,
+    NOTE_COLOR,
     create_figure,
     escape_label,
     find_row,
-    format_legend_label,
-    get_highlight_label,
-    report_style,
+    paper_style,
+    to_hollow_markers,
 )
 from bench.reporting.figures.timelines import draw_timelines
 from bench.reporting.folder import ReportFolder
@@ -48,20 +49,16 @@ from metrics.aggregation.drift import PREFIX_LENGTHS
 from metrics.api import MetricInfo
 
 if TYPE_CHECKING:
-    import pandas as pd
     from matplotlib.figure import Figure
 
 
 def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]:
     """Write the figures of this module, and return them by name in the order of the page."""
     figures: dict[str, SavedFigure] = {}
-
-    def save(figure: Figure, stem: str, text: str, data_file: str) -> None:
-        figures[stem] = save_figure(figure, stem, text, data_file, folder, get_highlight_label(report))
-
-    with report_style():
+    with paper_style():
         if report.steps:
-            save(_draw_training_curves(report), "training", "Scores over training steps, by metric", "training.csv")
+            text = "Scores over training steps, by metric"
+            figures["training"] = save_figure(_draw_training_curves(report), "training", text, "training.csv", folder)
 
         for name, curves in select_curves(report, "prefix").items():
             # The stability metrics already compare with the start of the video, so only their windows are drawn.
@@ -78,7 +75,7 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
         timelines = _select_timelines(report)
         if timelines:
             text = "Scores in sliding windows, with one row per model"
-            save(draw_timelines(report, timelines), "breaks", text, "timelines.csv")
+            figures["breaks"] = save_figure(draw_timelines(report, timelines), "breaks", text, "timelines.csv", folder)
 
         for profiles in select_curves(report, "seam").values():
             text = "Contrast at each seam, with one line per model"
@@ -102,12 +99,11 @@ def _select_timelines(report: Report) -> dict[str, ModelCurves]:
 def _draw_cumulative_curves(report: Report, column: MetricInfo, curves: ModelCurves) -> ModelPlot:
     if report.has_table_1:
         curves = start_like_the_paper(curves)
-    plot = ModelPlot(report, curves, f"{format_header(column)} on the first n frames", column.unit, "n (frames)")
-    opacity = 0.18 if has_small_multiples(report) else 0.08
+    title = f"{format_header(column)} on the first n frames"
+    plot = ModelPlot(report, _label_models(report, curves), title, column.unit, "n (frames)")
+    _plot_means(plot, report, curves, "stop")
     for method, points in curves.items():
-        color = _plot_means(plot, report, method, points["stop"], points)
-        axes = plot.panels[method]
-        axes.fill_between(points["stop"], points["low"], points["high"], color=color, alpha=opacity, linewidth=0)
+        plot.draw_band(method, points["stop"], points["low"], points["high"])
     lengths = {length for points in curves.values() for length in points["stop"]}
     if lengths == {*PREFIX_LENGTHS}:
         plot.axes.set_xticks(PREFIX_LENGTHS[::3] if has_small_multiples(report) else PREFIX_LENGTHS)
@@ -118,65 +114,62 @@ def _draw_cumulative_curves(report: Report, column: MetricInfo, curves: ModelCur
 
 
 def _draw_seam_contrast(report: Report, profiles: ModelCurves) -> ModelPlot:
-    plot = ModelPlot(report, profiles, "Contrast at seams (1 = invisible)", "contrast", "first frame after the seam")
-    for method, profile in profiles.items():
-        _plot_means(plot, report, method, profile["start"], profile)
+    labels = _label_models(report, profiles)
+    plot = ModelPlot(report, labels, "Contrast at seams (1 = invisible)", "contrast", "first frame after the seam")
+    _plot_means(plot, report, profiles, "start")
     for axes in plot.figure.axes:
-        axes.axhline(1.0, color="#64748b", linewidth=0.9, linestyle="--")
+        axes.axhline(1.0, color=NOTE_COLOR, linewidth=0.6)
     use_log_scale_if_wide(plot.axes, profiles)
     return plot
 
 
 def _draw_generation_progress(report: Report, videos: Sequence[Record]) -> ModelPlot:
-    """Plot the seconds of video generated against wall-clock time, with real-time playback as a dashed line."""
-    methods = [video.method for video in videos]
-    plot = ModelPlot(report, methods, "Video generated so far (dashed: real time)", "video (s)", "wall-clock time (s)")
+    """Plot the seconds of video generated against wall-clock time, with real-time playback as a straight line."""
+    methods = {video.method for video in videos}
+    labels = {row.method: row.title for row in report.rows if row.method in methods}
+    plot = ModelPlot(report, labels, "Video generated so far", "video (s)", "wall-clock time (s); straight: real time")
     for video in videos:
-        axes = plot.panels[video.method]
-        color, marker = plot.get_style(video.method)
-        label = format_legend_label(find_row(report, video.method))
         clock_seconds, video_seconds = [0.0], [0.0]
         for chunk in video.chunks:
             clock_seconds.append(chunk.seconds)
             video_seconds.append(video_seconds[-1] + chunk.frames / video.fps)
-        axes.step(clock_seconds, video_seconds, where="post", marker=marker, markersize=3.5, color=color, label=label)
+        plot.draw_line(video.method, clock_seconds, video_seconds, is_stepped=True)
     for axes in plot.figure.axes:
-        axes.axline((0, 0), slope=1, color="#64748b", linewidth=0.9, linestyle="--")
+        axes.axline((0, 0), slope=1, color=NOTE_COLOR, linewidth=0.6)
     plot.axes.set_xlim(left=0)
     plot.axes.set_ylim(bottom=0)
     return plot
 
 
-def _plot_means(plot: ModelPlot, report: Report, method: str, frames: pd.Series, points: pd.DataFrame) -> str:
-    """Plot one model's means and return its color. Markers are hollow where some of its videos have no value."""
-    axes = plot.panels[method]
-    color, marker = plot.get_style(method)
-    row = find_row(report, method)
-    means, counts = points["mean"], points["n"]
-    style: dict[str, Any] = {"color": color, "marker": marker, "markersize": 3.5}
-    axes.plot(frames, means, linewidth=1.4, label=format_legend_label(row, counts), **style)
-    is_partial = (counts > 0) & (counts < row.ok)
-    axes.plot(frames[is_partial], means[is_partial], linestyle="none", markerfacecolor="white", **style)
-    return color
+def _label_models(report: Report, curves: ModelCurves) -> dict[str, str]:
+    """Return the label of each model that has a curve, by method, in the order of the table."""
+    return {row.method: format_label(row, curves[row.method]["n"]) for row in report.rows if row.method in curves}
+
+
+def _plot_means(plot: ModelPlot, report: Report, curves: ModelCurves, x_column: str) -> None:
+    """Plot each model's means. Markers are hollow where some of its videos have no value."""
+    for method, points in curves.items():
+        plot.draw_line(method, points[x_column], points["mean"])
+        partial = points[(points["n"] > 0) & (points["n"] < find_row(report, method).ok)]
+        plot.panels[method].plot(partial[x_column], partial["mean"], **to_hollow_markers(plot.styles[method]))
 
 
 def _draw_training_curves(report: Report) -> Figure:
     """Plot the mean of each metric over training steps, with its confidence band."""
     steps = report.steps
     columns = [column for column in report.columns if has_any_mean(steps.values(), column)]
-    height = 2.4 * max(1, len(columns))
-    figure = create_figure(FIGURE_WIDTH, height)
-    figure.subplots_adjust(left=0.15, right=0.98, top=1 - 0.3 / height, bottom=0.5 / height, hspace=0.35)
+    figure = create_figure(COLUMN_WIDTH, 0.15 + 1.5 * max(1, len(columns)))
+    figure.set_layout_engine("constrained")
     for position, column in enumerate(columns, 1):
         axes = figure.add_subplot(len(columns), 1, position)
         scores = [row.scores[column.name] for row in steps.values()]
         axes.grid(visible=True)
         low, mean, high = np.array([(score.low, score.mean, score.high) for score in scores], dtype=float).T
         axes.fill_between(list(steps), low, high, color=COLORS[0], alpha=0.15, linewidth=0)
-        axes.plot(list(steps), mean, marker="o", markersize=4, color=COLORS[0])
+        axes.plot(list(steps), mean, marker="o", markersize=3, linewidth=1.1, color=COLORS[0])
         if not any(score.mean for score in scores):  # All zero: avoid an axis that is half negative.
             axes.set_ylim(0, 1)
         axes.set_title(escape_label(format_header(column)))
         axes.set_ylabel(escape_label(display_unit(column)))
-    figure.supxlabel("training step", fontsize=9)
+    figure.supxlabel("training step")
     return figure

@@ -6,72 +6,82 @@ The margins are computed from the font size. Matplotlib's layout engines would t
 from __future__ import annotations
 
 import math
-import textwrap
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from bench.reporting.figures.paper_layout import COLUMN_WIDTH, FONT_SIZE, LINE_WIDTH, TEXT_WIDTH, highlight_panel
-from bench.reporting.figures.saving import SavedFigure, list_labeled_lines, save_pdf, save_svg
-from bench.reporting.figures.style import create_figure
-from bench.reporting.folder import ReportFolder
+from bench.reporting.figures.labels import count_lines, measure_widest_word, wrap_label
+from bench.reporting.figures.style import (
+    COLUMN_WIDTH,
+    FONT_SIZE,
+    LINE_HEIGHT,
+    NOTE_COLOR,
+    TEXT_WIDTH,
+    TITLE_SIZE,
+    create_figure,
+    escape_label,
+)
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
+    from matplotlib.lines import Line2D
 
 OTHERS_COLOR = "#c3cad4"
 
-PANELS_PER_COLUMN_WIDTH = 3
-MAX_NARROW_PANELS = 21
-"""A figure with more panels than this spans both columns of a paper."""
+PANELS_PER_COLUMN_WIDTH = (3, 2, 1)
+"""The first of these counts applies at which no word of a title has to break."""
 
-LABEL_SIZE = 7.0
-LABEL_CHARACTERS = 17
-"""Characters per line of a panel's title."""
+MAX_NARROW_ROWS = 7
+"""A figure that would have more rows than this spans both columns of a paper."""
 
-PANEL_HEIGHT, LINE_HEIGHT, ROW_GAP = 0.72, 0.11, 0.1
-RIGHT_MARGIN, TOP_MARGIN, BOTTOM_MARGIN = 0.1, 0.36, 0.36
-"""Sizes in inches. The figure has the size for a paper, and the page enlarges it."""
+PANEL_HEIGHT, ROW_GAP, COLUMN_GAP = 0.72, 0.1, 0.14
+TITLE_LINE_HEIGHT, BOTTOM_MARGIN, MAX_LEFT_MARGIN = 0.14, 0.32, 0.5
+"""Sizes in inches. A panel's title may also use the gap to the right of the panel."""
 
 
 class SmallMultiples:
     """A figure with one panel per model. The caller draws each model's own curve into its panel.
 
     Args:
-        labels: The escaped title of each panel, by method.
+        labels: The title of each panel, by method.
         title: The title of the figure.
         unit: The unit of the y axis, shown below the title.
+        highlight: The method whose title is bold, if there is room for that.
 
     Attributes:
         panels: The axes by method.
         shared_axes: The first panel. Its scales, limits, ticks and x label apply to all panels.
     """
 
-    def __init__(self, labels: Mapping[str, str], title: str, unit: str) -> None:
-        is_wide = len(labels) > MAX_NARROW_PANELS
-        num_columns = PANELS_PER_COLUMN_WIDTH * (2 if is_wide else 1)
+    def __init__(self, labels: Mapping[str, str], title: str, unit: str, highlight: str) -> None:
+        width, num_columns = _choose_columns(list(labels.values()))
         num_rows = math.ceil(len(labels) / num_columns)
-        titles = {method: _wrap_label(label) for method, label in labels.items()}
-        gap = ROW_GAP + LINE_HEIGHT * max(map(len, titles.values()))
-        width = TEXT_WIDTH if is_wide else COLUMN_WIDTH
-        height = TOP_MARGIN + num_rows * (gap + PANEL_HEIGHT) - ROW_GAP + BOTTOM_MARGIN
+        label_width = _measure_label_room(width, num_columns)
+        if measure_widest_word([labels.get(highlight, "")], is_bold=True) > label_width:
+            highlight = ""
+        titles = {method: wrap_label(text, label_width, is_bold=method == highlight) for method, text in labels.items()}
+        titles_height = LINE_HEIGHT * max(map(count_lines, titles.values()))
+
+        heading = wrap_label(title, width - 0.05, size=TITLE_SIZE, is_bold=True)
+        heading_height = TITLE_LINE_HEIGHT * count_lines(heading)
+        top_margin = heading_height + (LINE_HEIGHT if unit else 0) + ROW_GAP
+        height = top_margin + num_rows * (titles_height + PANEL_HEIGHT + ROW_GAP) - ROW_GAP + BOTTOM_MARGIN
         self.figure = create_figure(width, height)
-        self.figure.text(0.01, 1 - 0.12 / height, title, fontsize=FONT_SIZE + 1, fontweight="bold")
-        self.figure.text(0.01, 1 - 0.25 / height, unit, fontsize=LABEL_SIZE, color="#475569")
+        self.figure.text(0.01, 1 - 0.02 / height, heading, size=TITLE_SIZE, weight="bold", va="top")
+        self.figure.text(0.01, 1 - (0.02 + heading_height) / height, escape_label(unit), color=NOTE_COLOR, va="top")
         grid = self.figure.add_gridspec(
             num_rows,
             num_columns,
-            right=1 - RIGHT_MARGIN / width,
-            top=1 - (TOP_MARGIN + gap - ROW_GAP) / height,
+            right=1 - COLUMN_GAP / width,
+            top=1 - (top_margin + titles_height) / height,
             bottom=BOTTOM_MARGIN / height,
-            hspace=gap / PANEL_HEIGHT,
-            wspace=0.2,
+            hspace=(titles_height + ROW_GAP) / PANEL_HEIGHT,
+            wspace=COLUMN_GAP / (label_width - COLUMN_GAP),
         )
         self.panels: dict[str, Axes] = {}
-        for index, (method, lines) in enumerate(titles.items()):
+        for index, (method, text) in enumerate(titles.items()):
             first = next(iter(self.panels.values()), None)
             axes = self.figure.add_subplot(grid[index], sharex=first, sharey=first)
-            axes.set_title("\n".join(lines), loc="left", fontsize=LABEL_SIZE, fontweight="normal", pad=2.5)
-            axes.tick_params(labelsize=LABEL_SIZE, length=2, pad=1.5)
+            axes.set_title(text, size=FONT_SIZE, weight="bold" if method == highlight else "normal", pad=2.5)
             # Ticks take most of the drawing time, so only the outer panels have them.
             axes.yaxis.set_visible(index % num_columns == 0)
             axes.xaxis.set_visible(index + num_columns >= len(titles))
@@ -79,6 +89,13 @@ class SmallMultiples:
         self.shared_axes = self.figure.axes[0]
         self.shared_axes.locator_params(axis="x", nbins=3)
         self.shared_axes.locator_params(axis="y", nbins=4, min_n_ticks=3)
+
+    def finish(self, lines: Sequence[Line2D]) -> None:
+        """Fit the axes, and add the other models to each panel. `lines` has each model's line."""
+        self._fit_y_axis()
+        self._draw_others(lines)
+        self.shared_axes.xaxis.label.set_visible(False)
+        self.figure.supxlabel(self.shared_axes.get_xlabel(), y=0.04 / self.figure.get_figheight())
 
     def _fit_y_axis(self) -> None:
         """Fit the y axis to the lines, because one wide confidence band would flatten them all. Then fit the margin."""
@@ -94,33 +111,25 @@ class SmallMultiples:
         label_width = max((label.get_window_extent().width for label in labels), default=0.0) / self.figure.dpi
         self.figure.subplots_adjust(left=(label_width + 0.08) / self.figure.get_figwidth())
 
-    def _draw_others(self) -> None:
-        """Copy the labeled lines of each panel into the background of all other panels."""
+    def _draw_others(self, lines: Sequence[Line2D]) -> None:
+        """Copy each line into the background of all other panels."""
         from matplotlib.collections import LineCollection
 
-        lines = [line for axes in self.panels.values() for line in list_labeled_lines(axes)]
         for axes in self.panels.values():
             others = [line.get_path().vertices for line in lines if line.axes is not axes]
             axes.add_collection(LineCollection(others, colors=OTHERS_COLOR, linewidths=0.5, zorder=0.5), autolim=False)
 
-    def save(self, stem: str, text: str, data: str, folder: ReportFolder, highlight: str) -> SavedFigure:
-        """Save the figure as SVG and PDF. See `bench.reporting.figures.saving.save_figure` for the arguments."""
-        for axes in self.panels.values():
-            for line in axes.lines:
-                line.set(linewidth=min(line.get_linewidth(), LINE_WIDTH), markersize=2, markeredgewidth=0.5)
-        self._fit_y_axis()
-        self._draw_others()
-        self.shared_axes.xaxis.label.set_visible(False)
-        y = 0.04 / self.figure.get_figheight()
-        self.figure.supxlabel(self.shared_axes.get_xlabel(), y=y, fontsize=LABEL_SIZE)
-        saved = save_svg(self.figure, stem, text, data, folder)
-        if highlight:
-            highlight_panel(self.figure, highlight)
-        save_pdf(self.figure, saved.pdf, folder)
-        return saved
+
+def _choose_columns(labels: Sequence[str]) -> tuple[float, int]:
+    """Return the width of the figure in inches, and the number of panels in a row."""
+    widest_word = measure_widest_word(labels)
+    fitting = [count for count in PANELS_PER_COLUMN_WIDTH if widest_word <= _measure_label_room(COLUMN_WIDTH, count)]
+    num_columns = max(fitting, default=1)
+    if len(labels) > MAX_NARROW_ROWS * num_columns:
+        return TEXT_WIDTH, 2 * num_columns
+    return COLUMN_WIDTH, num_columns
 
 
-def _wrap_label(label: str) -> list[str]:
-    """Wrap an escaped label without separating a dollar sign from its backslash."""
-    lines = textwrap.wrap(label.replace(r"\$", "$"), LABEL_CHARACTERS, break_on_hyphens=False)
-    return [line.replace("$", r"\$") for line in lines]
+def _measure_label_room(figure_width: float, num_columns: int) -> float:
+    """Return the width in inches that the title of a panel may have."""
+    return (figure_width - MAX_LEFT_MARGIN) / num_columns - 0.02

@@ -1,43 +1,62 @@
-"""The style that all figures share: fonts, sizes, and the color, marker and label of each model.
+"""The style that all figures share: fonts, sizes, and the color, marker and line style of each model.
 
-Only Matplotlib's object-oriented interface is used, so no global state is left behind.
+Each figure is drawn once, at its size in a paper. The page enlarges it. Only Matplotlib's object-oriented interface is
+used, so no global state is left behind.
 """
 
 from __future__ import annotations
 
+import math
 import warnings
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+from numpy.typing import ArrayLike
 
 from bench._system.console import abbreviate, log_message, to_one_line
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.ranking.rows import TableRow
-from bench.reporting.terminal.screen import shorten_names
 from metrics.api import MetricInfo
 
 if TYPE_CHECKING:
-    import pandas as pd
-    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
-COLORS = (
-    *("#2563eb", "#e0479e", "#786656", "#29b6e8", "#4c1d95", "#c9a0f5", "#155e85", "#969ca6"),
-    *("#a21caf", "#f5a3d0", "#7d1f52", "#a855f7", "#cdb79e", "#8fd3f4", "#453a31", "#7479b8"),
-)
-"""One color per model. None is green, amber or red, because these colors stand for verdicts.
+COLUMN_WIDTH, TEXT_WIDTH = 3.25, 6.875
+"""The widths of one column and of both columns in inches, as in the templates of CVPR and ICML."""
 
-The first colors differ the most, also in lightness. Models that share a color have different markers.
-"""
+FONT_SIZE, TITLE_SIZE = 7.0, 8.0
+"""Font sizes in points. Publishers ask for at least 7."""
+
+LINE_HEIGHT = 0.115
+"""The height of a line of text in inches."""
+
+COLORS = (
+    *("#2563eb", "#e67700", "#0b8a5c", "#d01c2e", "#22b0e0", "#5b21a6", "#9aa000", "#6b4423"),
+    *("#ec5fb4", "#7b8491", "#123a6b", "#55bb55", "#a78bfa", "#c49a6c", "#0e7490", "#f4705c"),
+)
+"""One color per model. The first ones differ the most, and none is so light that it fades in gray print."""
 
 MARKERS = "osD^vPX*<>p"
 
-FIGURE_WIDTH = 4.4
-"""Figure width in inches. One figure fits on a phone, and three fit side by side on a desktop screen."""
+MARKER_SIZES = {"o": 3.6, "s": 3.2, "D": 3.0, "*": 6.0}
+"""The sizes in points of the markers that would look too large or too small beside the others."""
 
-MAX_LABEL_LENGTH = 36
-"""Model titles with more characters than this are abbreviated."""
+LINE_STYLES = ("-", (0, (4, 1.5)), (0, (1, 1.2)), (0, (5, 1.2, 1, 1.2)), (0, (2.2, 2.2)))
+"""Markers and line styles tell the models apart without color. Their combinations repeat after 55 models."""
+
+MAX_MARKERS = 8
+"""The number of markers on a line with many points."""
+
+HIGHLIGHT_STYLE = {"color": "#111827", "linestyle": "-", "linewidth": 1.8, "zorder": 3}
+NOTE_COLOR = "#475569"
+
+MAX_INTERVALS = 4
+"""The number of models whose confidence intervals can be read in one plot."""
+
+LineStyle = dict[str, Any]
+"""Properties of a Matplotlib line."""
 
 FONTS = (
     "DejaVu Sans",
@@ -69,6 +88,19 @@ RC_PARAMS = {
     "ytick.color": "#475569",
 }
 
+PAPER_RC_PARAMS = {
+    "font.size": FONT_SIZE,
+    "axes.titlesize": TITLE_SIZE,
+    "axes.titlepad": 4.0,
+    "axes.labelpad": 1.5,
+    "figure.labelsize": FONT_SIZE,
+    "grid.linewidth": 0.5,
+    "xtick.major.pad": 1.5,
+    "xtick.major.size": 2.0,
+    "ytick.major.pad": 1.5,
+    "ytick.major.size": 2.0,
+}
+
 
 @contextmanager
 def report_style() -> Iterator[None]:
@@ -78,6 +110,16 @@ def report_style() -> Iterator[None]:
     with mpl.rc_context():
         mpl.rcdefaults()
         mpl.rcParams.update({**RC_PARAMS, "font.family": _list_installed_fonts()})
+        yield
+
+
+@contextmanager
+def paper_style() -> Iterator[None]:
+    """Apply `report_style` inside the block, with the small text and gaps of a figure in a paper."""
+    import matplotlib as mpl
+
+    with report_style():
+        mpl.rcParams.update(PAPER_RC_PARAMS)
         yield
 
 
@@ -123,22 +165,61 @@ def create_figure(width: float, height: float) -> Figure:
     return figure
 
 
-def create_plot(title: str, unit: str, x_label: str) -> tuple[Figure, Axes]:
-    """Return a new figure and its labeled, empty axes."""
-    figure = create_figure(FIGURE_WIDTH, 3.1)
-    figure.subplots_adjust(left=0.15, right=0.96, bottom=0.14, top=0.9)
-    axes = figure.add_subplot()
-    axes.grid(visible=True)
-    axes.set_title(title)
-    axes.set_xlabel(x_label)
-    axes.set_ylabel(unit)
-    return figure, axes
-
-
 def get_method_style(report: Report, method: str) -> tuple[str, str]:
     """Return a model's color and marker, which are the same in every figure and player."""
-    index = report.info.methods.index(method)
+    index = _find_style_index(report, method)
     return COLORS[index % len(COLORS)], MARKERS[index % len(MARKERS)]
+
+
+def _find_style_index(report: Report, method: str) -> int:
+    """Return a model's place in the lists of styles. Ranked models come first, so that they differ the most."""
+    ranked = {row.method for row in report.rows if row.ranked and row.ok}
+    methods = sorted(report.info.methods, key=lambda name: (name not in ranked, name in report.variants))
+    return methods.index(method)
+
+
+def choose_line_style(report: Report, method: str) -> LineStyle:
+    """Return the style of a model's line among other models. The highlighted model is thick, black and on top."""
+    color, marker = get_method_style(report, method)
+    style: LineStyle = {
+        "color": color,
+        "linestyle": LINE_STYLES[_find_style_index(report, method) % len(LINE_STYLES)],
+        "linewidth": 1.0,
+        "marker": marker,
+        "markersize": MARKER_SIZES.get(marker, 4.2),
+        "markeredgewidth": 0,
+    }
+    if method == report.highlight:
+        style |= {**HIGHLIGHT_STYLE, "markersize": 1.3 * style["markersize"]}
+    return style
+
+
+def choose_panel_style(report: Report, method: str) -> LineStyle:
+    """Return the style of a model's line in a panel of its own, where the other models are gray."""
+    style: LineStyle = {"color": COLORS[0], "linewidth": 1.1, "marker": "o", "markersize": 2.5, "markeredgewidth": 0}
+    return style | HIGHLIGHT_STYLE if method == report.highlight else style
+
+
+def to_hollow_markers(style: LineStyle) -> LineStyle:
+    """Return the style of a model's points at which some of its videos have no value."""
+    return style | {"linestyle": "none", "markerfacecolor": "white", "markeredgewidth": 0.6}
+
+
+def choose_marked_points(values: ArrayLike, turn: int) -> list[int]:
+    """Return the indices of the points of a line that get a marker. Lines take turns, so that fewer markers overlap.
+
+    Example:
+        >>> choose_marked_points([1, math.nan, 2], turn=1), choose_marked_points([5] * 9, turn=1)
+        ([0, 2], [1, 3, 5, 7])
+    """
+    defined = np.flatnonzero(np.isfinite(np.asarray(values, dtype=float)))
+    step = max(1, math.ceil(len(defined) / MAX_MARKERS))
+    return [int(index) for index in defined[turn % step :: step]]
+
+
+def shows_interval(report: Report, method: str, num_models: int) -> bool:
+    """Return whether a plot that overlays `num_models` draws a model's confidence intervals."""
+    return num_models <= MAX_INTERVALS or method == report.highlight
 
 
 def choose_colormap(metric: MetricInfo) -> str:
@@ -149,35 +230,6 @@ def choose_colormap(metric: MetricInfo) -> str:
 def find_row(report: Report, method: str) -> TableRow:
     """Return a model's row in the table."""
     return next(row for row in report.rows if row.method == method)
-
-
-def shorten_titles(report: Report) -> Report:
-    """Return the report with titles that fit into a figure, and that still differ from each other."""
-    titles = shorten_names([to_one_line(row.title) for row in report.rows], MAX_LABEL_LENGTH)
-    rows = [replace(row, title=title) for row, title in zip(report.rows, titles, strict=True)]
-    return replace(report, rows=tuple(rows))
-
-
-def format_legend_label(row: TableRow, counts: pd.Series | None = None) -> str:
-    """Return a model's label for a figure. See `shorten_titles` for long titles.
-
-    Args:
-        row: The model.
-        counts: The number of videos behind each point. If some points lack videos, the smallest count is appended.
-    """
-    label = row.title
-    if counts is not None and counts.any():
-        fewest = counts[counts > 0].min()
-        if fewest != row.ok:
-            label += f" ({fewest} of {row.ok})"
-    return escape_label(label)
-
-
-def get_highlight_label(report: Report) -> str:
-    """Return the label of the model that `--highlight` names, or ""."""
-    if not report.highlight:
-        return ""
-    return format_legend_label(find_row(report, report.highlight))
 
 
 def escape_label(text: str) -> str:

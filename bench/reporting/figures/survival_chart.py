@@ -6,46 +6,19 @@ A curve shows the fraction of a model's videos that have not failed yet, over ti
 from __future__ import annotations
 
 import math
-import textwrap
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
-from typing import TYPE_CHECKING
 
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.timelines import choose_axis_end
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.stats.survival import SurvivalStep
-from bench.reporting.figures.curves import (
-    describe_cut_videos,
-)
-from bench.reporting.figures.saving import SavedFigure, save_figure
-from bench.reporting.figures.style import (
-    FIGURE_WIDTH,
-    create_figure,
-    find_row,
-    format_legend_label,
-    get_highlight_label,
-    get_method_style,
-    report_style,
-)
+from bench.reporting.figures.curves import describe_cut_videos
+from bench.reporting.figures.model_plot import ModelPlot
+from bench.reporting.figures.saving import SavedFigure
+from bench.reporting.figures.style import MAX_INTERVALS, find_row, paper_style
 from bench.reporting.folder import ReportFolder
-
-if TYPE_CHECKING:
-    from matplotlib.axes import Axes
-    from matplotlib.figure import Figure
-
-MAX_BANDS = 4
-"""Maximum number of models whose confidence bands share one panel. With more models, each gets its own panel."""
-
-MAX_NARROW_PANELS = 10
-"""Up to this many panels are drawn in pairs, in one column of a paper. More panels are drawn in rows of four."""
-
-PANEL_WIDTH, PANEL_HEIGHT = 2.1, 1.05
-"""The size of one panel in inches."""
-
-PANEL_TITLE_LENGTH, BOLD_TITLE_LENGTH = 22, 18
-"""Characters that fit above one panel, and above the highlighted model's panel. A longer title is wrapped."""
 
 TICK_LENGTH = 18
 """Length of the mark at which a video ends without having failed, in percent of the height of a curve."""
@@ -130,11 +103,31 @@ def _round_up_step(seconds: float) -> float:
 
 
 def draw_survival(report: Report, folder: ReportFolder) -> SavedFigure:
-    """Write `survival.svg` and `survival.pdf`."""
-    with report_style():
-        figure = _draw_overlay(report) if len(report.stability) <= MAX_BANDS else _draw_panels(report)
-        text = "Fraction of videos that have not yet failed, over time"
-        return save_figure(figure, "survival", text, "survival.csv", folder, get_highlight_label(report))
+    """Write `survival.svg` and `survival.pdf`. If the bands do not fit into one plot, each model gets a panel."""
+    labels = {model.row.method: find_row(report, model.row.method).title for model in report.stability}
+    x_label = _label_time_axis(report)
+    with paper_style():
+        plot = ModelPlot(report, labels, "Videos not yet failed", "", x_label, needs_panels=len(labels) > MAX_INTERVALS)
+        for model in report.stability:
+            _plot_curve(plot, model)
+        plot.axes.set_xlim(0, 1.02 * choose_survival_axis(report.stability))
+        plot.axes.set_ylim(-0.04, 1.06)
+        plot.axes.set_yticks([0, 0.5, 1], ["0%", "50%", "100%"])
+        return plot.save("survival", "Fraction of videos that have not yet failed, over time", "survival.csv", folder)
+
+
+def _plot_curve(plot: ModelPlot, model: ModelStability) -> None:
+    """Draw a model's curve and band, with a tick wherever a video ends without having failed."""
+    method = model.row.method
+    steps = _extend_to_end(model)
+    seconds = [step.seconds for step in steps]
+    plot.draw_line(method, seconds, [step.fraction for step in steps], is_stepped=True)
+    plot.draw_band(method, seconds, [step.low for step in steps], [step.high for step in steps], is_stepped=True)
+    censored = [step for step in steps if step.censored]
+    color = plot.styles[method]["color"]
+    plot.panels[method].plot(
+        [step.seconds for step in censored], [step.fraction for step in censored], "|", color=color
+    )
 
 
 def _extend_to_end(model: ModelStability) -> list[SurvivalStep]:
@@ -171,54 +164,3 @@ def _trace_steps(xs: Sequence[float], fractions: Sequence[float]) -> list[str]:
 def _to_y(fraction: float) -> float:
     """Return the SVG coordinate of a fraction. The y axis of SVG points downward."""
     return 100 * (1 - fraction)
-
-
-def _draw_overlay(report: Report) -> Figure:
-    figure = create_figure(FIGURE_WIDTH, 3.1)
-    figure.subplots_adjust(left=0.15, right=0.96, bottom=0.15, top=0.95)
-    axes = figure.add_subplot()
-    for model in report.stability:
-        _plot_curve(axes, report, model, format_legend_label(find_row(report, model.row.method)))
-    _format_axes(axes, report)
-    axes.set_xlabel(_label_time_axis(report))
-    axes.set_ylabel("videos not yet failed")
-    return figure
-
-
-def _draw_panels(report: Report) -> Figure:
-    columns = 2 if len(report.stability) <= MAX_NARROW_PANELS else 4
-    panel_rows = math.ceil(len(report.stability) / columns)
-    height = PANEL_HEIGHT * panel_rows + 0.4
-    figure = create_figure(PANEL_WIDTH * columns, height)
-    figure.subplots_adjust(left=0.09, right=0.98, bottom=0.5 / height, top=1 - 0.35 / height, hspace=1.0, wspace=0.12)
-    for position, model in enumerate(report.stability):
-        axes = figure.add_subplot(panel_rows, columns, position + 1)
-        _plot_curve(axes, report, model, None)
-        _format_axes(axes, report)
-        title_length = BOLD_TITLE_LENGTH if model.row.method == report.highlight else PANEL_TITLE_LENGTH
-        title = textwrap.fill(format_legend_label(find_row(report, model.row.method)), title_length)
-        axes.set_title(title, fontsize=8, pad=4, y=1.0)
-        is_leftmost = position % columns == 0
-        axes.tick_params(labelleft=is_leftmost, labelsize=8)
-    figure.supxlabel(_label_time_axis(report), fontsize=9)
-    figure.supylabel("videos not yet failed", fontsize=9)
-    return figure
-
-
-def _plot_curve(axes: Axes, report: Report, model: ModelStability, label: str | None) -> None:
-    steps = _extend_to_end(model)
-    color, _ = get_method_style(report, model.row.method)
-    seconds = [step.seconds for step in steps]
-    low, high = [step.low for step in steps], [step.high for step in steps]
-    axes.fill_between(seconds, low, high, step="post", color=color, alpha=0.12, linewidth=0)
-    axes.step(seconds, [step.fraction for step in steps], where="post", color=color, linewidth=1.6, label=label)
-    censored = [step for step in steps if step.censored]
-    axes.plot([step.seconds for step in censored], [step.fraction for step in censored], "|", color=color)
-
-
-def _format_axes(axes: Axes, report: Report) -> None:
-    axes.set_xlim(0, 1.02 * choose_survival_axis(report.stability))
-    axes.set_ylim(-0.04, 1.06)
-    axes.set_yticks([0, 0.5, 1], ["0%", "50%", "100%"])
-    axes.locator_params(axis="x", nbins=4)
-    axes.grid(visible=True)

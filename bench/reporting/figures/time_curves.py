@@ -20,18 +20,19 @@ from bench.reporting.figures.curves import (
     group_curves,
     has_line,
 )
-from bench.reporting.figures.model_plot import ModelPlot, has_small_multiples
+from bench.reporting.figures.labels import ROW_LABEL_FRACTION, count_lines, label_rows, measure_widest_word, wrap_label
+from bench.reporting.figures.model_plot import ModelPlot
 from bench.reporting.figures.saving import SavedFigure, save_figure
 from bench.reporting.figures.style import (
-    FIGURE_WIDTH,
+    COLUMN_WIDTH,
+    LINE_HEIGHT,
+    TEXT_WIDTH,
+    TITLE_SIZE,
     choose_colormap,
     create_figure,
     escape_label,
-    format_legend_label,
-    get_highlight_label,
-    report_style,
+    paper_style,
 )
-from bench.reporting.figures.survival_chart import MAX_BANDS
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.formatting import format_header
 from metrics.api import MetricInfo
@@ -61,9 +62,8 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
     """
     curves_by_metric = group_curves(report, windows)
     num_models = sum(row.ok > 0 for row in report.rows)
-    highlight = get_highlight_label(report)
     figures = {}
-    with report_style():
+    with paper_style():
         for name, metric in report.by_name.items():
             curves = curves_by_metric.get(name, {})
             if not has_line(curves):
@@ -74,27 +74,24 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
                 figures[stem] = _draw_lines(report, metric, curves).save(stem, text, DATA_FILE, folder)
             else:
                 heat_map = _draw_heat_map(report, metric, curves)
-                figures[stem] = save_figure(heat_map, stem, text, DATA_FILE, folder, highlight)
+                figures[stem] = save_figure(heat_map, stem, text, DATA_FILE, folder)
     return figures
 
 
 def _draw_lines(report: Report, metric: MetricInfo, curves: ModelCurves) -> ModelPlot:
-    """Draw a line per model. It is dotted where only some of the model's videos have a value."""
+    """Draw a line per model. It is faint where only some of the model's videos have a value."""
     unit = "" if metric.name == DEGRADATION else display_unit(metric)
-    plot = ModelPlot(report, curves, format_header(metric), unit, "time (s)")
-    for row in report.rows:
-        if row.method not in curves:
-            continue
-        windows = curves[row.method]
+    labels = {row.method: row.title for row in report.rows if row.method in curves}
+    plot = ModelPlot(report, labels, format_header(metric), unit, "time (s)")
+    for method in labels:
+        windows = curves[method]
         seconds = (windows["start_seconds"] + windows["stop_seconds"]) / 2
-        axes = plot.panels[row.method]
-        color, _ = plot.get_style(row.method)
         complete_means = windows["mean"].where(windows["n"] == windows["n"].max())
-        axes.plot(seconds, complete_means, linewidth=1.6, color=color, label=format_legend_label(row))
+        plot.draw_line(method, seconds, complete_means)
+        plot.draw_band(method, seconds, windows["low"], windows["high"])
         if complete_means.count() < windows["mean"].count():
-            axes.plot(seconds, windows["mean"], linewidth=1.2, linestyle=":", color=color)
-        if len(curves) <= MAX_BANDS or has_small_multiples(report):
-            axes.fill_between(seconds, windows["low"], windows["high"], color=color, alpha=0.1, linewidth=0)
+            faint = plot.styles[method] | {"alpha": 0.4, "marker": "none"}
+            plot.panels[method].plot(seconds, windows["mean"], **faint)
     _mark_switches(plot.figure.axes, report)
     axes = plot.axes
     axes.set_xlim(left=0)
@@ -122,16 +119,18 @@ def _draw_heat_map(report: Report, metric: MetricInfo, curves: ModelCurves) -> F
     """Draw a row of colored windows per model."""
     rows = [row for row in report.rows if row.method in curves]
     means, end_seconds = _arrange_in_grid([curves[row.method] for row in rows])
-    height = 0.9 + 0.15 * len(rows)
-    figure = create_figure(FIGURE_WIDTH, height)
-    figure.subplots_adjust(left=0.48, right=0.93, top=1 - 0.4 / height, bottom=0.45 / height)
+    fits_one_column = measure_widest_word(row.title for row in rows) <= ROW_LABEL_FRACTION * COLUMN_WIDTH
+    width = COLUMN_WIDTH if fits_one_column else TEXT_WIDTH
+    labels = {row.method: wrap_label(row.title, ROW_LABEL_FRACTION * width) for row in rows}
+    row_height = LINE_HEIGHT * max(map(count_lines, labels.values())) + 0.02
+    figure = create_figure(width, 0.55 + row_height * len(rows))
+    figure.set_layout_engine("constrained")
     axes = figure.add_subplot()
     extent = (0, end_seconds, len(rows) - 0.5, -0.5)
     image = axes.imshow(means, cmap=choose_colormap(metric), extent=extent, aspect="auto", interpolation="none")
-    axes.set_yticks(range(len(rows)), [format_legend_label(row) for row in rows], fontsize=7)
-    axes.tick_params(axis="y", length=0)
-    axes.set_title(escape_label(format_header(metric)))
-    axes.set_xlabel("time (s)")
+    label_rows(axes, labels, report.highlight)
+    figure.suptitle(escape_label(format_header(metric)), x=0.01, ha="left", size=TITLE_SIZE, weight="bold")
+    axes.set_xlabel("time (s)", loc="right")
     _mark_switches([axes], report)
     cut_long_videos(axes, list_durations(report.results))
     colorbar = figure.colorbar(image, ax=axes, pad=0.03, aspect=40)

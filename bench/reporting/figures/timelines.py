@@ -8,7 +8,15 @@ from typing import TYPE_CHECKING, Any
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.temporal.windows import SLIDING_FRAMES, SLIDING_STEP
 from bench.reporting.figures.curves import ModelCurves, cut_long_videos, list_frame_counts, list_means, needs_log_scale
-from bench.reporting.figures.style import choose_colormap, create_figure, escape_label, find_row, format_legend_label
+from bench.reporting.figures.labels import ROW_LABEL_FRACTION, count_lines, format_label, label_rows, wrap_label
+from bench.reporting.figures.style import (
+    LINE_HEIGHT,
+    TEXT_WIDTH,
+    choose_colormap,
+    create_figure,
+    escape_label,
+    find_row,
+)
 from bench.reporting.tables.formatting import format_header
 from metrics.api import MetricInfo
 
@@ -18,11 +26,8 @@ if TYPE_CHECKING:
     from matplotlib.colors import Normalize
     from matplotlib.figure import Figure
 
-TIMELINE_WIDTH = 9.0
-"""Width of the timeline figure in inches."""
-
-PANEL_GAP = 0.7
-"""Inches between two panels, for the tick labels and the next title."""
+PANEL_MARGIN, ROW_GAP = 0.5, 0.06
+"""Sizes in inches: the room for a panel's title and ticks, and the space between the labels of two rows."""
 
 STRIP_EXTENT = (-0.36, 0.30)
 TICK_EXTENT = (0.33, 0.46)
@@ -37,33 +42,34 @@ FIRST_CHUNK_STYLE: dict[str, Any] = {
 }
 """Style of the shared first chunk in a timeline."""
 
-EVENT_STYLE: dict[str, Any] = {"marker": "v", "s": 34, "facecolor": "white", "edgecolor": "#0f172a", "linewidth": 0.9}
+EVENT_STYLE: dict[str, Any] = {"marker": "v", "s": 20, "facecolor": "white", "edgecolor": "#0f172a", "linewidth": 0.7}
 """Style of an event that a model shows under different prompts. It is visible on light and on dark strips."""
 
 
 def draw_timelines(report: Report, timelines: Mapping[str, ModelCurves]) -> Figure:
     """Draw a panel for each metric. `timelines` has the scores of the sliding windows by metric."""
-    num_panels = len(timelines)
-    num_models = max(len(curves) for curves in timelines.values())
-    panel_height = 0.2 + 0.24 * num_models  # All sizes are in inches.
-    height = (panel_height + PANEL_GAP) * num_panels + 0.15
-    figure = create_figure(TIMELINE_WIDTH, height)
+    labels = {name: _label_models(report, curves) for name, curves in timelines.items()}
+    heights = []
+    for panel_labels in labels.values():
+        row_height = LINE_HEIGHT * max(map(count_lines, panel_labels.values())) + ROW_GAP
+        heights.append(row_height * len(panel_labels))
+    figure = create_figure(TEXT_WIDTH, sum(heights) + PANEL_MARGIN * len(heights) + LINE_HEIGHT)
+    figure.set_layout_engine("constrained")
+    panels = figure.subplots(len(timelines), squeeze=False, height_ratios=heights)[:, 0]
     x_label = _write_x_label(report, {method for curves in timelines.values() for method in curves})
-    for position, (name, curves) in enumerate(timelines.items(), 1):
-        axes = figure.add_subplot(num_panels, 1, position)
-        axes.set_xlabel(x_label)
+    for axes, (name, curves) in zip(panels, timelines.items(), strict=True):
+        axes.set_xlabel(x_label, visible=axes is panels[-1])
         _draw_panel(figure, axes, report, report.by_name[name], curves)
-        axes.xaxis.label.set_visible(position == num_panels)
-    labels = [label.get_text() for axes in figure.axes for label in axes.get_yticklabels()]
-    label_width = 0.3 + 0.075 * max(map(len, labels))
-    figure.subplots_adjust(
-        left=label_width / TIMELINE_WIDTH,
-        right=1.0,
-        top=1 - 0.35 / height,
-        bottom=0.5 / height,
-        hspace=PANEL_GAP / panel_height,
-    )
+        label_rows(axes, labels[name], report.highlight)
     return figure
+
+
+def _label_models(report: Report, curves: ModelCurves) -> dict[str, str]:
+    labels = {}
+    for method, windows in curves.items():
+        label = format_label(find_row(report, method), windows["n"])
+        labels[method] = wrap_label(label, ROW_LABEL_FRACTION * TEXT_WIDTH, is_bold=method == report.highlight)
+    return labels
 
 
 def _write_x_label(report: Report, methods: Collection[str]) -> str:
@@ -83,7 +89,6 @@ def _write_x_label(report: Report, methods: Collection[str]) -> str:
 def _draw_panel(figure: Figure, axes: Axes, report: Report, column: MetricInfo, curves: ModelCurves) -> None:
     """Draw one metric as a colored row per model."""
     norm = _choose_color_scale(curves)
-    labels = []
     for position, (method, windows) in enumerate(curves.items()):
         x_edges = _find_window_edges(windows)
         y_edges = [position + offset for offset in STRIP_EXTENT]
@@ -92,13 +97,10 @@ def _draw_panel(figure: Figure, axes: Axes, report: Report, column: MetricInfo, 
         _mark_seams_and_first_chunk(axes, report, method, position)
         if frames := _list_event_frames(report, method):
             axes.scatter(frames, [position] * len(frames), **EVENT_STYLE)
-        labels.append(format_legend_label(find_row(report, method), windows["n"]))
     last_start = max(windows["start"].max() for windows in curves.values())
     axes.set_xlim(0, last_start + SLIDING_FRAMES)
     cut_long_videos(axes, list_frame_counts(report))
     axes.set_ylim(len(curves) - 0.4, -0.6)
-    axes.set_yticks(range(len(curves)), labels)
-    axes.tick_params(axis="y", length=0)
     axes.spines[["left", "bottom"]].set_visible(False)
     axes.set_title(f"{escape_label(format_header(column))}, windows of {SLIDING_FRAMES} frames")
     colorbar = figure.colorbar(mesh, ax=axes, pad=0.01, aspect=12)

@@ -32,7 +32,6 @@ from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_unit
 from bench.reporting.figures.model_plot import has_small_multiples
 from bench.reporting.figures.saving import SavedFigure
-from bench.reporting.figures.style import get_method_style
 from bench.reporting.figures.table_1_curves import CUMULATIVE_FIGURE, WINDOWS_FIGURE
 from bench.reporting.figures.time_curves import MAX_LINES
 from bench.reporting.html.failures import list_failure_entries, read_public_url
@@ -135,7 +134,6 @@ def render_page(
         "report": report,
         "info": report.info,
         "titles": {row.method: formatting.format_model_name(row) for row in report.rows},
-        "colors": {row.method: get_method_style(report, row.method)[0] for row in report.rows},
         "figures": group_figures(figures),
         "table_1_figures": table_1_figures,
         "has_small_multiples": has_small_multiples(report),

@@ -9,6 +9,7 @@ import subprocess
 from dataclasses import replace
 
 import pytest
+from matplotlib.collections import PolyCollection
 from matplotlib.colors import to_hex
 
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
@@ -16,9 +17,7 @@ from bench.analysis.records.sources import gather
 from bench.errors import ConfigError
 from bench.reporting import write_report
 from bench.reporting.figures import filmstrip, saving
-from bench.reporting.figures.paper_layout import HIGHLIGHT_COLOR
-from bench.reporting.figures.saving import save_figure
-from bench.reporting.figures.style import COLORS, create_plot, report_style
+from bench.reporting.figures.style import HIGHLIGHT_STYLE
 from bench.reporting.figures.survival_chart import draw_survival
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.page import render_page
@@ -179,35 +178,16 @@ def test_table_and_figures_fit_a_column_at_their_natural_size(paper):
         assert re.search(rb"/MediaBox \[ 0 0 234 ", (paper / name).read_bytes())  # 3.25 inches
 
 
-def test_highlighted_model_stands_out_and_a_long_legend_stays_inside(tmp_path):
-    labels = ["ours (3 of 4)", "ours (large)", *(f"a baseline with a rather long name {n}" for n in range(6))]
-    with report_style():
-        figure, axes = create_plot("Title", "unit", "time (s)")
-        lines = [axes.plot([0, 1], [0, n], label=label, color=COLORS[n])[0] for n, label in enumerate(labels)]
-        save_figure(figure, "lines", "", "", ReportFolder(tmp_path), "ours")
-    assert [line.get_linewidth() > 1.5 for line in lines] == [True] + [False] * 7
-    assert len({line.get_marker() for line in lines}) == 8
-    (legend,) = figure.legends
-    assert [text.get_text() for text in legend.get_texts() if text.get_fontweight() == "bold"] == labels[:1]
-    assert min(text.get_fontsize() for text in [*legend.get_texts(), *axes.get_xticklabels()]) >= 7
-    box = legend.get_window_extent()
-    assert 0 <= box.x0 < box.x1 <= figure.bbox.width
-    assert box.y1 < axes.get_window_extent().y0
-
-
 @pytest.mark.parametrize("num_models", [3, 5], ids=["one plot", "a panel per model"])
 def test_highlighted_model_has_one_color_for_line_and_band(num_models, tmp_path, monkeypatch):
     figures = []
     monkeypatch.setattr(saving, "save_pdf", lambda figure, *_: figures.append(figure))
     report = stability_report({f"m{n}": [stability_scores(2.0 + n), stability_scores()] for n in range(num_models)})
     draw_survival(replace(report, highlight="m1"), ReportFolder(tmp_path))
-    highlighted = []
-    for axes in figures[0].axes:
-        if any(line.get_color() == HIGHLIGHT_COLOR for line in axes.lines):
-            highlighted.append(axes)
-    (axes,) = highlighted
-    fills = [to_hex(color) for band in axes.collections for color in band.get_facecolor()]
-    assert fills == [HIGHLIGHT_COLOR]  # Another fill would tint it.
+    color = HIGHLIGHT_STYLE["color"]
+    (axes,) = [axes for axes in figures[0].axes if any(line.get_color() == color for line in axes.lines)]
+    bands = [band for band in axes.findobj(PolyCollection) if to_hex(band.get_facecolor()[0]) == color]
+    assert bands == [max(axes.findobj(PolyCollection), key=lambda band: band.get_alpha())]
 
 
 def test_bold_title_of_a_panel_stays_inside_the_figure(tmp_path, monkeypatch):

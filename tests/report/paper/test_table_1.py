@@ -14,6 +14,7 @@ from bench.config.catalog import find_plugins
 from bench.reporting.export.data_files import tabulate_mean_scores
 from bench.reporting.figures.model_plot import ModelPlot
 from bench.reporting.figures.saving import SavedFigure
+from bench.reporting.figures.style import paper_style
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews
@@ -175,10 +176,13 @@ def test_the_accuracy_on_real_videos_is_not_quoted_for_toy_models():
 def test_seven_models_get_a_panel_each_with_the_others_in_gray(tmp_path, blank_figures):
     methods = [f"m{index}" for index in range(7)]
     report = build_report(dict.fromkeys(methods, (5, 5, 5, 5)), num_prompts=1)
-    assert len(ModelPlot(replace(report, rows=report.rows[:6]), methods[:6], "", "", "").figure.axes) == 1
-    plot = ModelPlot(report, methods, "Title", "unit", "x")
+    labels = {row.method: row.title for row in report.rows}
+    six_models = replace(report, rows=report.rows[:6])
+    assert len(ModelPlot(six_models, {"m0": "M0", "m1": "M1"}, "", "", "").figure.axes) == 1
+    with paper_style():
+        plot = ModelPlot(report, labels, "Title", "unit", "x")
     for level, method in enumerate(methods):
-        plot.panels[method].plot([0, 1], [level, level], label=method)
+        plot.draw_line(method, [0, 1], [level, level])
     plot.save("curve", "", "", ReportFolder(tmp_path))
     for level, axes in enumerate(plot.figure.axes):
         (others,) = axes.collections

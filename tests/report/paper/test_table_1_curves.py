@@ -11,15 +11,20 @@ import pandas as pd
 import pytest
 from matplotlib.text import Text
 
+from bench.analysis.leaderboard.report import ReportOptions
 from bench.analysis.leaderboard.stability_curves import tabulate_drawn_curves
 from bench.analysis.leaderboard.table_1 import build_table_1
 from bench.config.prompt import Prompt
+from bench.reporting import write_report
 from bench.reporting.export.csv_text import format_csv
-from bench.reporting.figures import table_1_curves
-from bench.reporting.figures.style import shorten_titles
+from bench.reporting.figures import saving, table_1_curves
+from bench.reporting.figures.curves_caption import write_windows_caption
+from bench.reporting.figures.labels import with_distinct_titles
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.drift import format_drift
-from tests.support.curve_runs import FPS, METRICS, NUM_FRAMES, build_report, make_video
+from bench.store.store import Store
+from tests.report.sample import PROMPTS
+from tests.support.curve_runs import FPS, METRICS, NUM_FRAMES, build_report, describe_run, make_video
 
 
 @pytest.fixture
@@ -27,11 +32,14 @@ def draw(tmp_path, monkeypatch):
     """Return a function that draws the curves of a report, and returns the figure of a PDF file."""
     figures = {}
     monkeypatch.setattr("matplotlib.figure.Figure.savefig", lambda figure, path, **options: path.touch())
-    monkeypatch.setattr(table_1_curves, "save_pdf", lambda figure, name, *_, **__: figures.update({name: figure}))
+    for module in (saving, table_1_curves):
+        monkeypatch.setattr(module, "save_pdf", lambda figure, name, *_, **__: figures.update({name: figure}))
     monkeypatch.setattr(table_1_curves, "_list_cumulative_panels", lambda report: [])
 
     def draw_curves(report, name="curves-column.pdf"):
-        table_1_curves.draw_table_1_curves(report, tabulate_drawn_curves(report), ReportFolder(tmp_path))
+        table_1_curves.draw_table_1_curves(
+            with_distinct_titles(report), tabulate_drawn_curves(report), ReportFolder(tmp_path)
+        )
         return figures.get(name)
 
     return draw_curves
@@ -113,13 +121,13 @@ def test_neither_a_trivial_baseline_nor_an_outlier_flattens_the_axis(draw):
     mawe, _, _ = draw(report).axes
     low, high = mawe.get_ylim()
     assert 1 < high / low < 2
-    assert mawe.get_title("right") == "off scale: up to 132.2"
+    assert [text.get_text() for text in mawe.texts] == ["Spiky off scale: up to 132.2"]
 
 
 def test_the_axis_grows_for_an_outlier_just_above_the_intervals(draw):
     prompts = [Prompt(f"p{index}", f"Prompt {index}") for index in range(4)]
     videos = [make_video("high", error=100.0, prompt=prompt) for prompt in prompts]
-    for level in range(4):
+    for level in range(3):
         errors = zip((10.0, 20.0, 80.0, 90.0), prompts, strict=True)
         videos += [make_video(f"m{level}", error=error + level, prompt=prompt) for error, prompt in errors]
     mawe, _, _ = draw(build_report(*videos)).axes
@@ -137,9 +145,10 @@ def test_each_model_is_named_once_in_full_and_no_text_is_small_or_hidden(draw, n
     figure.draw_without_rendering()
 
     (legend,) = figure.legends
-    labels = [text.get_text().replace("\n", "") for text in legend.get_texts()]
+    labels = [text.get_text().replace("-\n", "-") for text in legend.get_texts()]
     assert labels == [*long_titles, "_mine (1/2 videos)", "Twin [m3]", "Twin [m4]", *titles[5:]]
-    assert len({(line.get_marker(), line.get_linestyle()) for line in legend.get_lines()}) == len(titles)
+    samples = [(line.get_marker(), line.get_color()) for line in legend.get_lines()]
+    assert samples == [(line.get_marker(), line.get_color()) for line in figure.axes[0].lines]
     assert figure.get_figwidth() == width
     assert min(text.get_fontsize() for text in figure.findobj(Text) if text.get_text()) >= 7
     boxes = [part.get_tightbbox() for part in (legend, *figure.axes, *figure.texts)]
@@ -147,14 +156,36 @@ def test_each_model_is_named_once_in_full_and_no_text_is_small_or_hidden(draw, n
     assert all(box.x0 >= 0 and box.x1 <= figure.bbox.x1 and box.y0 >= 0 for box in boxes)
 
 
-def test_the_other_figures_shorten_long_titles_without_making_them_alike():
-    titles = [f"{'x' * 30}{size}{'y' * 30}{tail}{'z' * 30}" for size, tail in ("1a", "2a", "2b")]
-    report = build_report(*(make_video(f"m{index}", num_frames=4) for index in range(3)))
-    rows = tuple(replace(row, title=title) for row, title in zip(report.rows, titles, strict=True))
-    short_titles = [row.title for row in shorten_titles(replace(report, rows=rows)).rows]
-    assert len(set(short_titles)) == 3
-    assert max(map(len, short_titles)) <= 36
-    assert "x1y" in short_titles[0]
+@pytest.mark.parametrize(("num_models", "highlight", "with_bars"), [(4, "m1", 4), (5, "", 0), (5, "m1", 1)])
+def test_more_than_four_models_have_no_offsets_and_bars_only_if_highlighted(draw, num_models, highlight, with_bars):
+    videos = [video for index in range(num_models) for video in make_random_videos(f"m{index}", 3)]
+    report = replace(build_report(*videos), highlight=highlight)
+    figure = draw(report)
+    clip = figure.axes[-1]
+    assert len(clip.collections) == with_bars
+    assert len({tuple(line.get_xdata()) for line in clip.lines}) == (1 if num_models > 4 else 4)
+    assert figure.texts == []
+
+    caption = write_windows_caption(report, tabulate_drawn_curves(report))
+    assert ("Bars" in caption, "of M1" in caption) == (with_bars > 0, with_bars == 1)
+    assert ("offset" in caption) == (num_models == 4)
+
+
+@pytest.mark.slow
+def test_the_caption_is_on_the_page_and_in_a_comment_of_the_latex_file(tmp_path, blank_figures):
+    videos = [make_video("a", seams=(16,)), make_video("b", error=np.nan)]
+    videos += [make_video(method, prompt=PROMPTS[1], seams=(16,)) for method in "ab"]
+    store = Store(tmp_path)
+    store.open(replace(describe_run(videos, continuing=["a"]), plugins=()))
+    for video in videos:
+        store.save(replace(video, video_bytes=1))
+    page = write_report(store, options=ReportOptions(all_runs=True))
+    comment = page.with_name("mawe-scuts-clip.tex").read_text(encoding="utf-8").splitlines()[-1]
+    assert comment == (
+        "% MAWE, SCuts and CLIP in consecutive time windows, as means over 2 prompts. Shaded: the shared first chunk. "
+        "Models are offset within each window. Hollow markers: some videos have no value."
+    )
+    assert f'<code class="paste">{comment.removeprefix("% ")}</code>' in page.read_text(encoding="utf-8")
 
 
 def test_videos_that_are_shorter_than_a_window_get_a_table_without_drift(draw):

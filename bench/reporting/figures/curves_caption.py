@@ -1,0 +1,60 @@
+"""Write the captions of Table 1's curves. They explain the signs, so that the figures need no printed notes."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.stability_curves import find_shared_seconds, select_curve_rows
+from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.sentences.footnotes import LEGEND, OWN_START
+from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
+from bench.reporting.figures.style import MAX_INTERVALS, shows_interval
+from bench.reporting.tables.tex_source import escape_latex
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+
+def write_windows_caption(report: Report, points: pd.DataFrame) -> str:
+    """Return the caption of `curves.pdf` and `curves-column.pdf`, given the content of `curves-over-time.csv`."""
+    rows = select_curve_rows(report)
+    prompts = describe_prompt_count(report.results)
+    sentences = [f"MAWE, SCuts and CLIP in consecutive time windows, as means over {prompts}."]
+    if find_shared_seconds(report.results):
+        sentences.append("Shaded: the shared first chunk.")
+
+    with_interval = set(points.loc[points["low"].notna(), "method"])
+    with_bars = [row for row in rows if row.method in with_interval and shows_interval(report, row.method, len(rows))]
+    if with_bars:
+        whose = f" of {with_bars[0].title}" if len(rows) > MAX_INTERVALS else ""
+        sentences.append(f"Bars: 95% confidence intervals{whose}, clipped to the axes.")
+    if 1 < len(rows) <= MAX_INTERVALS:
+        sentences.append("Models are offset within each window.")
+    return " ".join([*sentences, *_list_shared_sentences(report, points)])
+
+
+def write_cumulative_caption(report: Report, points: pd.DataFrame) -> str:
+    """Return the caption of `curves-cumulative.pdf`, given its points with the columns `method` and `videos`."""
+    opening = f"MAWE, SCuts and CLIP on the first n frames, as means over {describe_prompt_count(report.results)}."
+    return " ".join([opening, *_list_shared_sentences(report, points)])
+
+
+def _list_shared_sentences(report: Report, points: pd.DataFrame) -> list[str]:
+    rows = select_curve_rows(report)
+    finished_videos = points["method"].astype(str).map({row.method: row.ok for row in rows})
+    sentences = []
+    if (points["videos"] < finished_videos).any():
+        sentences.append("Hollow markers: some videos have no value.")
+    if any(row.broken for row in rows):
+        sentences.append("A broken video counts as no better than the worst intact one.")
+    if any(row.own_start for row in rows):
+        sentences.append(LEGEND[OWN_START])
+    if toys := describe_toys(rows, [report.by_name[name] for name in TABLE_1], report.results.records):
+        sentences.append(toys)
+    return sentences
+
+
+def format_caption_comment(caption: str) -> str:
+    """Return the caption of the curves as a comment for the LaTeX file of Table 1."""
+    return f"% Caption for curves.pdf and curves-column.pdf:\n% {escape_latex(caption)}\n"
