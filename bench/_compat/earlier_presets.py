@@ -44,31 +44,29 @@ Planner = Callable[[Collection[str]], PlannedRun]
 
 def open_results_folder(options: RunOptions, planned: PlannedRun, replan: Planner) -> tuple[PlannedRun, Store]:
     """Return the plan that continues the command's results folder, and that folder."""
-    inheriting = _plan_with_inheritance(planned, replan)
+    earlier_plans = list(_plan_with_inheritance(planned, replan))
     if options.out:
         store = open_store(options.out)
     else:
-        plans = [planned] if inheriting is None else [planned, inheriting]
-        store = _find_folder_of_plans(plans, split_commas(options.methods))
-    if inheriting is None:
-        return planned, store
+        store = _find_folder_of_plans([planned, *earlier_plans], split_commas(options.methods))
 
     kept = set()
     for name, settings in planned.grid.methods.items():
-        inherited = [key for key, value in inheriting.grid.methods[name].items() if value != settings.get(key)]
-        if not inherited or _is_stored(name, planned, store):
+        earlier = next((plan for plan in earlier_plans if plan.grid.methods[name] != settings), None)
+        if earlier is None or _is_stored(name, planned, store):
             continue
         preset = planned.catalog.methods[name].root.info.name
-        if options.redo != "all" and _is_stored(name, inheriting, store):
+        inherited = join_words([key for key, value in earlier.grid.methods[name].items() if value != settings.get(key)])
+        if options.redo != "all" and _is_stored(name, earlier, store):
             kept.add(preset)
             log_message(
-                f"note: {name} keeps the settings of its stored videos, which inherited {join_words(inherited)} from "
-                f"the preset {preset}. To generate them from your section alone, pass --redo all"
+                f"note: {name} keeps the settings of its stored videos, which inherited {inherited} from the preset "
+                f"{preset}. To generate them from your section alone, pass --redo all"
             )
         elif not load_presets()[preset].added:
             log_message(
-                f"note: [methods.{preset}] defines its own method, so it does not inherit {join_words(inherited)} "
-                "from the preset, as it did up to 0.11.0. To adjust the preset instead, remove `class`"
+                f"note: [methods.{preset}] defines its own method, so it does not inherit {inherited} from the "
+                "preset, as it did up to 0.11.0. To adjust the preset instead, remove `class`"
             )
     if kept:
         with muted_messages():  # The first plan has logged them.
@@ -76,20 +74,25 @@ def open_results_folder(options: RunOptions, planned: PlannedRun, replan: Planne
     return planned, store
 
 
-def _plan_with_inheritance(planned: PlannedRun, replan: Planner) -> PlannedRun | None:
-    """Return the plan of 0.11.0 if a selected method is defined by a section that then inherited from a preset."""
+def _plan_with_inheritance(planned: PlannedRun, replan: Planner) -> Iterator[PlannedRun]:
+    """Yield the plans of earlier releases, if a selected method is defined by a section that inherited from a preset.
+
+    A section inherited from a preset that 0.11.0 added only if another file stood between it and `modern`.
+    """
     grid, catalog = planned.grid, planned.catalog
     roots = [catalog.methods[name].root for name in grid.methods]
-    redefined = {root.info.name for root in roots if not root.is_preset} & load_presets().keys()
-    redefined = {name for name in redefined if as_section(grid.profile.methods.get(name, {})).extends_modern}
-    if not redefined:
-        return None
-    try:
-        with muted_messages():
-            inheriting = replan(redefined)
-    except ConfigError:  # The section conflicts with the preset, so no earlier release has generated its videos.
-        return None
-    return inheriting if inheriting.grid.methods.keys() == grid.methods.keys() else None
+    own_names = {root.info.name for root in roots if not root.is_preset} & load_presets().keys()
+    sections = grid.profile.methods
+    redefined = frozenset(name for name in own_names if as_section(sections.get(name, {})).extends_modern)
+    oldest = frozenset(name for name in redefined if not load_presets()[name].added)
+    for presets in filter(None, dict.fromkeys([oldest, redefined])):
+        try:
+            with muted_messages():
+                earlier = replan(presets)
+        except ConfigError:  # A section conflicts with its preset, so no earlier release has run this plan.
+            continue
+        if earlier.grid.methods.keys() == grid.methods.keys():
+            yield earlier
 
 
 def _find_folder_of_plans(plans: Collection[PlannedRun], selection: Collection[str]) -> Store:

@@ -318,8 +318,10 @@ def _build_profile(
     own_layers = [*user_files, *_list_override_layers(overrides)]
 
     def trace_section(values: Settings, *path: str) -> Section:
-        section = Section(values, [find_table(layer, path) for layer in (*built_in, *own_layers)])
-        section.own_layers = section.layers[len(built_in) :]
+        built_in_tables = [table for layer in built_in if (table := find_table(layer, path))]
+        own_tables = [table for layer in own_layers if (table := find_table(layer, path))]
+        section = Section(values, [*built_in_tables, *own_tables])
+        section.own_layers = tuple(own_tables)
         section.own = find_table(own, path)
         return section
 
@@ -421,7 +423,8 @@ def _apply_overrides(raw: dict[str, Any], overrides: Overrides) -> None:
             if not isinstance(table, dict):
                 raise ConfigError(f"cannot set {key}: {section} is a value, not a section")
         table[name] = value
-        _resolve_aliases(raw, newest={})
+        if name in (*PROFILE_ALIASES, *RUN_ALIASES, *_ADAPTER_ALIASES, CLASS_KEY) or isinstance(value, dict):
+            _resolve_aliases(raw, newest={})
 
 
 def convert_setting(kind: Any, value: Any, where: str) -> Any:

@@ -23,6 +23,7 @@ from bench._system.devices import describe_device_problem, is_device_name
 from bench.config.catalog import Catalog
 from bench.config.degradation_default import read_fetched
 from bench.config.profile import Overrides, Profile, merge_overrides
+from bench.config.sections import Settings, as_section
 from bench.errors import ConfigError
 from bench.store.run_info import RunInfo
 from generators.weights import MissingWeightsError, resolve_weights
@@ -79,7 +80,7 @@ def with_usable_detector_device(profile: Profile, catalog: Catalog) -> Profile:
         return profile
     if not describe_device_problem(device):
         return profile
-    sections = {name: {"device": "cpu", **profile.metrics[name]} for name in names}
+    sections = {name: _with_defaults(profile, name, {"device": "cpu"}) for name in names}
     return msgspec.structs.replace(profile, metrics={**profile.metrics, **sections})
 
 
@@ -105,8 +106,14 @@ def _share_dinov2(profile: Profile, metric: str, names: Sequence[str]) -> Profil
         shared = dict(profile.metrics[names[0]])
     else:
         shared = {"model": _locate_weights(DINOV2, profile.run.weights_dir)}
-    section = {**shared, **profile.metrics.get(metric, {})}
+    section = _with_defaults(profile, metric, shared)
     return msgspec.structs.replace(profile, metrics={**profile.metrics, metric: section})
+
+
+def _with_defaults(profile: Profile, metric: str, defaults: Settings) -> Settings:
+    """Return a metric's section with these values for the keys that it lacks."""
+    section = as_section(profile.metrics.get(metric, {}))
+    return section.with_values({**defaults, **section})
 
 
 def _uses_dinov2(profile: Profile, names: Sequence[str]) -> bool:
@@ -123,10 +130,10 @@ def _set_model(
         model = choose_fetched_model(profile.run.weights_dir) if use_fetched else TEXTURE
     if model in (DINOV2, SIGLIP):
         model = _locate_weights(str(model), profile.run.weights_dir)
-    sections = {name: {**profile.metrics.get(name, {}), "model": model} for name in names}
+    sections = {name: as_section(profile.metrics.get(name, {})) | {"model": model} for name in names}
     devices = [section["device"] for section in sections.values() if "device" in section]
     if devices:  # with equal settings, both metrics share one pass through the network
-        sections = {name: {**section, "device": devices[0]} for name, section in sections.items()}
+        sections = {name: section | {"device": devices[0]} for name, section in sections.items()}
     return msgspec.structs.replace(profile, metrics={**profile.metrics, **sections})
 
 
