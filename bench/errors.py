@@ -160,20 +160,27 @@ class TerminationHandler:
         is_main_thread = threading.current_thread() is threading.main_thread()
         self._is_installed = is_main_thread and signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
         if self._is_installed:
-            signal.signal(signal.SIGTERM, self._interrupt)
+            signal.signal(signal.SIGTERM, self)
 
     def __exit__(self, *_: object) -> None:
         """Restore the default handler."""
         if self._is_installed:
             signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
-    def _interrupt(self, number: int, frame: FrameType | None) -> None:
+    def __call__(self, number: int, frame: FrameType | None) -> None:
+        """Record the signal and raise KeyboardInterrupt."""
         if self.seen:  # `timeout` signals the command, and then its whole process group.
             return
         self.seen = True
         if isinstance(handler := signal.getsignal(signal.SIGINT), InterruptHandler):
             handler.seen = True
         raise KeyboardInterrupt
+
+
+def is_terminating() -> bool:
+    """Return whether SIGTERM has arrived, so that a KeyboardInterrupt does not come from Ctrl-C."""
+    handler = signal.getsignal(signal.SIGTERM)
+    return isinstance(handler, TerminationHandler) and handler.seen
 
 
 @contextmanager

@@ -76,14 +76,16 @@ class Phases:
             names += [cell.method for cell in self._grid.cells if cell.start_key]
         return list(dict.fromkeys(names))
 
-    def run(self, schedule: Schedule) -> list[Outcome]:
-        """Run all tasks and return their outcomes, without the records, which would take much memory."""
+    def run(self, schedule: Schedule, postponed: Sequence[Sequence[Task]]) -> list[Outcome]:
+        """Run a schedule and then each postponed group. Return the outcomes without the records, which are large."""
         if not has_large_models(self._grid) or not schedule.first_pass:
             self._run_videos("videos", [*schedule.first_pass, *schedule.rest])
         else:
             self._run_videos(FIRST_PASS if schedule.rest else "videos", schedule.first_pass)
             self._progress.first_pass_done(self._find_first_records(schedule.first_pass))
             self._run_videos("videos", schedule.rest)
+        for group in postponed:
+            self._run_videos("videos", group)
         if self._outage is not None:
             raise self._outage
         return self._outcomes
@@ -117,7 +119,7 @@ class Phases:
     def _run_phase(self, name: str, tasks: Sequence[Task]) -> None:
         with self._progress.phase(name, tasks, self._pool.size()) if tasks else nullcontext():
             try:
-                for outcome in self._pool.run(tasks, self._progress.note, self._running, self._store_failure):
+                for outcome in self._pool.run(tasks, self._progress.note, self._running, self._store_loss):
                     self._handle_outcome(outcome)
             except TransientStorageError as error:  # The next phases may still work.
                 self._outage = self._outage or error
@@ -140,6 +142,13 @@ class Phases:
         may_set_aside = has_large_models(self._grid) and self._grid.redo != "failed" and bool(task.generator)
         if may_set_aside and self._repeated.add(task.generator, task.cell.prompt.id, outcome.failure):
             self._set_aside(task.generator)
+
+    def _store_loss(self, task: Task, failure: Failure) -> Outcome:
+        """Store the failure of a task whose worker was lost, and remove the files that the worker has left."""
+        outcome = self._store_failure(task, failure)
+        self._store.remove_mark(task.key)
+        self._store.remove_leftovers()
+        return outcome
 
     def _store_failure(self, task: Task, failure: Failure) -> Outcome:
         outcome = store_failure(task, failure, self._grid, self._planner, self._store)

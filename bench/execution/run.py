@@ -14,12 +14,14 @@ from __future__ import annotations
 
 from contextlib import AbstractContextManager
 from dataclasses import replace
+from itertools import chain
 from pathlib import Path
 
 from bench._system.console import log_message
 from bench.execution.executors import note_idle_gpus, open_executor
 from bench.execution.executors.pool import Pool
 from bench.execution.executors.scaling import open_scaled_pool, plan_work
+from bench.execution.interruptions import describe_postponed, postpone_interrupted, tidy_marks
 from bench.execution.phases import Phases, Progress, log_tracebacks
 from bench.execution.placement import place_plugins
 from bench.execution.redo import compute_grid_key, resume_redo
@@ -67,23 +69,26 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
     info = run_info(work.grid, catalog, Path(str(store)).name)
     pending = find_pending_work(grid, catalog, store)
     finished = _list_finished_videos(grid, store)
-    schedule = schedule_tasks(pending.tasks, grid, {record.method for record in finished})
-    tasks = [*schedule.first_pass, *schedule.rest]
+    working_methods = {record.method for record in finished}
+    marks = store.find_marks()
+    regular, postponed = postpone_interrupted(pending.tasks, marks, working_methods)
+    schedule = schedule_tasks(regular, grid, working_methods)
+    tasks = [*schedule.first_pass, *schedule.rest, *chain(*postponed)]
     require_needed_devices(shard, catalog, store, tasks)
     idle_gpus = "" if work.scale_workers else note_idle_gpus(grid.profile.run, len(tasks), grid)
 
     # 2. Generate and score. The pool opens first: if it rejects a setting, run.json must not store that setting.
-    with _open_pool(work, grid, tasks, progress) as pool:
+    with tidy_marks(grid, tasks, marks, store), _open_pool(work, grid, tasks, progress) as pool:
         rename_models(store, grid.renames)
         damage = [*store.open(merge_run_info(store.info_or_none(), info)), *pending.damage]
         if grid.redo_id:
             store.begin_redo(compute_grid_key(grid), grid.redo_id)
         update_records(grid, catalog, pending.renamed, store)
         warnings = save_skipped(grid, pending.skipped, store)
-        for note in filter(None, (pending.explain_rescoring(), idle_gpus)):
+        for note in filter(None, (pending.explain_rescoring(), describe_postponed(postponed), idle_gpus)):
             progress.note(note)
         phases = Phases(grid, store, pool, TaskPlanner.for_grid(grid, catalog), progress, finished)
-        outcomes = phases.run(schedule)
+        outcomes = phases.run(schedule, postponed)
 
     # 3. Compare with the reference, now that all videos exist.
     store.refresh()

@@ -79,16 +79,23 @@ class Worker:
                 if (remainder := self._planner.find_remainder(task, stored)) is None:
                     return Outcome.of(task, stored)
                 task = remainder
-            all_warnings = (self._runners.warnings, self._scorer.warnings, self._warnings)
-            for messages in (self._corruption_notes, *all_warnings):
-                messages.clear()
-            seed = seed_from_key(cell.start_key if is_first_chunk else cell.key)
-            start_time = time.perf_counter()
-            with interruptible(), isolated_state(seed, self._count_threads(task), self._warnings):
-                if is_first_chunk:
-                    outcome = self._run_first_chunk_task(task)
-                else:
-                    outcome = self._run_video_task(task, stored if task.kind == "scores" else None)
+            self.store.add_mark(task.key)
+            try:
+                outcome = self._attempt(task, stored if task.kind == "scores" else None)
+            except StoreError:
+                self.store.remove_mark(task.key)
+                raise
+            self.store.remove_mark(task.key)
+            return outcome
+
+    def _attempt(self, task: Task, finished: Record | None) -> Outcome:
+        """Run a task whose cell is locked, and return its outcome with all messages."""
+        all_warnings = (self._runners.warnings, self._scorer.warnings, self._warnings)
+        for messages in (self._corruption_notes, *all_warnings):
+            messages.clear()
+        start_time = time.perf_counter()
+        with interruptible(), isolated_state(seed_from_key(task.key), self._count_threads(task), self._warnings):
+            outcome = self._run_first_chunk_task(task) if task.kind == "start" else self._run_video_task(task, finished)
         if outcome.status == "ok" and not outcome.needs_new_process:
             self._warnings += [f"a video succeeded at a later attempt, after: {loss}" for loss in task.losses]
         return replace(

@@ -50,6 +50,7 @@ class Task:
         is_retry: Whether this command tries the task again, so that its stored failure does not count.
         has_failed: Whether an earlier command has tried the video and failed.
         earlier_losses: How each process died that earlier commands have lost on this video.
+        interruptions: How many commands have died during this task. See `bench.execution.interruptions`.
     """
 
     kind: Literal["start", "video", "scores"]
@@ -63,6 +64,12 @@ class Task:
     is_retry: bool = False
     has_failed: bool = False
     earlier_losses: tuple[str, ...] = ()
+    interruptions: int = 0
+
+    @property
+    def key(self) -> str:
+        """The key of the task's first chunk or video."""
+        return self.cell.start_key if self.kind == "start" else self.cell.key
 
     @property
     def stage(self) -> Stage:
@@ -99,7 +106,7 @@ class Task:
         metric that hangs or kills its process then costs only its own score.
         """
         metrics = list(names)
-        num_losses = len(self.all_losses)
+        num_losses = len(self.all_losses) + max(0, self.interruptions - 1)  # One interruption may have any reason.
         if not num_losses or not metrics:
             return [metrics]
         return [[name] for name in (metrics if num_losses % 2 else reversed(metrics))]

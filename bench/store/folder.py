@@ -87,6 +87,10 @@ class Folder:
             FileState(status.st_size, f"{status.st_ino}-{status.st_mtime_ns}", status.st_ctime_ns) if status else None
         )
 
+    def list_names(self, prefix: str) -> list[str]:
+        """Return the names of the files at the top of the run that start with `prefix`."""
+        return [path.name for path in self.path.glob(f"{prefix}*")]
+
     def modification_time(self, name: str) -> int:
         """Return the time in nanoseconds at which an existing file was last written."""
         return (self.path / name).lstat().st_mtime_ns
@@ -197,6 +201,10 @@ class ObjectStorage(Folder):
     def stat(self, name: str) -> FileState | None:
         """Return the last known state of an object, or None if it did not exist."""
         return self._remote_states.get(name)
+
+    def list_names(self, prefix: str) -> list[str]:
+        """Return the names of the last known objects that start with `prefix`."""
+        return [name for name in self._remote_states if name.startswith(prefix)]
 
     def modification_time(self, name: str) -> int:
         """Return the time of an object's upload. Its local copy has the time of the download."""

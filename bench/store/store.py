@@ -53,6 +53,9 @@ START_FORMAT = 1
 REDO_FILE = "redo-{}.json"
 """The file that exists while a `--redo all` is unfinished. Its name has the key of the command's grid."""
 
+MARK_PREFIX = ".started-"
+"""Precedes the key of a video or first chunk that is in progress. The file has one line for each unfinished attempt."""
+
 
 class Store:
     """The files of one run. Reading never creates files.
@@ -438,6 +441,33 @@ class Store:
         with hold_lock(self.path / folder / f".lock-{key}", wait=wait) as acquired:
             self._files.refresh(f"{folder}/{key}.json", f"{folder}/{key}.mkv")
             yield acquired
+
+    def add_mark(self, key: str) -> None:
+        """Mark a video or first chunk as being in progress. See `bench.execution.interruptions`."""
+        name = MARK_PREFIX + key
+        with suppress(StoreError, OSError):  # Marks affect only the order. Storing the result reports the problem.
+            self._fetch_latest(name)
+            with (self.path / name).open("ab") as mark:
+                mark.write(b"\n")
+            self._files.upload(name)
+
+    def remove_mark(self, key: str) -> None:
+        """Remove the mark of a video or first chunk, if it has one."""
+        with suppress(StoreError):
+            self._files.remove(MARK_PREFIX + key)
+
+    def find_marks(self) -> dict[str, int]:
+        """Return the number of unfinished attempts by the key of a video or first chunk."""
+        marks = {}
+        with suppress(StoreError, OSError):
+            for name in self._files.list_names(MARK_PREFIX):
+                if (state := self._files.stat(name)) is not None:
+                    marks[name.removeprefix(MARK_PREFIX)] = max(1, state.size)  # A full disk leaves it empty.
+        return marks
+
+    def remove_leftovers(self) -> None:
+        """Remove the temporary files and locks of killed processes."""
+        remove_leftovers(self.path)
 
     def _fetch_latest(self, *names: str) -> None:
         self._files.refresh(*names)

@@ -1,0 +1,85 @@
+"""Postpone the videos that were in progress when a whole command died, so that every restart makes progress.
+
+One video can end a job: Kubernetes kills all of its processes if one exceeds the memory, and a scheduler ends a job
+that hangs. No process is then left to store a failure. A worker therefore marks each task in the results folder before
+it begins, and removes the mark when the task has ended in any other way.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+
+from bench._system.console import abbreviate, count_noun
+from bench.errors import is_terminating
+from bench.planning.grid import Grid
+from bench.planning.task import Task
+from bench.store.store import Store
+
+
+def postpone_interrupted(
+    tasks: Sequence[Task], marks: Mapping[str, int], working_methods: Collection[str]
+) -> tuple[list[Task], list[list[Task]]]:
+    """Return the tasks that keep their place, and the groups of tasks that run afterward, one group at a time.
+
+    One interruption may have had any reason, so all such videos form the first group. After more, a video runs alone,
+    so that it cannot take others with it. The more interruptions it has had, the later it runs.
+
+    Args:
+        marks: The number of interruptions, by the key of a video or first chunk.
+        working_methods: The methods that have a finished video. If another is interrupted twice, its loading may be
+            fatal, so all of its videos are postponed.
+    """
+    by_suspect: dict[str, list[Task]] = defaultdict(list)
+    interruptions = Counter[str]()
+    for task in tasks:
+        count = marks.get(task.cell.key, 0)
+        is_generating = task.stage == "generating"
+        is_unproven = is_generating and task.cell.method not in working_methods
+        if is_generating:
+            count += marks.get(task.cell.start_key, 0)
+        suspect = task.cell.method if is_unproven else task.cell.key
+        by_suspect[suspect].append(replace(task, interruptions=count))
+        interruptions[suspect] += count
+
+    interrupted_once = []
+    groups = []
+    for suspect in sorted(by_suspect, key=lambda suspect: interruptions[suspect]):
+        if interruptions[suspect] == 1:
+            interrupted_once += [task for task in by_suspect[suspect] if task.interruptions]
+        elif interruptions[suspect] > 1:
+            groups.append(sorted(by_suspect[suspect], key=lambda task: task.interruptions))
+    if interrupted_once:
+        groups.insert(0, interrupted_once)
+    postponed_keys = {task.cell.key for group in groups for task in group}
+    return [task for task in tasks if task.cell.key not in postponed_keys], groups
+
+
+def describe_postponed(groups: Sequence[Sequence[Task]]) -> str:
+    """Return a note that names the interrupted videos, or "" if there are none."""
+    labels = [task.label for group in groups for task in group if task.interruptions]
+    if not labels:
+        return ""
+    videos = count_noun(len(labels), "video comes", "videos come")
+    return f"{videos} last, after being in progress when an earlier command ended: {abbreviate(labels, 3)}"
+
+
+@contextmanager
+def tidy_marks(grid: Grid, tasks: Sequence[Task], earlier_marks: Collection[str], store: Store) -> Iterator[None]:
+    """Remove the marks that say nothing: those of finished work before the block, and its own after Ctrl-C."""
+    keys = {key for cell in grid.cells for key in (cell.key, cell.start_key)}
+    needed = {task.cell.key for task in tasks}
+    needed |= {task.cell.start_key for task in tasks if task.stage == "generating"}
+    for key in keys.intersection(earlier_marks):
+        if key not in needed or store.has_start(key):
+            store.remove_mark(key)
+    try:
+        yield
+    except KeyboardInterrupt:
+        if not is_terminating():
+            store.refresh()
+            for key in keys.intersection(store.find_marks()).difference(earlier_marks):
+                store.remove_mark(key)
+        raise
