@@ -417,12 +417,15 @@ def load(*folders: str | Path, methods: Names = "", all_runs: bool = False) -> S
     return load_scores(folders, _join_selection(methods), warns=True, all_runs=all_runs)
 
 
-def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[PreparedWork, RunSummary | None]:
+def score_videos(
+    options: ScoreOptions, progress: Progress | None, *, is_command_line: bool = False
+) -> tuple[PreparedWork, RunSummary | None]:
     """Find the videos, log how they were matched to prompts, and score them. `score` and the command both use this.
 
     Args:
         options: The options of the call.
         progress: The receiver of progress updates, or None for a dry run.
+        is_command_line: See `bench.execution.run.execute`.
 
     Returns:
         The planned work, and a summary of its execution. The summary is None for a dry run.
@@ -464,7 +467,7 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     from bench.analysis.records.imported_scores import check_imports, save_imports  # Too slow for a dry run.
 
     check_imports(options.imports, work.store)
-    summary = execute(work, progress)
+    summary = execute(work, progress, is_command_line=is_command_line)
     save_imports(options.imports, work.store)
     for warning in save_chunk_times(timings, work.part.cells, work.store):
         log_message(f"warning: {warning}")

@@ -1,36 +1,16 @@
-"""Stop child processes and their descendants, and describe how a process ended."""
+"""Describe how a process ended, and keep Ctrl-C from processes that are starting."""
 
 from __future__ import annotations
 
 import signal
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    import psutil
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 SHUTDOWN_SECONDS = 10.0
 """The time that a process has to exit before it is killed."""
 
-
-def list_descendants(pid: int) -> list[psutil.Process]:
-    """Return the processes that a process has started, directly or not. Once it has died, they cannot be found."""
-    import psutil
-
-    try:
-        return list(psutil.Process(pid).children(recursive=True))
-    except psutil.Error:
-        return []
-
-
-def kill_processes(processes: Iterable[psutil.Process]) -> None:
-    """Kill the processes that are still running. A process whose ID was reused is left alone."""
-    import psutil
-
-    for process in processes:
-        with suppress(psutil.Error):
-            process.kill()
+TERMINATION_SECONDS = 2.0
+"""The time between SIGTERM and SIGKILL for what a child has started. Clients such as `docker run` forward SIGTERM."""
 
 
 def describe_exit(exit_code: int | None) -> str:

@@ -14,6 +14,7 @@ from bench._system.console import log_message, print_output, split_commas
 from bench.cli.advice import after_redo, format_retry_command
 from bench.cli.help import Command
 from bench.cli.options import (
+    COMMAND_LINE,
     METRICS_HELP,
     OUTPUT,
     PROFILE_HELP,
@@ -236,7 +237,8 @@ def score(
     if json_path is not None:
         check_output(json_path, "--json", ".json", made=Path(score_options.out))
     display = None if dry_run else ProgressDisplay(shares_terminal=bool(score_options.plugins))
-    work, summary = score_videos(score_options, display)
+    is_command_line = click.get_current_context().obj == COMMAND_LINE
+    work, summary = score_videos(score_options, display, is_command_line=is_command_line)
     if summary is not None:
         with after_redo():
             _finish(work.part, work.store, summary, json_path, detect_screen(details=details), score_options.metrics)

@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 
-from bench._system.console import abbreviate, count_noun
+from bench._system.console import abbreviate, count_noun, pluralize
 from bench.errors import is_terminating
 from bench.planning.grid import Grid
 from bench.planning.task import Task
@@ -63,7 +63,8 @@ def describe_postponed(groups: Sequence[Sequence[Task]]) -> str:
     if not labels:
         return ""
     videos = count_noun(len(labels), "video comes", "videos come")
-    return f"{videos} last, after being in progress when an earlier command ended: {abbreviate(labels, 3)}"
+    them = pluralize(len(labels), "it", "them")
+    return f"{videos} last, because an earlier command began but did not finish {them}: {abbreviate(labels, 3)}"
 
 
 @contextmanager

@@ -4,48 +4,46 @@ Research code changes its whole process: it patches libraries, enters autocast, 
 variables. These changes apply to all of the method's videos, and to no other method or metric.
 
 The worker sends a `Setup`, and then one `Attempt` at a time. The process answers each attempt with the chunks of the
-video, followed by a `Reply`. It writes nothing into the results folder, so it may be killed at any moment. It
+video, followed by a `Reply`. The worker stores these and its output, so it may be killed at any moment. It
 exits after a failure, because a loader that has stopped halfway cannot run again: it may have patched a library.
 """
 
 from __future__ import annotations
 
+import faulthandler
 import gc
 import os
 import signal
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from multiprocessing.connection import Connection, Pipe
 from pathlib import Path
 from types import FrameType
-from typing import TYPE_CHECKING
 
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
-from bench._system.processes import SHUTDOWN_SECONDS, describe_exit, kill_processes, list_descendants
+from bench._system.processes import SHUTDOWN_SECONDS, TERMINATION_SECONDS
 from bench.config.importing.scopes import list_plugin_folders, mark_plugin_folders
 from bench.config.method_source import MethodSource
 from bench.config.profile import Settings
 from bench.errors import InterruptHandler, PluginError, TransientStorageError, format_traceback, storage_errors
+from bench.execution.child_output import ChildOutput
 from bench.execution.isolation import isolated_state
 from bench.execution.methods import Attempt, AttemptFailed, Generation, LoadedMethod, release_free_memory
-from bench.failures.causes import find_cause, find_exit_cause, has_broken_gpu_context
+from bench.failures.causes import add_child_error, explain_exit, find_cause, has_broken_gpu_context
 from bench.failures.policy import decide
 from bench.store.records import Failure, Stage
 from generators.api import Frames
+from generators.supervision.process_tree import ProcessTree
 from metrics.runtime.standard_input import withhold_stdin
 
-if TYPE_CHECKING:
-    import psutil
-
 BOOTSTRAP = (
-    "import sys; sys.path[:] = sys.argv[3:]; "
+    "import sys; sys.path[:] = sys.argv[2:]; "
     "import signal; signal.signal(signal.SIGINT, lambda *_: None); "
-    "from bench.execution.method_process import serve; serve(*map(int, sys.argv[1:3]))"
+    "from bench.execution.method_process import serve; serve(int(sys.argv[1]))"
 )
 """The program of the new process. It ignores Ctrl-C from its first line, and the command then stops it.
 
@@ -53,9 +51,7 @@ BOOTSTRAP = (
 """
 
 POLL_SECONDS = 0.5
-"""The interval at which each side checks that the other is alive, and at which new descendants are noted."""
-
-STDERR_DESCRIPTOR = 2
+"""The interval at which the worker checks that the process is alive. Its children may keep the connection open."""
 
 GPU_DEVICE_FILES = ("/dev/nvidia", "/dev/kfd")
 """The files that a Linux process maps once it uses an NVIDIA or AMD GPU, through any framework."""
@@ -105,22 +101,26 @@ class MethodProcess:
         self._environment = environment
         self._reads_input = reads_input
         self._process: subprocess.Popen[bytes] | None = None
-        self._descendants: set[psutil.Process] = set()
 
     def generate(self, attempt: Attempt, write: Callable[[Frames], None]) -> Generation:
         """Pass each new chunk of a video to `write`, or generate a first chunk. Raise AttemptFailed otherwise."""
         try:
-            process = self._process or self._start()
+            if self._process is not None:
+                self._output.begin(attempt.log_path)
+            process = self._process or self._start(attempt.log_path)
             self._send(attempt)
             while not isinstance(reply := self._receive(process, attempt), Reply):
                 write(reply)
-            self._descendants.update(list_descendants(process.pid))  # The process may die while it is idle.
+            self._tree.remember_descendants()  # The process may die while it is idle.
         except BaseException:  # The process is in the middle of a video.
             self.kill()
             raise
         self.warnings += reply.warnings
         if reply.is_last:
             self.unload()
+        errors = self._output.finish()
+        if isinstance(reply.result, AttemptFailed):
+            raise AttemptFailed(add_child_error(reply.result.failure, errors))
         if isinstance(reply.result, Exception):
             raise reply.result
         return reply.result
@@ -133,7 +133,8 @@ class MethodProcess:
             return 0
         total = 0.0
         with suppress(psutil.Error, OSError):
-            for process in (psutil.Process(self._process.pid), *list_descendants(self._process.pid)):
+            child = psutil.Process(self._process.pid)
+            for process in (child, *child.children(recursive=True)):
                 total += float("inf") if _uses_gpu(process.pid) else process.memory_info().rss
         return total
 
@@ -141,7 +142,7 @@ class MethodProcess:
         """Let the process exit, so that its `atexit` functions run. Kill it if that takes too long."""
         if self._process is None:
             return
-        self._descendants.update(list_descendants(self._process.pid))
+        self._tree.remember_descendants()
         try:
             self._send(None)
             with suppress(subprocess.TimeoutExpired):
@@ -153,31 +154,30 @@ class MethodProcess:
         """Kill the process and its descendants."""
         if self._process is None:
             return
-        if self._process.poll() is None:
-            self._descendants.update(list_descendants(self._process.pid))
-        kill_processes(self._descendants)
-        self._process.kill()
+        self._tree.end(TERMINATION_SECONDS)
         self._process.wait()
         self._connection.close()
+        self._output.finish()
         self._process = None
-        self._descendants = set()
 
-    def _start(self) -> subprocess.Popen[bytes]:
+    def _start(self, log_path: Path | None) -> subprocess.Popen[bytes]:
         self._connection, other_end = Pipe()
         plugin_folders = list_plugin_folders()
         search_path = [entry for entry in sys.path if isinstance(entry, str) and entry not in plugin_folders]
         stdin = get_input_descriptor() if self._reads_input else None
-        # Stdout is reserved for the command's results. After `2>&-`, there is no stderr.
-        output = subprocess.DEVNULL if sys.__stderr__ is None else STDERR_DESCRIPTOR
-        with other_end:
+        self._tree = ProcessTree()
+        self._output = ChildOutput(self._environment)
+        self._output.begin(log_path)
+        with other_end, os.fdopen(self._output.descriptor, "wb") as output:
             self._process = subprocess.Popen(  # noqa: S603
-                [sys.executable, "-c", BOOTSTRAP, str(other_end.fileno()), str(os.getpid()), *search_path],
+                [sys.executable, "-c", BOOTSTRAP, str(other_end.fileno()), *search_path],
                 stdin=subprocess.DEVNULL if stdin is None else stdin,
                 stdout=output,
                 stderr=output,
-                env=self._environment,
+                env={**self._environment, **self._tree.variables},
                 pass_fds=[other_end.fileno()],
             )
+        self._tree.adopt(self._process.pid)
         self._send(self._setup)
         return self._process
 
@@ -187,17 +187,18 @@ class MethodProcess:
 
     def _receive(self, process: subprocess.Popen[bytes], attempt: Attempt) -> Frames | Reply:
         with suppress(EOFError, OSError):
-            while not self._connection.poll(POLL_SECONDS) and process.poll() is None:
-                self._descendants.update(list_descendants(process.pid))
+            while process.poll() is None:
+                if self._connection.poll(POLL_SECONDS):
+                    break
             if self._connection.poll():
                 message: Frames | Reply = self._connection.recv()
                 return message
         with suppress(subprocess.TimeoutExpired):
             process.wait(SHUTDOWN_SECONDS)
-        how = "closed its connection" if process.returncode is None else describe_exit(process.returncode)
+        cause, how = explain_exit(process.returncode, self._output.finish())
         stage: Stage = "first chunk" if attempt.start is None else "generating"
         reason = f"{self._setup.name} lost its process: {how}"
-        raise AttemptFailed(Failure(stage, find_exit_cause(process.returncode), reason))
+        raise AttemptFailed(Failure(stage, cause, reason))
 
 
 def get_input_descriptor() -> int | None:
@@ -224,13 +225,12 @@ class _PassiveHandler(InterruptHandler):
         """Do nothing. Unlike an ignored signal, this is not inherited by the programs that the method starts."""
 
 
-def serve(descriptor: int, parent: int) -> None:
+def serve(descriptor: int) -> None:
     """Load one method, and answer attempts until the worker sends None."""
     from tqdm import tqdm
 
     os.set_inheritable(descriptor, False)
-    threading.Thread(target=_end_with_parent, args=(parent,), daemon=True).start()
-    signal.signal(signal.SIGTERM, lambda number, frame: _die(number))
+    faulthandler.enable()  # A segmentation fault then prints where it happened.
     signal.signal(signal.SIGINT, _PassiveHandler())
     collect_less_often()
     keep_freed_memory()
@@ -284,18 +284,3 @@ def _answer(method: LoadedMethod, attempt: Attempt, write: Callable[[Frames], No
     if not is_last:
         release_free_memory()  # The metrics need the GPU next.
     return Reply(result, warnings, is_last)
-
-
-def _end_with_parent(parent: int) -> None:
-    """Exit as soon as the worker dies, even during a video. An orphan could keep running for hours."""
-    while os.getppid() == parent:
-        time.sleep(POLL_SECONDS)
-    _die(signal.SIGKILL)
-
-
-def _die(number: int) -> None:
-    """End this process by a signal, after killing the processes that it has started."""
-    kill_processes(list_descendants(os.getpid()))
-    if number != signal.SIGKILL:
-        signal.signal(number, signal.SIG_DFL)
-    os.kill(os.getpid(), number)

@@ -22,7 +22,8 @@ from bench.planning.grid import FIRST_CHUNK, Grid, Placement
 
 def place_plugins(grid: Grid, catalog: Catalog, *, is_command_line: bool) -> Placement:
     """Return the placement of a grid's methods and metrics, and warn about values that cannot reach them."""
-    if not grid.sources:  # All videos are external.
+    has_time_limit = is_command_line and grid.profile.run.timeout > 0  # Only another process can end a hang in C code.
+    if not grid.sources and not has_time_limit:  # All videos are external.
         return Placement()
     is_serial = grid.profile.run.executor == "serial"
     is_in_program = is_serial and not is_command_line
@@ -40,7 +41,7 @@ def place_plugins(grid: Grid, catalog: Catalog, *, is_command_line: bool) -> Pla
     has_other_code = bool(_list_imported_origins(catalog) - worker_origins)
     # The command must outlive a model that the system kills, and only a new process can be given another GPU.
     needs_supervision = is_command_line and (grid.profile.run.device == "cuda" or _has_large_built_in_model(grid))
-    needs_supervision |= is_command_line and grid.profile.run.timeout > 0
+    needs_supervision |= has_time_limit
     needs_caller = in_caller or any(metric.uses_program_state(libraries=is_in_program) for metric in metrics.values())
     own_process = frozenset(user_code - in_caller)
     avoids_caller = not needs_caller and (has_other_code or needs_supervision)

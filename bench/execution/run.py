@@ -108,7 +108,7 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
     if any(record.fingerprints or any(score.fingerprints for score in record.scores.values()) for record in records):
         summary = replace(summary, mixed_files=describe_mixed_files(store, summary.outdated_methods))
     summary = replace(summary, set_aside=tuple(phases.set_aside), tracebacks=log_tracebacks(records, store))
-    summary = replace(summary, logs=list_failure_logs(shard, records, store))
+    summary = replace(summary, logs=list_failure_logs(shard, records, outcomes, store))
     store.save_index()
     if grid.redo_id:
         store.end_redo(compute_grid_key(grid))
@@ -122,7 +122,7 @@ def _open_pool(work: PreparedWork, grid: Grid, tasks: list[Task], progress: Prog
     plan = plan_work(work, tasks)
     plan.announce()
     metrics = {name: plan.grid.metrics[name] for name in grid.metrics}
-    worker_grid = replace(plan.grid, metrics=metrics, redo_id=grid.redo_id)
+    worker_grid = replace(plan.grid, metrics=metrics, redo_id=grid.redo_id, placement=grid.placement)
     return open_scaled_pool(worker_grid, work.store, tasks, plan.budget, progress.note)
 
 

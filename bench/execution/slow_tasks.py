@@ -1,4 +1,4 @@
-"""Name the videos in progress, warn about those that are overdue, and enforce `run.timeout` in this process."""
+"""Name the videos in progress, warn about those that are overdue, and enforce `run.timeout`."""
 
 from __future__ import annotations
 
@@ -7,11 +7,14 @@ import signal
 import threading
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import Future, wait
 from contextlib import contextmanager
 from types import FrameType
+from typing import Any
 
 from bench.errors import InterruptHandler
 from bench.planning.task import Task
+from generators.supervision.deadline import Deadline
 
 OVERDUE_FACTOR = 3
 """A task is overdue once it takes this many times as long as expected."""
@@ -87,6 +90,14 @@ def format_longer_limit(seconds: float) -> str:
     return f"--set run.timeout={math.ceil(2 * seconds)}"
 
 
+def wait_within_limit(future: Future[Any], seconds: float) -> bool:
+    """Wait for a future, and return False if it takes more than `seconds`. 0 means no limit."""
+    deadline = Deadline(seconds or math.inf)
+    while not future.done() and not deadline.has_expired():
+        wait([future], deadline.poll_seconds())
+    return future.done()
+
+
 class TimeLimitExceeded(Exception):
     """A block of `time_limit` was interrupted."""
 
@@ -97,7 +108,7 @@ def time_limit(seconds: float) -> Iterator[None]:
 
     This needs the main thread of a POSIX system, and cannot interrupt C code. A worker process is killed instead.
     """
-    if not seconds or not hasattr(signal, "setitimer") or threading.current_thread() is not threading.main_thread():
+    if not seconds or not hasattr(signal, "SIGALRM") or threading.current_thread() is not threading.main_thread():
         yield
         return
     has_expired = False
@@ -109,16 +120,28 @@ def time_limit(seconds: float) -> Iterator[None]:
             handler.seen = True  # Otherwise the exception would count as the plugin's own.
         raise KeyboardInterrupt
 
+    block = Future[None]()
+    alarm = threading.Thread(target=_alarm_until, args=(block, seconds), daemon=True)
     previous_handler = signal.signal(signal.SIGALRM, interrupt)
     try:
         try:
-            signal.setitimer(signal.ITIMER_REAL, seconds, REPEAT_ALARM_SECONDS)
+            alarm.start()
             yield
         finally:
-            signal.setitimer(signal.ITIMER_REAL, 0)
+            block.set_result(None)
+            alarm.join()
     except KeyboardInterrupt:
         if has_expired:
             raise TimeLimitExceeded from None
         raise
     finally:
         signal.signal(signal.SIGALRM, previous_handler)
+
+
+def _alarm_until(block: Future[None], seconds: float) -> None:
+    """Send SIGALRM to the main thread once a block has taken `seconds`, and then repeatedly until it ends."""
+    main_thread = threading.main_thread().ident
+    assert main_thread is not None
+    while not wait_within_limit(block, seconds):
+        signal.pthread_kill(main_thread, signal.SIGALRM)
+        seconds = REPEAT_ALARM_SECONDS

@@ -262,8 +262,10 @@ def add_folder_notes(summary: RunSummary, store: Store) -> RunSummary:
     )
 
 
-def list_failure_logs(grid: Grid, records: Iterable[Record], store: Store) -> tuple[str, ...]:
-    """Return the paths or URLs of the logs of the videos that have failed, and of their first chunks."""
+def list_failure_logs(
+    grid: Grid, records: Iterable[Record], outcomes: Iterable[Outcome], store: Store
+) -> tuple[str, ...]:
+    """Return the paths or URLs of the logs of failed videos, of their first chunks and of lost workers."""
     failed_keys = {record.key for record in records if record.status == "failed" or record.failure is not None}
     names = []
     for cell in grid.cells:
@@ -271,6 +273,7 @@ def list_failure_logs(grid: Grid, records: Iterable[Record], store: Store) -> tu
             names.append(name_log(cell.method, cell.key))
             if cell.start_key and not store.has_start(cell.start_key):
                 names.append(name_log(FIRST_CHUNK, cell.start_key))
+    names += [outcome.log_name for outcome in outcomes if outcome.log_name]
     return tuple(filter(None, map(store.find_log, dict.fromkeys(names))))
 
 

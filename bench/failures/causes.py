@@ -18,10 +18,12 @@ import signal
 import sys
 import traceback
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
-from bench.errors import TRANSIENT_ERRNOS
-from bench.store.records import Cause
-from generators.supervision.first_error import remove_hints
+from bench._system.processes import describe_exit
+from bench.errors import TRANSIENT_ERRNOS, sanitize
+from bench.store.records import Cause, Failure
+from generators.supervision.first_error import CONSEQUENCE, ErrorFinder, remove_hints
 
 CRASH_SIGNALS = ("SIGSEGV", "SIGABRT", "SIGILL", "SIGFPE", "SIGTRAP", "SIGSYS")
 
@@ -80,14 +82,28 @@ def find_cause(error: BaseException | None) -> Cause:
     return "error"
 
 
-def find_exit_cause(exit_code: int | None, evidence: str = "") -> Cause:
-    """Return why a process has died. `evidence` has the errors that it printed.
+def explain_exit(exit_code: int | None, output: ErrorFinder) -> tuple[Cause, str]:
+    """Return why a process has died, and a description with the first error in its output.
 
-    `subprocess` and `multiprocessing` report a signal as a negative exit code.
+    `subprocess` and `multiprocessing` report a signal as a negative exit code. None means that it is still running.
     """
+    description = "closed its connection" if exit_code is None else describe_exit(exit_code)
     if _find_outside_signal(exit_code):
-        return "killed"
-    return _match_message(evidence) or "crash"
+        return "killed", description
+    cause = _match_message(output.evidence())
+    if cause or output.quote_first_error():
+        description += f"; {sanitize(output.describe())}"
+    return cause or "crash", description
+
+
+def add_child_error(failure: Failure, output: ErrorFinder) -> Failure:
+    """Return a method's failure with the first error in its output, if it only reports that a child process failed."""
+    if failure.cause != "error" or not CONSEQUENCE.search(failure.reason):
+        return failure
+    cause = _match_message(output.evidence()) or failure.cause
+    if cause == failure.cause and not output.quote_first_error():
+        return failure
+    return replace(failure, cause=cause, reason=f"{failure.reason}; {sanitize(output.describe())}")
 
 
 def find_killing_signal(error: BaseException | None) -> int:

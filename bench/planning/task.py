@@ -138,6 +138,7 @@ class Outcome:
         breaks_worker: Whether the task may have damaged the process of its worker.
         failure: Why the task gave no video or first chunk. The failures of metrics are in the record.
         needs_new_process: Whether the pool should try the task again. `task` includes the failure of this attempt.
+        log_name: The file of the run that has the output of the task's lost worker, or "".
     """
 
     task: Task
@@ -150,6 +151,7 @@ class Outcome:
     breaks_worker: bool = False
     failure: Failure | None = None
     needs_new_process: bool = False
+    log_name: str = ""
 
     @classmethod
     def of(cls, task: Task, record: Record) -> Outcome:

@@ -481,8 +481,12 @@ class Store:
         try:
             yield
         finally:
-            with suppress(StoreError):
-                self._files.upload(name, keep=False)
+            self.save_log(name)
+
+    def save_log(self, name: str) -> None:
+        """Upload a log to object storage, if its process has printed anything."""
+        with suppress(StoreError):
+            self._files.upload(name, keep=False)
 
     def find_log(self, name: str) -> str:
         """Return the path or URL of a log, or "" if its process has printed nothing."""

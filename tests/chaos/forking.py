@@ -132,15 +132,15 @@ class TrackingForkContext(ForkContext):
         return self.latest
 
 
-def fork_method(argv, *, pass_fds, **_):
-    parent = os.getpid()
-
+def fork_method(argv, *, pass_fds, stderr, **_):
     def serve():
+        os.dup2(stderr.fileno(), 1)
+        os.dup2(stderr.fileno(), 2)
         for descriptor in map(int, os.listdir("/proc/self/fd")):  # noqa: PTH208
             if descriptor > 2 and descriptor not in pass_fds:  # The worker's locks must end with the worker.
                 with suppress(OSError):
                     os.close(descriptor)
-        method_process.serve(pass_fds[0], parent)
+        method_process.serve(pass_fds[0])
 
     with deferred_signals():
         return Forked(serve)

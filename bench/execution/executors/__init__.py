@@ -44,7 +44,7 @@ def open_executor(grid: Grid, store: Store, tasks: int) -> AbstractContextManage
     worker_grid = replace(grid, cells=())
 
     def start_worker() -> ProcessWorker:
-        worker = ProcessWorker(worker_grid, store.location, free_slots, reads_input=is_serial)
+        worker = ProcessWorker(worker_grid, store, free_slots, reads_input=is_serial)
         if worker.only_scores:
             worker.cores = max(1, count_usable_cores() // count)
         return worker

@@ -11,7 +11,6 @@ If the workers have different GPUs or machines, a failed task is tried on anothe
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import replace
@@ -19,7 +18,7 @@ from typing import Any, Protocol, Self
 
 from bench.errors import BenchError, StoreError, TransientStorageError
 from bench.execution.executors.second_opinion import SecondOpinions
-from bench.execution.slow_tasks import RunningTasks, TimeLimitExceeded, time_limit
+from bench.execution.slow_tasks import RunningTasks, TimeLimitExceeded, format_longer_limit, time_limit
 from bench.execution.worker import Worker
 from bench.failures.causes import has_broken_gpu_context
 from bench.failures.policy import decide
@@ -27,17 +26,23 @@ from bench.planning.grid import Grid
 from bench.planning.task import Outcome, Task
 from bench.store.records import Cause, Failure
 from bench.store.store import Store
+from generators.supervision.deadline import Deadline
 
 MAX_FAILED_STARTS = 5
 """The number of consecutive workers that may die during startup before the run is aborted."""
 
 
 class WorkerLost(Exception):
-    """A worker died. The message says how, for example "killed by SIGKILL (signal 9)"."""
+    """A worker died. The message says how, for example "killed by SIGKILL (signal 9)".
 
-    def __init__(self, message: str, cause: Cause = "killed") -> None:
+    Attributes:
+        log_name: The file of the run that has the worker's output, or "".
+    """
+
+    def __init__(self, message: str, cause: Cause = "killed", log_name: str = "") -> None:
         super().__init__(message)
         self.cause = cause
+        self.log_name = log_name
 
 
 class WorkerTimeout(WorkerLost):
@@ -117,7 +122,7 @@ class Pool:
         self._loaded: dict[WorkerHandle, set[str]] = {}  # The methods that each worker has run.
         self._idle: list[WorkerHandle] = []
         self._busy: dict[Future[Any], tuple[WorkerHandle, Task | None]] = {}
-        self._deadlines: dict[Future[Any], float] = {}  # For the tasks with a time limit, as in `time.monotonic`.
+        self._deadlines: dict[Future[Any], Deadline] = {}  # Of the starts and tasks, if there is a time limit.
         self._running: RunningTasks | None = None
         self._waiting: list[Task] = []
         self._failed_starts = 0
@@ -193,7 +198,14 @@ class Pool:
         for _ in range(wanted - len(self._loaded.keys() - self._retired)):
             worker = self._spawn()
             self._loaded[worker] = set()
-            self._busy[worker.submit(None)] = worker, None
+            self._submit(worker, None)
+
+    def _submit(self, worker: WorkerHandle, task: Task | None) -> None:
+        """Send a task to a worker, or start the worker if `task` is None. Each has the whole time limit."""
+        future = worker.submit(task)
+        self._busy[future] = worker, task
+        if seconds := self._grid.profile.run.timeout:
+            self._deadlines[future] = Deadline(seconds)
 
     def _dispatch(self, *, is_stuck: bool) -> None:
         """Give a task to each idle worker. `is_stuck` says that all of them wait for a second opinion."""
@@ -206,18 +218,15 @@ class Pool:
                     self._loaded[worker].add(task.cell.method)
                 if self._running is not None and not task.waits:
                     self._running.start(task)
-                future = worker.submit(task)
-                self._busy[future] = worker, task
-                if seconds := self._grid.profile.run.timeout:
-                    self._deadlines[future] = time.monotonic() + seconds
+                self._submit(worker, task)
 
     def _wait(self) -> list[Future[Any]]:
         """Wait until a task finishes or runs out of time, and return the futures of all such tasks."""
-        delays = [max(0.0, deadline - time.monotonic()) for deadline in self._deadlines.values()]
+        delays = [deadline.poll_seconds() for deadline in self._deadlines.values()]
         if self._poll_seconds is not None:
             delays.append(self._poll_seconds)
         done = wait(self._busy, min(delays, default=None), FIRST_COMPLETED).done
-        expired = [future for future, deadline in self._deadlines.items() if deadline <= time.monotonic()]
+        expired = [future for future, deadline in self._deadlines.items() if deadline.has_expired()]
         return [future for future in self._busy if future in done or future in expired]
 
     def _collect(self, worker: WorkerHandle, future: Future[Any]) -> Outcome | None:
@@ -233,11 +242,20 @@ class Pool:
         """End a worker that has failed to start. Raise BenchError if that keeps happening."""
         try:
             self._collect(worker, future)
+        except WorkerTimeout as timeout:
+            self._end_worker(worker)
+            # On a cluster, a worker may only be waiting for the resources that the running ones hold.
+            if not any(task is not None for _, task in self._busy.values()):
+                option = format_longer_limit(self._grid.profile.run.timeout)
+                self._count_failed_start(f"{timeout}. If nothing hangs, pass {option}")
         except WorkerLost as lost:
             self._end_lost_worker(worker, Failure("loading", lost.cause, str(lost)))
-            self._failed_starts += 1
-            if self._failed_starts == MAX_FAILED_STARTS:
-                raise BenchError(f"{MAX_FAILED_STARTS} workers died during startup. The last one: {lost}") from None
+            self._count_failed_start(str(lost))
+
+    def _count_failed_start(self, reason: str) -> None:
+        self._failed_starts += 1
+        if self._failed_starts == MAX_FAILED_STARTS:
+            raise BenchError(f"{MAX_FAILED_STARTS} workers died during startup. The last one: {reason}")
 
     def _finish_task(
         self,
@@ -260,7 +278,7 @@ class Pool:
             outcome = store_failure(task, failure)
             if not self._retry_in_new_process(outcome, note):
                 seconds = self._grid.profile.run.timeout if isinstance(lost, WorkerTimeout) else 0.0
-                yield replace(outcome, seconds=seconds)
+                yield replace(outcome, seconds=seconds, log_name=lost.log_name)
             return
         assert outcome is not None
         self._stop_watching(task, outcome.seconds if outcome.status == "ok" else 0.0)

@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import contextlib
+import faulthandler
 import gc
 import multiprocessing
 import os
+import secrets
 import sys
 import threading
+import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Future, ProcessPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
 from multiprocessing.connection import Connection, wait
 from multiprocessing.context import SpawnContext, SpawnProcess
 from multiprocessing.util import Finalize
+from pathlib import Path
 from types import ModuleType
 from typing import Any
 
@@ -21,28 +25,28 @@ from tqdm import tqdm
 
 from bench._system.devices import VISIBLE_DEVICES_VARIABLE
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
-from bench._system.processes import (
-    SHUTDOWN_SECONDS,
-    delay_ctrl_c,
-    describe_exit,
-    ignore_ctrl_c,
-    kill_processes,
-    list_descendants,
-)
+from bench._system.processes import SHUTDOWN_SECONDS, TERMINATION_SECONDS, delay_ctrl_c, ignore_ctrl_c
 from bench.config.environment import BLAS_THREADS_VARIABLE, safe_path_env, temporary_env
 from bench.config.importing.scopes import list_plugin_folders, mark_plugin_folders
 from bench.errors import BenchError
+from bench.execution.child_output import ChildOutput
 from bench.execution.executors.budget import Footprint
-from bench.execution.executors.pool import WorkerLost
+from bench.execution.executors.pool import WorkerLost, WorkerTimeout
 from bench.execution.method_process import get_input_descriptor
+from bench.execution.slow_tasks import wait_within_limit
 from bench.execution.worker import Worker
-from bench.failures.causes import find_exit_cause
+from bench.failures.causes import explain_exit
 from bench.planning.grid import Grid
 from bench.planning.task import Outcome, Task
-from bench.store.store import open_store
+from bench.store.store import Store, name_log, open_store
+from generators.supervision.first_error import ErrorFinder
+from generators.supervision.process_tree import ProcessTree
 
 ALLOCATOR_VARIABLES = {"THP_MEM_ALLOC_ENABLE": "1"}
 """Environment variables that make torch allocate large tensors in huge pages, which take fewer page faults."""
+
+LOG_FOLDER = "workers"
+"""The folder in `logs` that has one file for each worker that has printed anything."""
 
 
 class ProcessWorker:
@@ -57,8 +61,13 @@ class ProcessWorker:
         only_scores: Whether all videos are external, so that the worker generates nothing.
     """
 
-    def __init__(self, grid: Grid, location: str, free: list[str | None], *, reads_input: bool = False) -> None:
+    def __init__(self, grid: Grid, store: Store, free: list[str | None], *, reads_input: bool = False) -> None:
         self._free = free
+        self._store = store
+        self._timeout = grid.profile.run.timeout
+        self._log_name = name_log(LOG_FOLDER, f"{time.strftime('%Y%m%d-%H%M%S')}-{secrets.token_hex(4)}")
+        self._tree: ProcessTree | None = None
+        self._process: SpawnProcess | None = None
         self.slot = free.pop(0)
         self._context = TrackingSpawnContext()
         self.cores = 0
@@ -67,21 +76,37 @@ class ProcessWorker:
         self._variables = ALLOCATOR_VARIABLES | ({BLAS_THREADS_VARIABLE: "1"} if self.only_scores else {})
         descriptor = get_input_descriptor() if reads_input else None
         stdin = None if descriptor is None else Connection(os.dup(descriptor))  # It can be passed to a new process.
+        # On Windows, a file descriptor cannot be passed in this way, so the worker keeps the console.
+        self._output = None if sys.platform == "win32" else ChildOutput(os.environ)
+        self._child_end = None if self._output is None else Connection(self._output.descriptor)
+        arguments = (grid, store.location, list_plugin_folders(), stdin, self._child_end)
         with safe_path_env():  # This also starts Python's resource tracker process.
-            self._pool = ProcessPoolExecutor(
-                1, self._context, _initialize_process, (grid, location, list_plugin_folders(), stdin)
-            )
+            self._pool = ProcessPoolExecutor(1, self._context, _initialize_process, arguments)
 
     def submit(self, task: Task | None) -> Future[Any]:
         """Send a task, or start the process if `task` is None. If the process has died, `result` reports it."""
-        gpu_variables = {} if self.slot is None else {VISIBLE_DEVICES_VARIABLE: self.slot}
+        if self._output is not None:
+            self._output.begin(self._store.absolute().path / self._log_name)
         try:
-            with temporary_env(**gpu_variables, **self._variables), safe_path_env(), _without_main(), delay_ctrl_c():
-                return self._pool.submit(_run_task, task, self.cores)
+            return self._start() if self._tree is None else self._pool.submit(_run_task, task, self.cores)
         except BrokenProcessPool as error:
             future: Future[Any] = Future()
             future.set_exception(error)
             return future
+
+    def _start(self) -> Future[Any]:
+        """Start the process, and return a future that completes once it is ready."""
+        self._tree = ProcessTree()
+        gpu_variables = {} if self.slot is None else {VISIBLE_DEVICES_VARIABLE: self.slot}
+        variables = gpu_variables | self._variables | self._tree.variables
+        with temporary_env(**variables), safe_path_env(), _without_main(), delay_ctrl_c():
+            started = self._pool.submit(_run_task, None, self.cores)
+            self._process = self._context.latest
+            assert self._process.pid is not None
+            self._tree.adopt(self._process.pid)
+        if self._child_end is not None:
+            self._child_end.close()
+        return started
 
     def result(self, future: Future[Any]) -> Outcome | None:
         """Wait for a task and return its outcome."""
@@ -94,6 +119,8 @@ class ProcessWorker:
             future = self._pool.submit(_load_metrics, names, prompt)
         except BrokenProcessPool as error:
             raise WorkerLost("died while starting") from error
+        if not wait_within_limit(future, self._timeout):
+            raise WorkerTimeout(self._timeout)
         footprint: Footprint = self._wait_for(future)
         return footprint
 
@@ -101,27 +128,41 @@ class ProcessWorker:
         error = future.exception()
         if isinstance(error, BrokenProcessPool):
             self._pool.shutdown()  # The exit code is known only after the process is joined.
-            exit_code = self._context.latest.exitcode
-            raise WorkerLost(describe_exit(exit_code), find_exit_cause(exit_code))
+            cause, description = explain_exit(self._context.latest.exitcode, self._finish_output())
+            raise WorkerLost(description, cause, self._log_name)
+        self._finish_output()
         if isinstance(error, KeyboardInterrupt):
             raise WorkerLost("interrupted")
         return future.result()
 
+    def _finish_output(self) -> ErrorFinder:
+        """Wait until the output so far is printed and logged, and return its errors."""
+        return ErrorFinder() if self._output is None else self._output.finish()
+
     def end(self, *, now: bool) -> None:
-        """Stop the process, and kill it if it does not exit in time."""
+        """Stop the process, kill it if it does not exit in time, and end all processes that it has started."""
         # The worker first gives the process of a method as long to exit.
         kill_timer = threading.Timer(0.0 if now else 2 * SHUTDOWN_SECONDS, self._kill)
         kill_timer.start()
         self._pool.shutdown()
         kill_timer.cancel()
         kill_timer.join()
+        if self._tree is not None:
+            self._tree.end(TERMINATION_SECONDS)
+        if self._child_end is not None:
+            self._child_end.close()
+        self._finish_output()
+        self._store.save_log(self._log_name)
         self._free.append(self.slot)
 
     def _kill(self) -> None:
-        process = self._context.latest
-        descendants = list_descendants(process.pid) if process.pid and not wait([process.sentinel], 0) else []
-        process.kill()
-        kill_processes(descendants)
+        """Kill the worker before its descendants, so that it does not store their end as a failure."""
+        if self._tree is None:
+            return
+        if self._process is not None:
+            self._tree.remember_descendants()
+            self._process.kill()
+        self._tree.end(TERMINATION_SECONDS)
 
 
 class TrackingSpawnContext(SpawnContext):
@@ -155,7 +196,14 @@ WORKERS: list[Worker | BenchError] = []
 """The worker of a spawned process, or the error that prevented its creation."""
 
 
-def _initialize_process(grid: Grid, location: str, plugin_folders: Sequence[str], stdin: Connection | None) -> None:
+def _initialize_process(
+    grid: Grid, location: str, plugin_folders: Sequence[str], stdin: Connection | None, output: Connection | None
+) -> None:
+    if output is not None:
+        os.dup2(output.fileno(), 1)
+        os.dup2(output.fileno(), 2)
+        faulthandler.enable(2)  # A segmentation fault then prints where it happened.
+        _withhold_descriptors()
     if stdin is not None:
         sys.stdin = os.fdopen(os.dup(stdin.fileno()))
     mark_plugin_folders(plugin_folders)
@@ -174,6 +222,15 @@ def _initialize_process(grid: Grid, location: str, plugin_folders: Sequence[str]
         return
     WORKERS.append(worker)
     Finalize(None, worker.close, exitpriority=0)  # `multiprocessing` runs no `atexit` functions.
+
+
+def _withhold_descriptors() -> None:
+    """Keep this process's pipes from the programs that a metric starts. The command would not notice its death."""
+    with contextlib.suppress(OSError):
+        for descriptor in [int(path.name) for path in Path("/dev/fd").iterdir()]:
+            if descriptor > 2:
+                with contextlib.suppress(OSError):  # The listing had a descriptor of its own.
+                    os.set_inheritable(descriptor, False)
 
 
 def _get_worker() -> Worker:

@@ -343,7 +343,7 @@ class _WorkerSupply:
 
     def __init__(self, grid: Grid, store: Store, budget: WorkerBudget) -> None:
         self._grid = replace(grid, cells=())
-        self._location = store.location
+        self._store = store
         self._budget = budget
         self._cores_per_worker = 0
         self._waiting: list[ProcessWorker] = []  # Started, but not yet taken by the pool.
@@ -387,7 +387,7 @@ class _WorkerSupply:
             worker.end(now=True)
 
     def _create_worker(self) -> ProcessWorker:
-        return ProcessWorker(self._grid, self._location, self._free_slots)
+        return ProcessWorker(self._grid, self._store, self._free_slots)
 
 
 def _find_videos_to_decode(grid: Grid, store: Store, tasks: Sequence[Task]) -> list[ExternalVideo]:

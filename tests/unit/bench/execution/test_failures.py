@@ -29,10 +29,11 @@ from bench.execution.executors.processes import ProcessWorker
 from bench.execution.retries import RetryingMethod
 from bench.execution.slow_tasks import RunningTasks
 from bench.execution.worker import Worker
-from bench.failures.causes import ERRNOS, find_cause, find_exit_cause
+from bench.failures.causes import ERRNOS, explain_exit, find_cause
 from bench.planning.grid import plan
 from bench.planning.task import Task
 from bench.store.store import Store
+from generators.supervision.first_error import ErrorFinder
 from metrics.appearance.exposure import Exposure
 from tests.support.fake_gpus import report_gpus
 from tests.support.repositories import define_method, define_metric, get_means, run, write
@@ -117,8 +118,8 @@ def test_the_real_error_of_the_cpu_allocator_is_recognized():
 
 
 def test_only_a_signal_from_outside_is_the_fault_of_the_machine():
-    assert {find_exit_cause(code) for code in (-9, -15, -1, -10, 137)} == {"killed"}
-    assert {find_exit_cause(code) for code in (-11, -6, 0, 1, None)} == {"crash"}
+    assert {explain_exit(code, ErrorFinder())[0] for code in (-9, -15, -1, -10, 137)} == {"killed"}
+    assert {explain_exit(code, ErrorFinder())[0] for code in (-11, -6, 0, 1, None)} == {"crash"}
 
 
 @pytest.fixture
@@ -221,7 +222,7 @@ def test_a_worker_whose_gpu_breaks_during_scoring_is_replaced(grid, gpu):
 
 @pytest.mark.slow
 def test_a_starting_worker_leaves_ctrl_c_to_the_command(grid, capfd):
-    worker = ProcessWorker(grid, Store("out").location, [None])
+    worker = ProcessWorker(grid, Store("out"), [None])
     try:
         started = worker.submit(None)
         while not started.done():
