@@ -32,29 +32,30 @@ def postpone_interrupted(
         working_methods: The methods that have a finished video. If another is interrupted twice, its loading may be
             fatal, so all of its videos are postponed.
     """
-    by_suspect: dict[str, list[Task]] = defaultdict(list)
-    interruptions = Counter[str]()
+    tasks = [replace(task, interruptions=_count_interruptions(task, marks)) for task in tasks]
+    by_model = Counter[str]()
     for task in tasks:
-        count = marks.get(task.cell.key, 0)
-        is_generating = task.stage == "generating"
-        is_unproven = is_generating and task.cell.method not in working_methods
-        if is_generating:
-            count += marks.get(task.cell.start_key, 0)
-        suspect = task.cell.method if is_unproven else task.cell.key
-        by_suspect[suspect].append(replace(task, interruptions=count))
-        interruptions[suspect] += count
+        if task.stage == "generating" and task.cell.method not in working_methods:
+            by_model[task.cell.method] += task.interruptions
 
-    interrupted_once = []
-    groups = []
-    for suspect in sorted(by_suspect, key=lambda suspect: interruptions[suspect]):
-        if interruptions[suspect] == 1:
-            interrupted_once += [task for task in by_suspect[suspect] if task.interruptions]
-        elif interruptions[suspect] > 1:
-            groups.append(sorted(by_suspect[suspect], key=lambda task: task.interruptions))
-    if interrupted_once:
-        groups.insert(0, interrupted_once)
-    postponed_keys = {task.cell.key for group in groups for task in group}
-    return [task for task in tasks if task.cell.key not in postponed_keys], groups
+    regular, interrupted_once, alone = [], [], []
+    of_fatal_models: dict[str, list[Task]] = defaultdict(list)
+    for task in sorted(tasks, key=lambda task: task.interruptions):
+        if task.interruptions > 1:
+            alone.append([task])
+        elif by_model[task.cell.method] > 1:
+            of_fatal_models[task.cell.method].append(task)
+        elif task.interruptions:
+            interrupted_once.append(task)
+        else:
+            regular.append(task)
+    model_groups = [of_fatal_models[name] for name in sorted(of_fatal_models, key=lambda name: by_model[name])]
+    return regular, [group for group in (interrupted_once, *model_groups, *alone) if group]
+
+
+def _count_interruptions(task: Task, marks: Mapping[str, int]) -> int:
+    of_first_chunk = marks.get(task.cell.start_key, 0) if task.stage == "generating" else 0
+    return marks.get(task.cell.key, 0) + of_first_chunk
 
 
 def describe_postponed(groups: Sequence[Sequence[Task]]) -> str:

@@ -77,5 +77,5 @@ def _has_large_built_in_model(grid: Grid) -> bool:
     return any(
         settings.get("weights") and not str(settings["weights"]).startswith("mini:")
         for name, settings in sections.items()
-        if grid.sources[name].owner == "benchmark"
+        if name in grid.sources and grid.sources[name].owner == "benchmark"
     )

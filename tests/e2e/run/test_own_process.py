@@ -129,7 +129,7 @@ def test_idle_methods_give_up_their_process_if_memory_is_short(monkeypatch):
     others = len(psutil.Process().children())
     run("first,second", prompts=2)
     pids, counts = zip(*(line.split() for line in Path("log.out").read_text().splitlines()), strict=True)
-    assert (len(set(pids)), set(counts)) == (4, {str(others + 1)})
+    assert (len(set(pids)), set(counts)) == (4, {str(others + 2)})  # The method's process and its watchdog.
 
 
 def test_a_method_may_change_its_own_settings(monkeypatch):
@@ -181,6 +181,30 @@ def test_a_method_that_is_killed_between_videos_leaves_no_forked_child_to_block_
                 return
             time.sleep(0.1)
         pytest.fail("the forked child is still running")
+
+
+@pytest.mark.parametrize("culprit", ["method", "metric"])
+def test_a_crashed_process_leaves_its_output_and_no_server(culprit, capfd):
+    crash = "os.system('sleep 600 & echo $! > server'); print('loading'); print('KeyError: vae'); os._exit(3)"
+    write({"scoring/level.py": define_metric(crash if culprit == "metric" else "", "import os\n")})
+    write({"mine.py": define_method("mine", crash if culprit == "method" else "level = 100", "import os\n")})
+    if culprit == "method":
+        command = [*RUN, "--plugin", "mine.py", "--methods", "mine", "--prompts", "1", "--executor", "serial"]
+    else:  # With a time limit, even a small job gets a worker process.
+        np.save("a.npy", np.zeros((2, 16, 16, 3), np.uint8))
+        command = ["score", "a.npy", *RUN[1:5], "--out", "out", "--set", "run.timeout=300"]
+    assert call(*command, "--set", "run.max_retries=0") == 1
+    (record,) = Store("out").records()
+    assert record.reason.endswith("ended with exit code 3; KeyError: vae")
+    assert Path(record.source).name == ("a.npy" if culprit == "metric" else "")
+    (log,) = Path("out/logs", "mine" if culprit == "method" else "workers").iterdir()
+    assert log.read_text() == "loading\nKeyError: vae\n"
+    messages = capfd.readouterr().err
+    assert "loading\nKeyError: vae\n" in messages
+    assert f"Output: {log}" in messages
+    with suppress(psutil.NoSuchProcess):
+        assert psutil.Process(int(Path("server").read_text())).status() == psutil.STATUS_ZOMBIE
+    assert not list(Path("out").rglob(".*"))
 
 
 def test_a_video_survives_the_loss_of_the_worker_that_scores_it():

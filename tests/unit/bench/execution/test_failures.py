@@ -10,6 +10,7 @@ import threading
 import time
 from pathlib import Path
 from types import SimpleNamespace
+from typing import get_args
 
 import numpy as np
 import pytest
@@ -23,6 +24,7 @@ from baselines.pan import Pan
 from baselines.still import Still
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
+from bench.config.prompt import Prompt
 from bench.errors import BenchError
 from bench.execution.executors.pool import InProcessWorker, Pool
 from bench.execution.executors.processes import ProcessWorker
@@ -30,8 +32,20 @@ from bench.execution.retries import RetryingMethod
 from bench.execution.slow_tasks import RunningTasks
 from bench.execution.worker import Worker
 from bench.failures.causes import ERRNOS, explain_exit, find_cause
+from bench.failures.policy import POLICY, decide
 from bench.planning.grid import plan
 from bench.planning.task import Task
+from bench.store.files import nan_to_none
+from bench.store.records import (
+    Cause,
+    Failure,
+    Record,
+    Stage,
+    StoredScore,
+    append_checksum,
+    read_record,
+    serialize_record,
+)
 from bench.store.store import Store
 from generators.supervision.first_error import ErrorFinder
 from metrics.appearance.exposure import Exposure
@@ -169,6 +183,37 @@ def test_a_system_error_while_a_method_is_loaded_is_stored(here, place):
     assert (record.failure.stage, record.failure.cause) == ("loading", "outage")
 
 
+@pytest.mark.parametrize("is_scored", [False, True])
+def test_score_reads_a_file_again_whose_drive_was_away(here, is_scored, monkeypatch, capsys):
+    np.save("a.npy", np.zeros((8, 16, 16, 3), np.uint8))
+    if is_scored:
+        assert call("score", "a.npy", "--metrics", "flickering", "--out", "scores") == 0
+    command = ["score", "a.npy", "--metrics", "flickering,exposure", "--out", "scores"]
+    run_task = Worker.run
+    with monkeypatch.context() as patch:
+        patch.setattr(Worker, "run", lambda *given: Path("a.npy").rename("away") and run_task(*given))
+        assert call(*command) == 1
+    assert "1 error comes from the machine" in capsys.readouterr().err
+    Path("away").rename("a.npy")
+    assert call(*command) == 0
+
+
+def test_every_row_of_the_table_can_be_reached():
+    reached = {id(decide(stage, cause)) for stage in get_args(Stage) for cause in get_args(Cause)}
+    assert reached == {id(decision) for _, _, decision in POLICY}
+
+
+def test_a_record_with_the_stages_and_causes_of_a_later_release_opens(tmp_path):
+    score = StoredScore(None, status="failed", reason="hot", cause="overheating")
+    failure = Failure("upscaling", "overheating", "hot")
+    record = Record("key", "mine", "Mine", Prompt("p", "x"), 0, "failed", failure=failure, scores={"clip": score})
+    (tmp_path / "mine").mkdir()
+    (tmp_path / "mine/key.json").write_text(append_checksum(serialize_record(nan_to_none(record))))
+    stored = read_record(tmp_path / "mine/key.json")
+    assert stored.find_failure() == Failure("generating", "error", "hot")
+    assert stored.scores["clip"].find_failure() == Failure("scoring", "error", "hot")
+
+
 # -- the GPU -----------------------------------------------------------------------------------------------------------
 
 
@@ -206,6 +251,11 @@ def gpu(monkeypatch):
     monkeypatch.setattr("torch.cuda.synchronize", use_gpu)
     monkeypatch.setattr("torch.cuda.empty_cache", use_gpu)
     return state
+
+
+def test_a_lost_gpu_context_is_blamed_on_the_error_that_cuda_repeats(gpu):
+    gpu.is_broken = True
+    assert find_cause(RuntimeError("CUBLAS_STATUS_EXECUTION_FAILED")) == "crash"
 
 
 def test_a_worker_whose_gpu_breaks_during_scoring_is_replaced(grid, gpu):

@@ -48,6 +48,8 @@ class Mortal:
         self.pool.started += task is None
         self.pool.given.setdefault(self, []).extend([task.cell.key] if task else [])
         future: Future[Any] = Future()
+        if self.pool.hangs(task):
+            return future
         future.set_result(task)
         return future
 
@@ -75,6 +77,7 @@ class Fake(Pool):
         super().__init__(grid, spawn=lambda: Mortal(self), size=lambda: size)
         self.deadly, self.given = dict(deadly), dict[Mortal, list[str]]()
         self.is_locked = True
+        self.hangs = lambda task: False
         self.started, self.ended = 0, list[Mortal]()
 
 
@@ -97,6 +100,27 @@ def test_a_locked_video_is_retried_last(grid: Grid) -> None:
     with Fake(grid, 1, {}) as pool:
         outcomes = list(pool.run([task("a", "locked"), task("a", "a1")], print))
     assert [(outcome.task.cell.key, outcome.status) for outcome in outcomes] == [("a1", "ok"), ("locked", "ok")]
+
+
+def with_time_limit(grid: Grid) -> Grid:
+    return replace(grid, profile=load_profile("mini", ["run.timeout=0.01"]))
+
+
+def test_waiting_too_long_for_a_lock_stores_no_failure(grid: Grid) -> None:
+    with Fake(with_time_limit(grid), 1, {}) as pool:
+        pool.hangs = lambda task: task is not None and task.waits
+        with pytest.raises(TransientStorageError, match="still locked by another process"):
+            list(pool.run([task("a", "locked")], print, store_failure=lambda *_: pytest.fail("it was stored")))
+
+
+def test_the_time_limit_ends_a_worker_that_hangs_while_it_starts(grid: Grid) -> None:
+    with Fake(with_time_limit(grid), 1, {}) as pool:
+        pool.hangs = lambda task: pool.started == 1
+        assert [outcome.status for outcome in pool.run([task("a")], print)] == ["ok"]
+    with Fake(with_time_limit(grid), 1, {}) as pool:
+        pool.hangs = lambda task: True
+        with pytest.raises(BenchError, match=r"during startup.*timed out.*pass --set run\.timeout=1"):
+            list(pool.run([task("a")], print))
 
 
 @pytest.mark.parametrize("size", [1, 2, 3])
