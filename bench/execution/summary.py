@@ -16,7 +16,7 @@ from typing import NamedTuple
 from bench._compat.retrained_weights import describe_mixed_weights
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, pluralize
 from bench._system.garbage_collection import gc_disabled
-from bench.execution.slow_tasks import format_longer_limit
+from bench._system.time_limits import format_longer_limit
 from bench.failures.policy import decide, generalize_error
 from bench.planning.grid import FIRST_CHUNK, Grid
 from bench.planning.metric_weights import explain_missing_models

@@ -8,14 +8,13 @@ With several GPUs, a failed video is also tried on another one, and a worker tha
 no more videos. Commands that share a folder lock the videos that they work on. A corrupt file never enters a mean, and
 `run` regenerates it. An edit to a plugin applies to the next command.
 
-`tests/chaos/` checks these rules with random faults. They have limits:
+`tests/chaos/` checks these rules with random faults. `docs/guides/scaling.md` has the limits that most users meet.
+There are more:
 
-- They do not hold on disks that acknowledge unfinished writes, or on network file systems without close-to-open
-  consistency.
-- A repeated command rereads only files whose size, timestamps or inode changed. `verify` finds silent corruption.
-- A method that uses the calling script's modules is retried in the script's process, where `run.timeout` cannot
-  interrupt C code.
-- A crash in a metric can end a `serial` run. A metric's monkey patches last until its worker exits.
+- A method that uses the calling script's modules is retried in the script's process.
+- A crash in a metric can end a `serial` run, and what a metric has started in the calling process is not ended. A
+  metric's monkey patches last until its worker exits.
+- Causes that are known only from a message depend on its wording. An unknown message counts as an error.
 
 Example:
     >>> decide("scoring", "killed").blame, decide("scoring", "killed").retry_later

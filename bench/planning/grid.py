@@ -26,6 +26,7 @@ import msgspec
 
 from baselines.adapters.program.command import KEY_VALUES, Command
 from bench._system.console import escape_text, log_message
+from bench._system.time_limits import TimeLimitExceeded, format_longer_limit, time_limit
 from bench.config.catalog import CLASS_KEY, Catalog, Plugin, find_section, strip_description
 from bench.config.method_source import MethodSource, locate_class, locate_method
 from bench.config.profile import Profile, RunSettings, Settings
@@ -444,7 +445,14 @@ def select_shard(grid: Grid, shard: tuple[int, int]) -> Grid:
 def _resolve_and_validate(cls: type[Any], section: Settings, run: RunSettings, where: str) -> Settings:
     """Resolve the settings of a profile section, and construct the class once so that invalid settings fail early."""
     settings = resolve_settings(cls, strip_description(section), shared_settings(run), where)
-    construct(cls, settings, where)
+    try:
+        with time_limit(run.timeout):
+            construct(cls, settings, where)
+    except TimeLimitExceeded:
+        raise ConfigError(
+            f"{where}: its constructor timed out after {run.timeout:g} s (run.timeout). Load the weights on first use, "
+            f"or pass {format_longer_limit(run.timeout)}"
+        ) from None
     return settings
 
 

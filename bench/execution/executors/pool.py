@@ -16,9 +16,10 @@ from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import replace
 from typing import Any, Protocol, Self
 
+from bench._system.time_limits import TimeLimitExceeded, format_longer_limit, time_limit
 from bench.errors import BenchError, StoreError, TransientStorageError
 from bench.execution.executors.second_opinion import SecondOpinions
-from bench.execution.slow_tasks import RunningTasks, TimeLimitExceeded, format_longer_limit, time_limit
+from bench.execution.slow_tasks import RunningTasks
 from bench.execution.worker import Worker
 from bench.failures.causes import has_broken_gpu_context
 from bench.failures.policy import decide

@@ -26,6 +26,7 @@ from tqdm import tqdm
 from bench._system.devices import VISIBLE_DEVICES_VARIABLE
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
 from bench._system.processes import SHUTDOWN_SECONDS, TERMINATION_SECONDS, delay_ctrl_c, ignore_ctrl_c
+from bench._system.time_limits import wait_within_limit
 from bench.config.environment import BLAS_THREADS_VARIABLE, safe_path_env, temporary_env
 from bench.config.importing.scopes import list_plugin_folders, mark_plugin_folders
 from bench.errors import BenchError
@@ -33,7 +34,6 @@ from bench.execution.child_output import ChildOutput
 from bench.execution.executors.budget import Footprint
 from bench.execution.executors.pool import WorkerLost, WorkerTimeout
 from bench.execution.method_process import get_input_descriptor
-from bench.execution.slow_tasks import wait_within_limit
 from bench.execution.worker import Worker
 from bench.failures.causes import explain_exit
 from bench.planning.grid import Grid

@@ -4,6 +4,14 @@ The driver owns the queue, and the actors end with it. Only tasks and records ar
 frames directly to the results folder, which must be visible to every node. Each worker checks this before its first
 task.
 
+A cluster that is started with `ray start` makes these contacts, even with usage statistics turned off:
+
+| Contact | To prevent it |
+|---|---|
+| The metadata of Azure, Google Cloud and AWS | Put `provider: {type: local}` in `~/ray_bootstrap_config.yaml`. |
+| usage-stats.ray.io | Set `RAY_USAGE_STATS_REPORT_URL=/dev/null`. |
+| A lookup of the route to 8.8.8.8, without a packet | On one machine, set `RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER=0`. |
+
 Source: Ray 2.60, docs.ray.io, "Actors" (fault tolerance, resources, lifetimes) and "Token authentication".
 
 Example:

@@ -25,7 +25,7 @@ from baselines.still import Still
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
-from bench.errors import BenchError
+from bench.errors import BenchError, ConfigError
 from bench.execution.executors.pool import InProcessWorker, Pool
 from bench.execution.executors.processes import ProcessWorker
 from bench.execution.retries import RetryingMethod
@@ -430,6 +430,12 @@ def test_a_video_that_hangs_in_the_calling_process_fails_and_the_run_goes_on(her
     messages = capsys.readouterr().err
     assert "[started] still · p001 · seed 0" in messages
     assert "pass --redo failed --set run.timeout=600" in messages
+
+
+def test_a_constructor_that_hangs_while_the_command_plans_is_named(here, monkeypatch):
+    monkeypatch.setattr(Still, "__init__", lambda self, **_: time.sleep(100))
+    with pytest.raises(ConfigError, match=r"methods\.still: its constructor timed out after 0\.5 s"):
+        plan(find_plugins(), load_profile("tiny.toml", ["run.timeout=0.5"]), methods="still", prompts="p.txt")
 
 
 def test_an_interruption_names_the_running_video(here, monkeypatch, capsys):
