@@ -316,6 +316,8 @@ def _locate_exception(cause: BaseException) -> str:
     This is the innermost frame outside the benchmark and all libraries. If the plugin is an installed package, it is
     the outermost frame in a package. For a syntax error, it is the line that Python reports.
     """
+    if hasattr(cause, "evidence"):  # An external program has failed, wherever Python has started it.
+        return ""
     if isinstance(cause, SyntaxError) and cause.filename and not cause.filename.startswith(_HARNESS_PATHS):
         return f" ({sanitize(Path(cause.filename).name)}, line {cause.lineno})"
     stack = traceback.extract_tb(cause.__traceback__)
