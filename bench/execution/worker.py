@@ -97,7 +97,7 @@ class Worker:
         with interruptible(), isolated_state(seed_from_key(task.key), self._count_threads(task), self._warnings):
             outcome = self._run_first_chunk_task(task) if task.kind == "start" else self._run_video_task(task, finished)
         if outcome.status == "ok" and not outcome.needs_new_process:
-            self._warnings += [f"a video succeeded at a later attempt, after: {loss}" for loss in task.losses]
+            self._warnings += [f"a video succeeded at a later attempt, after: {loss}" for loss in task.lost]
         return replace(
             outcome,
             seconds=time.perf_counter() - start_time,

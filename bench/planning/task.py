@@ -79,14 +79,14 @@ class Task:
         return "generating" if self.kind == "video" and self.cell.external is None else "scoring"
 
     @property
-    def losses(self) -> tuple[str, ...]:
+    def lost(self) -> tuple[str, ...]:
         """How each process was lost that this command has used for the task."""
         return tuple(failure.reason for failure in self.failures if is_loss(failure))
 
     @property
     def all_losses(self) -> tuple[str, ...]:
         """The value of `Record.lost`: the losses of earlier commands and of this one."""
-        return (*self.earlier_losses, *self.losses)
+        return (*self.earlier_losses, *self.lost)
 
     def with_failure(self, failure: Failure) -> Task:
         """Return a copy that has one more failed attempt."""
@@ -95,7 +95,7 @@ class Task:
     def summarize_failures(self) -> Failure:
         """Return the failure to store for all attempts."""
         failure = merge_failures(self.failures)
-        if len(self.losses) > 1:
+        if len(self.lost) > 1:
             return replace(failure, reason=f"{failure.reason}; tried {len(self.failures)} times")
         return failure
 

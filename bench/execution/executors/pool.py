@@ -327,7 +327,7 @@ class Pool:
     def _retry_in_new_process(self, outcome: Outcome, note: Callable[[str], None]) -> bool:
         """Queue a task again if it needs a new process and has a retry left. Return whether it was queued."""
         task = outcome.task
-        if not outcome.needs_new_process or len(task.losses) > self._grid.profile.run.max_retries:
+        if not outcome.needs_new_process or len(task.lost) > self._grid.profile.run.max_retries:
             return False
         note(f"{_task_label(task)}: {task.failures[-1].reason}; retrying in a new process")
         self._waiting.insert(0, replace(task, is_retry=True))
