@@ -153,7 +153,10 @@ class LoadedMethod:
             self.warnings += self._identity.start()
         stage: Stage = "first chunk" if attempt.start is None else "generating"
         try:
-            with seeded_generators(attempt.global_seed), video_context(self._profile_name, attempt.log_path) as context:
+            with (
+                seeded_generators(attempt.global_seed),
+                video_context(self._profile_name, attempt.log_path, self.settings) as context,
+            ):
                 if attempt.start is None:
                     return self._draw_first_chunk(attempt)
                 generation = self._generate_video(attempt, attempt.start, write)

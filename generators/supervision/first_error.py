@@ -42,10 +42,13 @@ REMARK = re.compile(
 
 ADVICE = re.compile(
     r"^\W*(hint|tip|note|if|when|should|try|consider|use)\b"
-    r"|\b(if (you|it|the|this)|in case|to (avoid|prevent|reduce|save)|(may|might|can|could) (run|cause|lead))\b",
+    r"|\b(if (you|it|the|this)|in case|to (avoid|prevent|reduce|save)|(may|might|can|could) (run|cause|lead))\b"
+    r"|\?$",
     re.IGNORECASE,
 )
 """A sentence that speaks of what could happen."""
+
+TRAILING_HINT = re.compile(r"\b(hint|tip|note): .*", re.IGNORECASE)
 
 SENTENCE_END = re.compile(r"(?<=[.!?;|])\s+|\s+(?=\((?:hint|tip|note|if|try|use)\b)", re.IGNORECASE)
 
@@ -80,6 +83,7 @@ CONSEQUENCE = re.compile(
 )
 """An error that only says that another process has failed."""
 
+LAUNCHER_LOG = re.compile(r"[WI]\d{4} .* torch/distributed/(elastic|run)")
 LAUNCHER_SUMMARY = re.compile(r"\bfailed \(exitcode: -?\d+\) local_rank")
 LAUNCHER_SIGNAL = re.compile(r"Signal \d+ \(SIG\w+\) received by PID")
 
@@ -94,7 +98,7 @@ def remove_hints(text: str) -> str:
         >>> remove_hints("ValueError: 80 is no valid length. If you run out of memory, use 41.")
         'ValueError: 80 is no valid length.'
     """
-    lines = [line for line in text.splitlines() if not _is_remark(line)]
+    lines = [TRAILING_HINT.sub("", line).rstrip() for line in text.splitlines() if not _is_remark(line)]
     sentences = [sentence for line in lines for sentence in SENTENCE_END.split(line)]
     return " ".join(sentence for sentence in sentences if sentence and not ADVICE.search(sentence))
 
@@ -154,7 +158,7 @@ class ErrorFinder:
             rank = ""
             if prefix := RANK_PREFIX.match(line):
                 rank, line = prefix["rank"] or prefix["task"][-3:], line[prefix.end() :]
-            if line:
+            if line and not LAUNCHER_LOG.match(line):
                 stream = self._streams.setdefault(rank, _Stream())
                 self._read_line(stream, line)
                 stream.previous_line = line

@@ -4,7 +4,7 @@ A method's `generate` knows nothing of the results folder, and may be wrapped by
 passes this information around the method, as `generators.load_times` does.
 
 Example:
-    >>> with video_context("longlive", Path("logs/longlive/0123.log")) as context:
+    >>> with video_context("longlive", Path("logs/longlive/0123.log"), {}) as context:
     ...     get_video_context().calls.append(ProgramCall(7, ("infer", "--seed", "7")))
     >>> context.calls[0].seed
     7
@@ -46,11 +46,13 @@ class VideoContext:
     Attributes:
         method: The method's name in the profile, or "" outside a run.
         log_path: The local file that keeps the output of child processes, or None outside a run.
+        settings: The method's settings. A method that calls a program itself may not offer that program's.
         calls: The calls of external programs so far.
     """
 
     method: str = ""
     log_path: Path | None = None
+    settings: Mapping[str, Any] = field(default_factory=dict)
     calls: list[ProgramCall] = field(default_factory=list)
 
 
@@ -58,9 +60,9 @@ _current: ContextVar[VideoContext | None] = ContextVar("_current", default=None)
 
 
 @contextmanager
-def video_context(method: str, log_path: Path | None) -> Iterator[VideoContext]:
+def video_context(method: str, log_path: Path | None, settings: Mapping[str, Any]) -> Iterator[VideoContext]:
     """Yield a new context, which `get_video_context` returns inside the block."""
-    context = VideoContext(method, log_path)
+    context = VideoContext(method, log_path, settings)
     token = _current.set(context)
     try:
         yield context

@@ -48,7 +48,7 @@ def shell_program(script: str, *arguments: str, serve: bool = False, **settings:
 
 def generate(method: Command, log: Path | None = None, prompt: str = "a fox") -> VideoContext:
     start = np.zeros((1, 2, 2, 3), np.uint8)
-    with video_context("mine", log) as context:
+    with video_context("mine", log, {"timeout": method.timeout}) as context:
         assert sum(map(len, method.generate(Request(prompt, 0, 1, 2, 2, 8.0), InitialChunk(start, start)))) == 1
     return context
 

@@ -382,9 +382,9 @@ class Command:
                 return self._request_video({**self._as_json(values), "changes": changes}, seed, log, timeout)
             return self._run_once(values, seed, log, timeout)
         except ProgramError as error:
-            name = get_video_context().method
-            if error.timed_out and name:
-                options = f"--set methods.{name}.timeout={math.ceil(2 * timeout)} --redo failed"
+            context = get_video_context()
+            if error.timed_out and "timeout" in context.settings:
+                options = f"--set methods.{context.method}.timeout={math.ceil(2 * timeout)} --redo failed"
                 raise error.with_message(f"{error}. To allow more time, add {options}") from None
             raise
 

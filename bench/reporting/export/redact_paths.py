@@ -29,6 +29,7 @@ from bench.reporting.tables.tex_source import escape_latex
 from bench.reporting.templates import escape_markdown
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
+from generators.supervision.video_context import ProgramCall
 
 TEXT_EXTENSIONS = (".csv", ".json", ".md", ".tex", ".txt")
 """Extensions of the text files that may contain paths. Figures contain none."""
@@ -65,7 +66,7 @@ class PathRedactor:
         return self._prefix_pattern.sub("", text)
 
     def redact_record(self, record: Record) -> Record:
-        """Redact a record's video path, host name, error messages, tracebacks and settings."""
+        """Redact a record's video path, host name, error messages, tracebacks, settings and program calls."""
         return replace(
             record,
             source=PurePath(record.source).name,
@@ -75,6 +76,7 @@ class PathRedactor:
             lost=tuple(map(self.redact_text, record.lost)),
             extra={name: self.redact_text(text) for name, text in record.extra.items()},
             scores={name: self._redact_score(score) for name, score in record.scores.items()},
+            calls=tuple(map(self._redact_call, record.calls)),
             failure=None,  # These two only tell `run` and `score` what to try again.
             failed_rescoring={},
         )
@@ -127,6 +129,11 @@ class PathRedactor:
         reason = self.redact_text(score.reason)
         traceback = self._redact_traceback(score.traceback)
         return replace(score, reason=reason, traceback=traceback, settings=self._redact_json(score.settings))
+
+    def _redact_call(self, call: ProgramCall) -> ProgramCall:
+        argv = tuple(map(self.redact_text, call.argv))
+        env, files, request = map(self._redact_json, (call.env, call.files, call.request))
+        return replace(call, argv=argv, env=env, files=files, request=request)
 
     def _redact_traceback(self, text: str) -> str:
         return self.redact_text(TRACEBACK_FOLDER_PATTERN.sub("", text))
@@ -190,6 +197,7 @@ def create_redactor(sources: Sources) -> PathRedactor:
         if record.source:
             folders.add(parse_stored_path(record.source).parent)
         folders.update(_find_folders([record.reason, record.lost, record.extra]))
+        folders.update(_find_folders([call.argv[0] for call in record.calls if call.argv]))
         for score in record.scores.values():
             folders.update(_find_folders([score.reason, score.settings]))
         if record.machine.get("node"):

@@ -18,7 +18,7 @@ def traceback(message: str, function: str = "<module>", prefix: str = "") -> str
 def torchrun_summary(root_cause: str) -> str:
     """Return the outline of torchrun's last output, in which it has terminated a second rank."""
     return (
-        "W0101 12:00:00.000 7 api.py:900] Sending process 9 closing signal SIGTERM\n"
+        "W0101 12:00:00.000 7 torch/distributed/elastic/api.py:900] Sending process 9 closing signal SIGTERM\n"
         "E0101 12:00:00.000 7 api.py:874] failed (exitcode: 1) local_rank: 0 (pid: 8) of binary: python\n"
         + traceback("torch.distributed.elastic.multiprocessing.errors.ChildFailedError: ")
         + "=====\ninfer.py FAILED\n-----\nFailures:\n[1]:\n  traceback : Signal 15 (SIGTERM) received by PID 9\n-----\n"
@@ -80,13 +80,15 @@ def test_only_the_real_error_is_reported(output: str) -> None:
 def test_errors_without_a_plain_traceback(output: str, expected: str) -> None:
     assert expected in read(output).describe()
     assert expected in read(output).evidence()
-    assert "SIGTERM" not in read(output).evidence()
+    assert "SIGTERM" not in read(output).describe()
 
 
 @pytest.mark.parametrize(
     "hint",
     [
         "Hint: out of memory? Lower the resolution",
+        "Loading the model. Tip: out of memory errors need --offload",
+        "Out of memory? Lower the resolution",
         "Pass --offload if you run out of memory",
         "model.py:3: UserWarning: long videos run out of memory",
         "2025-01-01 12:00:00 INFO the cache prevents out of memory errors",
