@@ -12,7 +12,7 @@ have had in the results folder, and a video keeps the key under which it is stor
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 import msgspec
@@ -30,7 +30,8 @@ from bench.store.cell import Cell
 from bench.store.run_info import RunInfo, list_video_sets, select_video_settings, without_limits
 from bench.store.store import Store, open_store
 
-STATUS_ORDER = ("skipped", "failed", "ok")
+PROGRESS = ("missing", "skipped", "failed", "corrupt", "ok")
+"""The states of a video under one key, from worst to best. Unlike a failed video, a corrupt one is always repeated."""
 
 
 def adopt_stored_videos(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid, Catalog, tuple[str, ...]]:
@@ -71,7 +72,8 @@ def _list_variants(grid: Grid, method: str, given: Settings, catalog: Catalog, i
     own_sets = [video_set for video_set in list_video_sets(info) if video_set.method == method]
     stored = [settings for video_set in reversed(own_sets) for settings in video_set.list_settings()]
     variants = {_identify_variant(own_grid): own_grid}
-    for settings in (*stored, given):
+    given_limits = {name: value for name, value in given.items() if name in KEY_VALUES}
+    for settings in (*stored, given_limits):
         variant = own_grid if reads_start else _with_start_settings(own_grid, settings, is_program)
         variants.setdefault(_identify_variant(variant), variant)
         if is_program:  # An earlier release has put the real limits into the keys.
@@ -99,7 +101,7 @@ def _with_limits(settings: Settings, stored: Settings) -> Settings:
 
 def _with_start_settings(grid: Grid, stored: Settings, is_program: bool) -> Grid:
     """Return the grid of a method that never sees the first chunk, with the stored settings that it does not use."""
-    if "first_chunk" not in stored:
+    if not isinstance(stored.get("first_chunk"), Mapping):
         return grid
     section = {name: value for name, value in stored["first_chunk"].items() if not name.startswith("_")}
     if CLASS_KEY in grid.profile.first_chunk:
@@ -117,10 +119,11 @@ def _take_better_cells(grid: Grid, variant: Grid, method: str, store: Store, inf
     def rank(cell: Cell) -> tuple[int, bool]:
         try:
             record = store.find_without_series(cell)
-        except CorruptFileError:  # Any finished video is better. Without one, the planner reports the file.
-            record = None
+            state = "missing" if record is None else record.status
+        except CorruptFileError:  # The planner reports the file.
+            state = "corrupt"
         # Another command may be generating a listed video right now, and only its key leads to its lock.
-        return -1 if record is None else STATUS_ORDER.index(record.status), f"{method}/{cell.key}" in listed
+        return PROGRESS.index(state), f"{method}/{cell.key}" in listed
 
     others = {(cell.prompt, cell.seed): cell for cell in variant.cells}
     cells = tuple(

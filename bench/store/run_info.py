@@ -204,7 +204,7 @@ def select_video_settings(run_settings: Settings, method: str) -> Settings:
 
 def is_program(section: Settings) -> bool:
     """Return whether the resolved settings of a method are those of an external program."""
-    return section.keys() >= {"argv", "cwd", "result", *KEY_VALUES}
+    return section.keys() >= {"argv", "cwd", "result", ENVIRONMENT, *KEY_VALUES}
 
 
 def without_limits(section: Settings) -> Settings:
