@@ -119,7 +119,7 @@ def _take_better_cells(grid: Grid, variant: Grid, method: str, store: Store, inf
     def rank(cell: Cell) -> tuple[int, bool]:
         try:
             record = store.find_without_series(cell)
-            state = "missing" if record is None else record.status
+            state: str = "missing" if record is None else record.status
         except CorruptFileError:  # The planner reports the file.
             state = "corrupt"
         # Another command may be generating a listed video right now, and only its key leads to its lock.
