@@ -40,6 +40,7 @@ def test_a_pipe_starts_with_its_only_table_which_has_the_marks_of_0_10(report):
     assert [line[0] for line in lines if len(line) > 1] == ["model", "Sound", "Weak"]
     assert lines[1][5:] == ["–", "second-best MAWE; no failure found"]
     assert lines[2][6:] == ["best MAWE"]
+    assert ["Blur: videos that first fail by this loss of quality."] in lines
 
 
 def test_the_counts_of_videos_keep_their_place_after_the_means(report):

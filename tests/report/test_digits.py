@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import random
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from bench.analysis.ranking.precision import count_decimals
+from bench.reporting.tables.comparison import format_comparison_row
 from bench.reporting.tables.formatting import format_value
 from bench.reporting.terminal.scores_table import format_model_table, format_video_table
 from bench.store.records import StoredScore
@@ -54,3 +56,10 @@ def test_different_values_are_printed_in_their_order_at_any_scale(scale):
         values = sorted(scale * (1 + spread * step / 100) for step in rng.sample(range(100), 5))
         printed = [float(format_value(value, decimals=count_decimals(values))) for value in values]
         assert printed == sorted(set(printed))
+
+
+def test_compare_prints_the_digits_in_which_two_versions_differ():
+    row = SimpleNamespace(metric="mine", title="Mine", better="higher", unit="", old=0.9981, new=0.9987)
+    vars(row).update(dict.fromkeys(("interval", "difference", "p_adjusted", "smallest", "inconclusive", "verdict")))
+    vars(row).update(old_is_lower_bound=False, new_is_lower_bound=False)
+    assert format_comparison_row(row)[1:3] == ("0.9981", "0.9987")

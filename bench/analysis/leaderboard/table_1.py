@@ -63,18 +63,14 @@ class Table1:
         return f"CLIP drift: last time window minus the first{start}."
 
     @property
-    def finding_meanings(self) -> list[str]:
-        """A sentence on each fault that a row names."""
-        findings = [finding for row in self.rows for finding in row.table_1_findings]
-        return [*dict.fromkeys(finding.meaning for finding in findings if finding.meaning)]
-
-    @property
     def finding_legend(self) -> list[str]:
-        """`finding_meanings`, and a sentence on which faults are named. Empty if no row names one."""
-        if not self.finding_meanings:
+        """A sentence on each fault that a row names, and one on which faults are named. Empty if no row has one."""
+        findings = [finding for row in self.rows for finding in row.table_1_findings]
+        meanings = [*dict.fromkeys(finding.meaning for finding in findings if finding.meaning)]
+        if not meanings:
             return []
         caveat = "; the checks are untested on toys" if any(model.is_toy for model in self.models) else ""
-        return [*self.finding_meanings, f"Only faults of most videos are listed{caveat}."]
+        return [*meanings, f"Only faults of most videos are listed{caveat}."]
 
     @property
     def shows_video_counts(self) -> bool:

@@ -121,7 +121,7 @@ def _find_main_faults(model: ModelStability | None, event: ModelEvent | None) ->
         return [] if event is None else [_describe_event(event, is_checked=model is not None)]
     name, num_failed, total = name_main_cause(model), _count_main_cause(model), len(model.videos)
     kind = model.main_kind if model.main_cause == DEGRADATION else model.main_cause
-    videos = f"videos that first fail by {CAUSE_MEANINGS.get(model.main_cause, name)}"
+    videos = _describe_failed_videos(model)
     cause = _count_fault(f"{name} {num_failed}/{total}", BRIEF_CAUSES.get(kind, name), num_failed, total, videos)
     if event is None:
         return [cause]
@@ -146,6 +146,15 @@ def name_main_cause(model: StabilityStatistics) -> str:
     if model.main_cause == DEGRADATION and model.main_kind:
         return KINDS.get(model.main_kind, model.main_kind)
     return FAILURE_KINDS[model.main_cause].noun
+
+
+def explain_main_cause(model: StabilityStatistics) -> str:
+    """Return the sentence of a legend on the word that `name_main_cause` returns."""
+    return f"{name_main_cause(model).capitalize()}: {_describe_failed_videos(model)}."
+
+
+def _describe_failed_videos(model: StabilityStatistics) -> str:
+    return f"videos that first fail by {CAUSE_MEANINGS.get(model.main_cause, 'this cause')}"
 
 
 def _count_main_cause(model: StabilityStatistics) -> int:

@@ -13,7 +13,7 @@ from bench.analysis.leaderboard.table_1 import build_table_1
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
 from bench.analysis.scorecard.card import MAX_SHOWN_FINDINGS, NO_VALUE, ScorecardRow
-from bench.analysis.scorecard.findings import NOT_RANKED
+from bench.analysis.scorecard.findings import NOT_RANKED, explain_main_cause
 from bench.analysis.titles import display_title, with_display_title
 from bench.reporting.tables.display import arrange_for_display, select_scored_columns, split_columns
 from bench.reporting.tables.first_seconds import build_first_seconds_table
@@ -143,9 +143,11 @@ def _list_piped_table_1_paragraphs(report: Report, requested: Collection[str]) -
     metrics = [*table.columns, *_find_extra_columns(report, requested)]
     num_hidden = len(select_scored_columns(report)) - len(metrics)
     yield _format_scores(report, metrics, num_hidden, PIPE, with_failures=scorecard.shows_failures)
-    notes = [*_list_further_verdict(report), *scorecard.review_sentences, *scorecard.warnings]
+    failing = [row.stability for row in scorecard.rows if row.stability is not None and row.stability.main_cause]
+    legend = " ".join(dict.fromkeys(map(explain_main_cause, failing)))
+    notes = [*_list_further_verdict(report), legend, *scorecard.review_sentences, *scorecard.warnings]
     notes += [*scorecard.qualifications, *scorecard.notes_on_checks, *scorecard.notes_on_events]
-    yield "\n".join([f"Table 1 {table.subtitle}", scorecard.answer, *table.finding_meanings, *notes])
+    yield "\n".join([f"Table 1 {table.subtitle}", scorecard.answer, *filter(None, notes)])
     yield from _list_further_tables(report, PIPE)
 
 

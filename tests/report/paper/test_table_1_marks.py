@@ -12,7 +12,9 @@ from bench.analysis.scorecard.findings import Finding
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews
 from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.summary import format_summary
+from bench.reporting.write import build_text_files
 from tests.report.stable_runs import stability_scores
 from tests.support.table_1 import (
     STEADY,
@@ -186,3 +188,20 @@ def test_a_negative_mean_is_typeset_with_a_minus_sign():
     formats = write_formats(build_from_values({"a": [-2.5] * 12, "b": STEADY}))
     assert r"\textbf{$-$2.50}" in formats["mawe-scuts-clip.tex"]
     assert r"\textbf{-2.50}" in formats["table1.tex"], "programs parse this file"
+
+
+def test_a_time_to_failure_beyond_the_stable_time_is_explained():
+    report = build_checked_report({"a": [stability_scores()] * 2})
+    (row,) = report.rows
+    assert "excuses" not in format_summary(report, all_columns=True)
+    scores = {**row.scores, "stable_time": replace(row.scores["stable_time"], mean=5.0)}
+    files = build_text_files(replace(report, rows=(replace(row, scores=scores),)))
+    for name in ("table1.txt", "table1.md", "scores.tex", "paper-table.tex"):
+        assert "excuses mild degradation that recovers" in files[name], name
+
+
+@pytest.mark.parametrize("lay_out", [Screen.format_table, Screen.fit_table])
+def test_long_names_that_differ_in_their_middle_stay_distinct_and_keep_whole_numbers(lay_out):
+    names = [f"checkpoint=/data/runs/first_try/step_{step}/weights/ema/model.safetensors" for step in (500, 5000)]
+    _, first, second = lay_out(Screen(40), [("model", "MAWE"), *((name, "1.00") for name in names)]).splitlines()
+    assert (re.findall(r"\d{3,}", first), re.findall(r"\d{3,}", second)) == (["500"], ["5000"])
