@@ -13,10 +13,9 @@ from __future__ import annotations
 
 import sys
 import textwrap
-from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import takewhile, zip_longest
+from itertools import zip_longest
 
 from rich.cells import cell_len, set_cell_size
 
@@ -149,36 +148,6 @@ def shorten(text: str, width: int) -> str:
     start = set_cell_size(text, width // 2)
     end = set_cell_size(text[::-1], width - width // 2 - 1)[::-1]
     return f"{start}…{end}"
-
-
-def shorten_names(names: Sequence[str], width: int) -> tuple[str, ...]:
-    """Shorten names to a width, so that different names stay different.
-
-    Example:
-        >>> shorten_names(["wan_14b_base_step1000_ema_cfg5", "wan_14b_base_step2000_ema_cfg5"], 16)
-        ('wan_…step1000_e…', 'wan_…step2000_e…')
-    """
-    short_names = {name: shorten(name, width) for name in names}
-    for alike in _group_alike(short_names):
-        head = width // 4
-        shared_prefix = takewhile(lambda letters: len(set(letters)) == 1, zip(*alike, strict=False))
-        start = max(head, len(list(shared_prefix)) - head)  # Shortly before the first difference.
-        for name in alike:
-            text = escape_text(f"{name[:head]}…{name[start:]}")
-            short_names[name] = text if cell_len(text) <= width else set_cell_size(text, width - 1) + "…"
-    for alike in _group_alike(short_names):
-        for number, name in enumerate(alike, 1):
-            suffix = f" #{number}"
-            short_names[name] = set_cell_size(short_names[name], max(0, width - len(suffix))) + suffix
-    return tuple(short_names[name] for name in names)
-
-
-def _group_alike(short_names: Mapping[str, str]) -> list[list[str]]:
-    """Return each group of names that have the same short name."""
-    groups = defaultdict(list)
-    for name, short_name in short_names.items():
-        groups[short_name].append(name)
-    return [names for names in groups.values() if len(names) > 1]
 
 
 def _shorten_words(cells: Sequence[str], width: int) -> tuple[str, ...]:
