@@ -40,33 +40,41 @@ RESERVED_LINES = 4
 def format_table_1(table: Table1, scorecard: Scorecard, screen: Screen) -> str:
     """Return the title, the table, the answer, the legend and the notes.
 
-    If the screen is too short, the optional notes are dropped, and then as few rows below the rule as possible. The
-    answer, the legend and the warnings are never dropped.
+    If the screen is too short, the optional notes are dropped, then as few rows below the rule as possible, and then
+    the faults. The answer, the warnings, errors and missing videos are never dropped.
     """
     title = screen.wrap(f"Table 1 {table.subtitle}")
 
-    def lay_out(hidden: Sequence[ScorecardRow], optional_notes: Sequence[str], separator: str = "\n") -> str:
-        shown = replace(table, reference_rows=tuple(row for row in table.reference_rows if row not in hidden))
-        legend = _write_legend(table, shown)
-        notes = [legend, scorecard.brief_review, *scorecard.warnings, *optional_notes]
+    def lay_out(shown: Table1, optional_notes: Sequence[str] = (), separator: str = "\n") -> str:
+        rows = _format_rows(shown, screen, num_hidden=len(table.rows) - len(shown.rows))
+        notes = [_write_legend(table, shown), scorecard.brief_review, *scorecard.warnings, *optional_notes]
         wrapped_notes = screen.wrap("\n".join(filter(None, notes)))
-        paragraphs = (title, _format_rows(shown, screen, len(hidden)), screen.wrap(scorecard.answer), wrapped_notes)
-        return separator.join(filter(None, paragraphs))
+        return separator.join(filter(None, (title, rows, screen.wrap(scorecard.answer), wrapped_notes)))
 
-    def list_layouts() -> Iterator[str]:
-        """Yield ever shorter layouts."""
-        header, *_ = _tabulate(table, screen)
-        shows_drift = DRIFT_HEADER in header or SHORT_DRIFT_HEADER in header
-        notes = [*scorecard.qualifications, table.drift_legend] if shows_drift else scorecard.qualifications
-        yield lay_out((), notes, separator="\n\n")
-        for count in reversed(range(len(notes) + 1)):
-            yield lay_out((), notes[:count])
-        optional_rows = [] if screen.details else _list_optional_rows(table)
-        for count in range(1, len(optional_rows) + 1):
-            yield lay_out(optional_rows[:count], ())
+    header, *_ = _tabulate(table, screen)
+    shows_drift = DRIFT_HEADER in header or SHORT_DRIFT_HEADER in header
+    notes = [*scorecard.qualifications, table.drift_legend] if shows_drift else scorecard.qualifications
+    layouts = [lay_out(table, notes, separator="\n\n")]
+    layouts += [lay_out(table, notes[:count]) for count in reversed(range(len(notes) + 1))]
+    if not screen.details:
+        layouts += map(lay_out, _shorten_stepwise(table))
+    return next((layout for layout in layouts if screen.has_room(layout, RESERVED_LINES)), layouts[0])
 
-    fitting = (layout for layout in list_layouts() if screen.has_room(layout, RESERVED_LINES))
-    return next(fitting, "") or next(list_layouts())
+
+def _shorten_stepwise(table: Table1) -> Iterator[Table1]:
+    """Yield the table with ever fewer rows below the rule, and finally also without the faults and their legend."""
+    for hidden in _list_optional_rows(table):
+        table = replace(table, reference_rows=tuple(row for row in table.reference_rows if row is not hidden))
+        yield table
+    yield replace(
+        table,
+        main_rows=tuple(map(_omit_faults, table.main_rows)),
+        reference_rows=tuple(map(_omit_faults, table.reference_rows)),
+    )
+
+
+def _omit_faults(row: ScorecardRow) -> ScorecardRow:
+    return replace(row, table_1_findings=tuple(finding for finding in row.table_1_findings if not finding.meaning))
 
 
 def _list_optional_rows(table: Table1) -> list[ScorecardRow]:

@@ -156,6 +156,15 @@ def test_errors_stay_beside_a_finding_and_a_long_name():
         assert "2 errors, blur 4/4" in formats[name], name
 
 
+def test_a_screen_without_room_for_the_legend_of_a_fault_drops_the_fault_but_no_error():
+    report = build_checked_report({"weak": [stability_scores(2.0)] * 4, "sound": [stability_scores()] * 4})
+    weak, sound = report.rows
+    report = replace(report, rows=(replace(weak, planned=6, failed=2), sound))
+    lines = format_summary(report, replace(TERMINAL, height=9)).splitlines()
+    assert len(lines) == 5
+    assert lines[2].endswith("2 errors")
+
+
 def test_the_failures_beside_table_1_have_only_the_best_time_in_bold():
     onsets = {"a": [None] * 11 + [6.0], "b": [None] * 11 + [4.0], "c": [2.0] * 12}
     report = build_checked_report({model: list(map(stability_scores, times)) for model, times in onsets.items()})
