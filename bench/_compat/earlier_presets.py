@@ -18,7 +18,7 @@ from bench.config.sections import as_section
 from bench.errors import ConfigError
 from bench.planning.grid import Grid
 from bench.planning.options import RunOptions
-from bench.planning.stored_videos import adopt_stored_videos, find_default_folder
+from bench.planning.reuse.stored_videos import adopt_stored_videos, find_default_folder
 from bench.store.run_info import list_video_sets
 from bench.store.store import Store, open_store
 

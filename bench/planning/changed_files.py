@@ -22,7 +22,7 @@ from bench.planning.grid import (
     resolve_start_settings,
     video_keys,
 )
-from bench.planning.moved_project import relocate_fingerprints
+from bench.planning.reuse.moved_project import relocate_fingerprints
 from bench.store.records import Record
 from bench.store.store import Store
 from generators.api import MethodInfo

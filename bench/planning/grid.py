@@ -105,7 +105,7 @@ class Grid:
         native_formats: The own format of each method that states one, or that has a finished video.
         versions: For each generated method, a hash of all that determines its videos, except their prompts and seeds.
         related_keys: The keys of stored videos that have these versions, but that run.json assigns to no version yet.
-        earlier_paths: The paths that have moved, for each method and `FIRST_CHUNK`. See `bench.planning.moved_project`.
+        earlier_paths: The moved paths of each method and of `FIRST_CHUNK`. See `bench.planning.reuse.moved_project`.
         sources: Where each generating method comes from, including `FIRST_CHUNK`.
         placement: The processes in which the methods and metrics run.
         redo_id: Identifies a `--redo all`, which does not process a video with this ID again.
@@ -196,7 +196,7 @@ def with_keys(grid: Grid, method: str, start: Settings, made_by: Settings) -> Gr
 
 
 def pin_settings(cls: type[Any], settings: Settings) -> Settings:
-    """Return a method's settings with the values that its keys hold. See `bench.planning.stored_videos`."""
+    """Return a method's settings with the values that its keys hold. See `bench.planning.reuse.stored_videos`."""
     return {**settings, **KEY_VALUES} if issubclass(cls, Command) else settings
 
 

@@ -60,6 +60,7 @@ from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.programs import describe_incomplete_programs
 from bench.planning.references import ReferencePairs, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
+from bench.planning.reuse.stored_videos import adopt_stored_videos
 from bench.planning.scoring_settings import (
     has_default_metrics,
     keep_color_conversion,
@@ -67,7 +68,6 @@ from bench.planning.scoring_settings import (
     with_flow,
     without_absent_metrics,
 )
-from bench.planning.stored_videos import adopt_stored_videos
 from bench.planning.variants import select_variant, with_dinov2_metrics, with_usable_detector_device
 from bench.store.records import Record
 from bench.store.renaming import rename_in_run_info

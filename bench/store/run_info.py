@@ -63,9 +63,9 @@ class VideoSet:
         version: A hash of everything else that determines them, or "" if an earlier release planned them.
         settings: See `select_video_settings`.
         keys: Their cache keys, whether or not they were generated.
-        earlier_paths: See `bench.planning.moved_project`.
+        earlier_paths: See `bench.planning.reuse.moved_project`.
         earlier_settings: The differences from `settings` with which earlier commands planned some of these videos. They
-            did not change the frames, but may be part of the keys. See `bench.planning.stored_videos`.
+            did not change the frames, but may be part of the keys. See `bench.planning.reuse.stored_videos`.
     """
 
     method: Name

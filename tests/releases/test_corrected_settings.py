@@ -11,7 +11,7 @@ from bench._compat.earlier_videos import default_folder, earlier_cell
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import empty_record, plan, run_info
-from bench.planning.stored_videos import adopt_stored_videos
+from bench.planning.reuse.stored_videos import adopt_stored_videos
 from bench.store.records import write_record
 from bench.store.run_info import write_info
 from bench.store.store import Store

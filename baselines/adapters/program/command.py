@@ -323,13 +323,13 @@ class Command:
                 part_infos.append((chunk_timing, output.lossy))
                 is_final = not self.needs_start and output.size == (request.height, request.width)
                 yield frames if is_final else resize(frames, *context.shape[1:3])
-        if reader.length - drop < (1 if self.num_frames else num_requested):
-            dropped = f", of which the first {drop} are dropped as repeats" if drop else ""
-            drop_hint = ", or set drop = 0 if all frames are new" if drop else ""
-            raise ValueError(
-                f"{self.argv[0]} generated {reader.length} frames{dropped}, but {num_requested} new frames were "
-                f"requested: set num_frames or frame_step to match the program{drop_hint}"
-            )
+            if reader.length - drop < (1 if self.num_frames else num_requested):
+                dropped = f", of which the first {drop} are dropped as repeats" if drop else ""
+                drop_hint = ", or set drop = 0 if all frames are new" if drop else ""
+                raise ValueError(
+                    f"{self.argv[0]} generated {reader.length} frames{dropped}, but {num_requested} new frames "
+                    f"were requested: set num_frames or frame_step to match the program{drop_hint}"
+                )
 
     def _write_inputs(
         self, work: Path, prompt: str, request: Request, context: Frames, seed: int, num_requested: int

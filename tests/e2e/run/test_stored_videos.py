@@ -35,10 +35,10 @@ def project(tmp_path, monkeypatch):
 def earlier_release():
     """Compute keys as releases up to 0.11.0 did, from the real `timeout` and `logs`."""
     with pytest.MonkeyPatch.context() as patch:
-        for module in ("grid", "stored_videos"):
+        for module in ("grid", "reuse.stored_videos"):
             patch.setattr(f"bench.planning.{module}.pin_settings", lambda cls, settings: settings)
-        patch.setattr("bench.planning.stored_videos._list_variants", lambda *_: ())
-        patch.setattr("bench.planning.stored_videos._has_same_videos", lambda *_: False)
+        patch.setattr("bench.planning.reuse.stored_videos._list_variants", lambda *_: ())
+        patch.setattr("bench.planning.reuse.stored_videos._has_same_videos", lambda *_: False)
         yield
 
 

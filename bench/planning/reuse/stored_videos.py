@@ -25,7 +25,7 @@ from bench.config.profile import Settings
 from bench.errors import ConfigError, CorruptFileError, StoreError
 from bench.planning.changed_files import ignore_new_folders
 from bench.planning.grid import Grid, content_key, identify_generator, pin_settings, resolve_start_settings, with_keys
-from bench.planning.moved_project import has_moved_with_project, with_moved_videos
+from bench.planning.reuse.moved_project import has_moved_with_project, with_moved_videos
 from bench.store.cell import Cell
 from bench.store.run_info import RunInfo, list_video_sets, select_video_settings, without_limits
 from bench.store.store import Store, open_store
