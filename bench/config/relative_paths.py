@@ -5,8 +5,6 @@ enters. It is made absolute only if the user has set it, the plugin uses `chdir`
 command's folder is the only one that has it.
 """
 
-# ruff: noqa: PTH - unlike pathlib, os.path accepts any text, such as a long prompt
-
 # ruff: noqa: PTH110, PTH111, PTH112, PTH113, PTH117, PTH118, PTH121, PTH122
 # Unlike pathlib, os.path accepts any text, such as a long prompt.
 
@@ -14,7 +12,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
@@ -125,7 +123,7 @@ class _PathResolver:
     def _enterable_folders(self) -> list[str]:
         """The folders that the plugin may enter: its own, and those that it passes to `chdir`."""
         parts = self._folder_parts
-        values = [value for name in parts.settings for value in _list_strings(self._settings[name])]
+        values = [self._settings[name] for name in parts.settings if isinstance(self._settings[name], str)]
         words = {os.path.expanduser(word) for word in (*parts.literals, *values)}
         words |= {word.lstrip("/") for word in parts.literals}  # As in f"{HERE}/clone".
         own_folders = [str(folder) for folder in self._scope.own_folders]
@@ -161,11 +159,3 @@ def _map_strings(function: Callable[[str, str], str], name: str, value: Any) -> 
     if type(value) in (list, tuple):
         return type(value)(map(partial(_map_strings, function, name), value))
     return function(name, value) if isinstance(value, str) else value
-
-
-def _list_strings(value: Any) -> Iterator[str]:
-    if isinstance(value, str):
-        yield value
-    elif isinstance(value, Mapping | list | tuple):
-        for item in value.values() if isinstance(value, Mapping) else value:
-            yield from _list_strings(item)

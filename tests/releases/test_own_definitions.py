@@ -142,7 +142,7 @@ def load_inheriting_profile(source, overrides, inherited_presets):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("out", ["out", None], ids=["named folder", "default folder"])
+@pytest.mark.parametrize("out", ["out", ""], ids=["named folder", "default folder"])
 def test_videos_of_a_section_that_inherited_from_its_preset_are_continued(out, monkeypatch, capsys):
     def generate(**options):
         write({"calls": ""})

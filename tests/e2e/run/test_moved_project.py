@@ -46,7 +46,7 @@ def list_keys():
 
 
 @pytest.mark.parametrize("how", [shutil.copytree, shutil.move])
-@pytest.mark.parametrize("out", ["out", None], ids=["named folder", "default folder"])
+@pytest.mark.parametrize("out", ["out", ""], ids=["named folder", "default folder"])
 def test_a_project_keeps_its_videos_wherever_it_goes(how, out, capsys):
     assert generate(out=out) == (100, 2)
     for place in ("scratch", "archive"):
