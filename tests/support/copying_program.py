@@ -33,6 +33,7 @@ def write_profile(
     """Write a profile with the method `copy` into the current folder, and return its name."""
     argv = [sys.executable, "-S", "-c", "import shutil, sys; shutil.copy(*sys.argv[1:])", str(clip.absolute()), "{out}"]
     lines = [f'extends = "{extends}"', 'name = "own"', video, f'run = {{ threads = 1, device = "{device}" }}']
+    lines.append("keep_models_loaded = true")  # Otherwise every run would start a worker process.
     lines += ["[methods.copy]", 'class = "command"', 'title = "Copy"', f"argv = {json.dumps(argv)}", settings]
     Path("own.toml").write_text("\n".join(lines), encoding="utf-8")
     return "own.toml"

@@ -24,7 +24,7 @@ CROPPED = (
     "Copy is cropped from 96 × 64 to fit 48 × 48, losing 33% of the picture, and timed at 10 fps instead of 8 fps."
 )
 
-pytestmark = pytest.mark.usefixtures("without_downloaded_weights")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("without_downloaded_weights")]
 
 
 @pytest.fixture(autouse=True)
@@ -99,7 +99,7 @@ def test_a_conversion_is_named_once_with_options_that_avoid_it(run, settings, no
     assert (note in run("--dry-run").err) == (settings == STATED)
     log = run("--seeds 0,1 --quiet").err
     assert log.count(note) == 1
-    assert log.index(note) < log.rindex("[started]")
+    assert log.index(note) < log.index("[1/2 ")
     assert note in run("--dry-run").err
 
     options = re.search(f"{re.escape(note)} .* pass (.*)", log)[1]
