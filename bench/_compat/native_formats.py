@@ -29,7 +29,7 @@ class _ProgramSettings(Struct):
 
 def with_stated_formats(records: Sequence[Record], info: RunInfo) -> list[Record]:
     """Give each program's record that lacks a `native_format` the one that its stored settings state."""
-    settings_by_key = {}
+    settings_by_key: dict[str, _ProgramSettings] = {}
     for video_set in list_video_sets(info):
         try:
             settings = msgspec.convert(dict(video_set.settings), _ProgramSettings)

@@ -252,9 +252,11 @@ def test_the_end_of_a_declared_first_chunk_is_no_finding():
     assert find_frames(info, records) == [(200,)]
 
 
-@pytest.mark.parametrize("copies", [1, 3])
-def test_an_opening_that_external_videos_share_is_no_finding(copies):
+@pytest.mark.parametrize(("copies", "are_programs"), [(1, False), (3, False), (1, True)])
+def test_an_opening_that_external_videos_or_programs_share_is_no_finding(copies, are_programs):
     info, records = make_jumping_run([50, 80, 200])
+    if are_programs:
+        records = [replace(record, source="", start="") for record in records]
     for index, record in enumerate(records):
         levels = [0.5] * 80 + [index / 10] * (LENGTH - 80)
         exposure = StoredScore(0.0, {}, dict.fromkeys(("luma", "contrast", "saturation"), levels))
