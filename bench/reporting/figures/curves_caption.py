@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from bench._system.console import join_words
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.stability_curves import find_shared_seconds, select_curve_rows
 from bench.analysis.protocols.table_1 import TABLE_1
@@ -11,6 +12,7 @@ from bench.analysis.sentences.footnotes import LEGEND, OWN_START
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
 from bench.reporting.figures.style import MAX_INTERVALS, shows_interval
 from bench.reporting.tables.tex_source import escape_latex
+from metrics.api import MetricInfo
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -19,8 +21,7 @@ if TYPE_CHECKING:
 def write_windows_caption(report: Report, points: pd.DataFrame) -> str:
     """Return the caption of `curves.pdf` and `curves-column.pdf`, given the content of `curves-over-time.csv`."""
     rows = select_curve_rows(report)
-    prompts = describe_prompt_count(report.results)
-    sentences = [f"MAWE, SCuts and CLIP in consecutive time windows, as means over {prompts}."]
+    sentences = [_describe_means(report, points, "in consecutive time windows")]
     if find_shared_seconds(report.results):
         sentences.append("Shaded: the shared first chunk.")
 
@@ -35,9 +36,17 @@ def write_windows_caption(report: Report, points: pd.DataFrame) -> str:
 
 
 def write_cumulative_caption(report: Report, points: pd.DataFrame) -> str:
-    """Return the caption of `curves-cumulative.pdf`, given its points with the columns `method` and `videos`."""
-    opening = f"MAWE, SCuts and CLIP on the first n frames, as means over {describe_prompt_count(report.results)}."
-    return " ".join([opening, *_list_shared_sentences(report, points)])
+    """Return the caption of `curves-cumulative.pdf`, given its points with their `method`, `metric` and `videos`."""
+    return " ".join([_describe_means(report, points, "on the first n frames"), *_list_shared_sentences(report, points)])
+
+
+def _list_drawn_metrics(report: Report, points: pd.DataFrame) -> list[MetricInfo]:
+    return [report.by_name[name] for name in TABLE_1 if (points["metric"] == name).any()]
+
+
+def _describe_means(report: Report, points: pd.DataFrame, windows: str) -> str:
+    titles = join_words([metric.title for metric in _list_drawn_metrics(report, points)])
+    return f"{titles} {windows}, as means over {describe_prompt_count(report.results)}."
 
 
 def _list_shared_sentences(report: Report, points: pd.DataFrame) -> list[str]:
@@ -50,7 +59,7 @@ def _list_shared_sentences(report: Report, points: pd.DataFrame) -> list[str]:
         sentences.append("A broken video counts as no better than the worst intact one.")
     if any(row.own_start for row in rows):
         sentences.append(LEGEND[OWN_START])
-    if toys := describe_toys(rows, [report.by_name[name] for name in TABLE_1], report.results.records):
+    if toys := describe_toys(rows, _list_drawn_metrics(report, points), report.results.records):
         sentences.append(toys)
     return sentences
 

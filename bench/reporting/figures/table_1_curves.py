@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from itertools import pairwise
+from itertools import accumulate, pairwise
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -212,11 +212,11 @@ def _draw_figure(report: Report, panels: Sequence[_Panel], *, is_stacked: bool) 
 
     y_axes = [_fit_y_axis(panel) for panel in panels]
     notes = [_name_outliers(report, panel, y_axis, plot_width) for panel, y_axis in zip(panels, y_axes, strict=True)]
-    header_heights = [TITLE_HEIGHT + (LINE_HEIGHT * count_lines(note) if note else 0.0) for note in notes]
-    if is_stacked:
-        plot_bottoms = np.cumsum(np.add(header_heights, plot_height))  # Measured from the top of the figure.
-    else:
-        plot_bottoms = np.full(len(panels), max(header_heights) + plot_height)
+    note_heights = [LINE_HEIGHT * count_lines(note) if note else 0.0 for note in notes]
+    if not is_stacked:  # Panels side by side are aligned.
+        note_heights = [max(note_heights)] * len(panels)
+    panel_heights = [TITLE_HEIGHT + note_height + plot_height for note_height in note_heights]
+    plot_bottoms = list(accumulate(panel_heights)) if is_stacked else panel_heights  # from the top of the figure
     height = plot_bottoms[-1] + TICKS_HEIGHT + LINE_HEIGHT + 0.04 + legend.height
 
     figure = create_figure(width, height)
@@ -226,8 +226,7 @@ def _draw_figure(report: Report, panels: Sequence[_Panel], *, is_stacked: bool) 
         _format_axes(axes, panel, y_axes[index])
         _draw_curves(axes, report, panel, styles)
         title = format_header(panel.metric) + (f" ({panel.unit})" if panel.unit else "")
-        header_height = plot_bottoms[index] - plot_height - (plot_bottoms[index - 1] if is_stacked and index else 0.0)
-        axes.set_title(escape_label(title), y=1 + (header_height - TITLE_HEIGHT) / plot_height)
+        axes.set_title(escape_label(title), y=1 + note_heights[index] / plot_height)
         axes.text(0, 1 + 0.06 / plot_height, notes[index], color=NOTE_COLOR, transform=axes.transAxes)
         if is_stacked and panel is not panels[-1]:
             axes.tick_params(labelbottom=False)
@@ -239,7 +238,7 @@ def _draw_figure(report: Report, panels: Sequence[_Panel], *, is_stacked: bool) 
 
 def _format_axes(axes: Axes, panel: _Panel, y_axis: _YAxis) -> None:
     axes.set_xlim(panel.x_limits)
-    axes.locator_params(axis="x", nbins=6, steps=[1, 2, 3, 4, 5, 6, 10])
+    axes.locator_params(axis="x", nbins=6, steps=[1, 2, 4, 5, 10])
     axes.locator_params(axis="y", nbins=5, steps=[1, 2, 5, 10])
     if y_axis.is_logarithmic:
         axes.set_yscale("log")

@@ -171,6 +171,12 @@ def test_more_than_four_models_have_no_offsets_and_bars_only_if_highlighted(draw
     assert ("offset" in caption) == (num_models == 4)
 
 
+def test_the_caption_names_only_the_metrics_that_are_drawn():
+    video = make_video("a")
+    report = build_report(replace(video, scores={name: video.scores[name] for name in ("mawe", "scuts")}))
+    assert write_windows_caption(report, tabulate_drawn_curves(report)).startswith("MAWE and SCuts in consecutive")
+
+
 @pytest.mark.slow
 def test_the_caption_is_on_the_page_and_in_a_comment_of_the_latex_file(tmp_path, blank_figures):
     videos = [make_video("a", seams=(16,)), make_video("b", error=np.nan)]
