@@ -13,6 +13,7 @@ from tests.browser.conftest import AXE, open_page, skip_or_fail
 from tests.browser.test_report_in_chromium import find_dead_links, wait_for_videos
 from tests.report.sample import FPS, NUM_FRAMES, write_video
 from tests.report.stable_runs import stability_run, stability_scores
+from tests.support.browser import center, texts
 
 VIDEOS = {
     "blurry": [stability_scores(3.0), stability_scores(6.0)],
@@ -35,15 +36,6 @@ def index(tmp_path_factory):
             write_video(store, replace(record, scores=record.scores | cut) if record.method == "blurry" else record)
         )
     return write_report(store)
-
-
-def texts(page, selector):
-    return [element.text for element in page.find_elements("css selector", selector) if element.is_displayed()]
-
-
-def center(page, selector):
-    box = page.find_element("css selector", selector).rect
-    return box["x"] + box["width"] / 2
 
 
 @pytest.mark.parametrize("width", [1400, 820, 390])

@@ -12,9 +12,9 @@ from bench.store.store import Store
 from generators.api import TextChange
 from tests.browser.conftest import open_page
 from tests.browser.test_report_in_chromium import wait_for_videos
-from tests.browser.test_stability_in_chromium import center, texts
 from tests.report.sample import FPS, write_video
 from tests.report.stable_runs import stability_run, stability_scores
+from tests.support.browser import center, texts
 
 pytestmark = pytest.mark.slow
 

@@ -4,32 +4,20 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-import numpy as np
 import pytest
 
 from bench.config.catalog import Plugin, find_plugins
-from bench.config.profile import Profile, load_profile
-from bench.config.settings import construct, resolve_settings, shared_settings
-from bench.execution.check import check_method, sample_first_chunk
-from generators.api import Frames, Method, MethodInfo, Request
+from bench.config.profile import Profile
+from bench.config.settings import construct
+from bench.execution.check import check_method
+from generators.api import Frames, Method, MethodInfo
 from generators.load_times import load_times
+from tests.support.models.quick_settings import generate_video, method_settings, quick_profile
 
 # diffusers 0.42 hands torch tensors to numpy in its schedulers
 pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning")
 
 METHODS = sorted(find_plugins().methods)
-
-MIN_STEPS = {"opensora_plan": 4, "seine": 2}
-"""Denoising steps of the methods whose sampler needs more than one."""
-
-SIZE = 32
-"""Half of the toy models' own size. tests/e2e/run/test_all_methods.py runs them at their own size."""
-
-QUICK_SETTINGS = {
-    "refiner_steps": 1,
-    **{f"base_{side}": SIZE for side in ("height", "width")},
-    **{f"{stage}_{side}": 2 * SIZE for stage in ("canvas", "refined") for side in ("height", "width")},
-}
 
 
 class LoadedMethod(NamedTuple):
@@ -53,28 +41,6 @@ def loaded(request: pytest.FixtureRequest) -> LoadedMethod:
     loading: list[float] = []
     with load_times(loading):
         return LoadedMethod(plugin, profile, method, generate_video(method, profile, seed=0), loading)
-
-
-def method_settings(plugin: Plugin[MethodInfo], profile: Profile) -> dict[str, object]:
-    name = plugin.info.name
-    return resolve_settings(plugin.cls, profile.methods.get(name, {}), shared_settings(profile.run), f"methods.{name}")
-
-
-def quick_profile(plugin: Plugin[MethodInfo]) -> Profile:
-    """Return the mini profile with small frames and few denoising steps."""
-    profile, name = load_profile("mini"), plugin.info.name
-    settings = method_settings(plugin, profile)
-    quick = {"num_inference_steps": MIN_STEPS.get(name, 1), **QUICK_SETTINGS}
-    overrides = [f"methods.{name}.{key}={value}" for key, value in quick.items() if key in settings]
-    if "num_inference_steps" in settings.get("arguments", {}):
-        overrides.append(f"methods.{name}.arguments.num_inference_steps=1")
-    return load_profile("mini", [f"video.height={SIZE}", f"video.width={SIZE}", *overrides])
-
-
-def generate_video(method: Method, profile: Profile, seed: int) -> Frames:
-    video = profile.video
-    request = Request("a red circle bouncing up and down on grass", seed, 20, video.height, video.width, video.fps)
-    return np.concatenate(list(method.generate(request, sample_first_chunk(video))))
 
 
 def test_no_registered_method_is_broken() -> None:

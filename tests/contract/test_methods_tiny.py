@@ -23,31 +23,12 @@ from generators.frames import to_frames
 from generators.seeds import chunk_seed
 from generators.streaming_t2v.method import StreamingT2V
 from generators.weights import MissingWeightsError
+from tests.support.models.tiny_networks import autoencoder, text_encoder, tokenizer
 
 SIZE = 16
 
 # diffusers 0.42 hands torch tensors to numpy in its schedulers
 pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning")
-
-
-def tokenizer() -> Any:
-    from transformers import CLIPTokenizer
-
-    codes = [*range(33, 127), *range(161, 173), *range(174, 256)]
-    letters = [chr(code) for code in codes] + [chr(256 + i) for i in range(256 - len(codes))]
-    words = [*letters, *(letter + "</w>" for letter in letters), "<|startoftext|>", "<|endoftext|>"]
-    return CLIPTokenizer(vocab={word: i for i, word in enumerate(words)}, merges=[], model_max_length=77)
-
-
-def text_encoder() -> Any:
-    from transformers import CLIPTextConfig, CLIPTextModel
-
-    return CLIPTextModel(
-        CLIPTextConfig(
-            vocab_size=514, hidden_size=32, intermediate_size=64, num_attention_heads=4, num_hidden_layers=3,
-            max_position_embeddings=77, bos_token_id=512, eos_token_id=513, pad_token_id=513, projection_dim=32,
-        )
-    )  # fmt: skip
 
 
 def image_encoder() -> Any:
@@ -58,15 +39,6 @@ def image_encoder() -> Any:
             hidden_size=32, intermediate_size=64, num_attention_heads=4, num_hidden_layers=2, image_size=224,
             patch_size=32, projection_dim=32,
         )
-    )  # fmt: skip
-
-
-def autoencoder() -> Any:
-    from diffusers import AutoencoderKL
-
-    return AutoencoderKL(
-        layers_per_block=1, norm_num_groups=4, sample_size=64, block_out_channels=[8, 8, 8, 8],
-        down_block_types=["DownEncoderBlock2D"] * 4, up_block_types=["UpDecoderBlock2D"] * 4,
     )  # fmt: skip
 
 

@@ -17,13 +17,13 @@ from safetensors.torch import load_file, save_file
 
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
 from baselines.adapters.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS
-from generators.api import Frames, InitialChunk, Request, TextChange
+from generators.api import Frames, Request, TextChange
 from generators.weights import MissingWeightsError
 from tests.support import tiny_modern
+from tests.support.models.adapter_requests import SIZE, make_request, moving_chunk, run_adapter
 
 pytestmark = pytest.mark.filterwarnings("ignore")  # diffusers and transformers warn about the tiny configurations.
 
-SIZE = 64
 SMALL = 32
 """The size for tests with many frames or calls."""
 QUICK = {"num_inference_steps": 2, "max_sequence_length": 32}
@@ -48,28 +48,6 @@ def build_adapter(folder: Folder, name: str, **settings: Any) -> DiffusersVideo:
     arguments = {**QUICK, **settings.pop("arguments", {})}
     pipeline = settings.pop("pipeline", tiny_modern.load_pipeline_specs()[name]["pipeline"])
     return DiffusersVideo(pipeline=pipeline, weights=str(folder(name)), arguments=arguments, **settings)
-
-
-def moving_chunk(count: int = 16, size: int = SIZE) -> InitialChunk:
-    row, column = np.mgrid[0:size, 0:size]
-    frames = [
-        np.stack([(column * 3 + 5 * t) % 256, (row * 3 + 2 * t) % 256, (row + column + 7 * t) % 256], -1)
-        for t in range(count)
-    ]
-    video = np.stack(frames).astype(np.uint8)
-    return InitialChunk(video, video)
-
-
-def make_request(num_frames: int = 40, seed: int = 0, size: int = SIZE, **options: Any) -> Request:
-    return Request("a red ball", seed, num_frames, size, size, 10.0, **options)
-
-
-def run(adapter: DiffusersVideo, request: Request, start: InitialChunk | None = None) -> Frames:
-    start = start or moving_chunk(size=request.height)
-    before = start.frames.copy()
-    video = np.concatenate(list(adapter.generate(request, start)))
-    np.testing.assert_array_equal(start.frames, before)
-    return video
 
 
 # -- Validation before any weights load --------------------------------------------------------------------------------
@@ -117,7 +95,7 @@ def test_pipeline_that_samples_noise_on_the_gpu_gets_a_gpu_generator(
         "baselines.adapters.diffusers_pipeline.method.seeded_generator", lambda seed, device: devices.append(device)
     )
     with pytest.raises(MissingWeightsError):
-        run(DiffusersVideo(pipeline=name, weights="nowhere/at/all", device="cuda:1"), make_request())
+        run_adapter(DiffusersVideo(pipeline=name, weights="nowhere/at/all", device="cuda:1"), make_request())
     assert devices == ["cuda:1" if samples_on_device else "cpu"]
 
 
@@ -136,13 +114,13 @@ def test_pipeline_that_samples_noise_on_the_gpu_gets_a_gpu_generator(
 def test_arguments_are_checked_before_weights_are_resolved(settings: dict[str, Any], message: str) -> None:
     adapter = DiffusersVideo(**{"pipeline": "WanImageToVideoPipeline", "weights": "nowhere/at/all"} | settings)
     with pytest.raises(ValueError, match=message):
-        run(adapter, make_request())
+        run_adapter(adapter, make_request())
 
 
 def test_unsupported_requested_resolution_is_rejected() -> None:
     adapter = DiffusersVideo(pipeline="WanImageToVideoPipeline", weights="nowhere")
     with pytest.raises(ValueError, match=r"height = 72: .* set height to 64 or 80"):
-        run(adapter, Request("a ball", 0, 40, 72, 64, 10.0))
+        run_adapter(adapter, Request("a ball", 0, 40, 72, 64, 10.0))
 
 
 # -- Conditioning frames and new frames --------------------------------------------------------------------------------
@@ -171,7 +149,7 @@ def to_uint8(output: np.ndarray) -> Frames:
 def test_image_pipeline_gets_the_newest_frame_and_its_first_output_frame_is_dropped(folder: Folder) -> None:
     adapter = build_adapter(folder, "wan22_a14b_i2v", num_frames=17)
     spy = Spy(adapter)
-    video = run(adapter, make_request(size=SMALL))
+    video = run_adapter(adapter, make_request(size=SMALL))
     assert [len(output) for output in spy.outputs] == [17, 17]
     np.testing.assert_array_equal(np.asarray(spy.calls[0]["image"]), moving_chunk(size=SMALL).frames[-1])
     np.testing.assert_array_equal(np.asarray(spy.calls[1]["image"]), video[15])
@@ -182,7 +160,7 @@ def test_image_pipeline_gets_the_newest_frame_and_its_first_output_frame_is_drop
 def test_video_pipeline_gets_the_newest_frames_and_their_repeats_are_dropped(folder: Folder) -> None:
     adapter = build_adapter(folder, "skyreels_v2_df_v2v", num_frames=33, arguments={"base_num_frames": 33})
     spy = Spy(adapter)
-    video = run(adapter, make_request(56, size=SMALL))
+    video = run_adapter(adapter, make_request(56, size=SMALL))
     sent = [np.stack([np.asarray(image) for image in call["video"]]) for call in spy.calls]
     assert [(len(frames), call["overlap_history"]) for frames, call in zip(sent, spy.calls, strict=True)] == [
         (13, 13), (17, 17), (17, 17)
@@ -199,7 +177,7 @@ def test_conditions_hold_exactly_the_nine_newest_frames(folder: Folder) -> None:
         adapter = build_adapter(folder, name, num_frames=17, arguments=extra)
         spy = Spy(adapter)
         start = moving_chunk()
-        run(adapter, make_request(24), start)
+        run_adapter(adapter, make_request(24), start)
         (condition,) = spy.calls[0]["conditions"]
         frames = condition.frames if name == "ltx2_condition" else condition.video
         np.testing.assert_array_equal(np.stack([np.asarray(frame) for frame in frames]), start.frames[7:])
@@ -208,7 +186,7 @@ def test_conditions_hold_exactly_the_nine_newest_frames(folder: Folder) -> None:
 def test_mask_is_black_for_conditioning_frames_and_white_for_new_frames(folder: Folder) -> None:
     adapter = build_adapter(folder, "wan_vace", num_frames=17)
     spy = Spy(adapter)
-    run(adapter, make_request(20))
+    run_adapter(adapter, make_request(20))
     call = spy.calls[0]
     assert len(call["video"]) == len(call["mask"]) == call["num_frames"] == 17
     assert [int(np.asarray(mask).max()) for mask in call["mask"]] == [0] * 13 + [255] * 4
@@ -219,7 +197,7 @@ def test_mask_is_black_for_conditioning_frames_and_white_for_new_frames(folder: 
 def test_short_context_is_padded_with_its_first_frame(folder: Folder) -> None:
     adapter = build_adapter(folder, "helios")
     spy = Spy(adapter)
-    video = run(adapter, make_request(40, size=SMALL))
+    video = run_adapter(adapter, make_request(40, size=SMALL))
     sent = np.stack([np.asarray(image) for image in spy.calls[0]["video"]])
     assert len(sent) == 33
     np.testing.assert_array_equal(sent[17:], moving_chunk(size=SMALL).frames)
@@ -233,17 +211,17 @@ def test_every_conditioning_frame_affects_the_video(folder: Folder) -> None:
         extra = {"base_num_frames": 21} if name == "skyreels_v2_df_v2v" else {}
         adapter = build_adapter(folder, name, num_frames=num_frames, arguments=extra)
         request = make_request(17)
-        reference = run(adapter, request)
+        reference = run_adapter(adapter, request)
         for offset in (1, num_read, num_read + 1):
             start = moving_chunk()
             start.frames[-offset] = 255 - start.frames[-offset]
-            assert (run(adapter, request, start) != reference).any() == (offset <= num_read), (name, offset)
+            assert (run_adapter(adapter, request, start) != reference).any() == (offset <= num_read), (name, offset)
 
 
 def test_tensor_pipeline_gets_floats_in_unit_range(folder: Folder) -> None:
     adapter = build_adapter(folder, "anyflow_far", num_frames=25, arguments={"chunk_partition": [1, 3, 3]})
     spy = Spy(adapter)
-    run(adapter, make_request(28))
+    run_adapter(adapter, make_request(28))
     video = spy.calls[0]["video"]
     assert tuple(video.shape) == (1, 13, 3, SIZE, SIZE)
     assert video.is_floating_point()
@@ -260,27 +238,27 @@ def test_video_is_deterministic_even_if_the_pipeline_uses_the_global_random_stat
     noisy = {"base_num_frames": 33, "addnoise_condition": 20}
     adapter = build_adapter(folder, "skyreels_v2_df_v2v", num_frames=33, arguments=noisy)
     request = make_request(36, size=SMALL)
-    first = run(adapter, request)
+    first = run_adapter(adapter, request)
     torch.manual_seed(99)
     expected = torch.rand(2)
     torch.manual_seed(99)
-    np.testing.assert_array_equal(first, run(adapter, request))
+    np.testing.assert_array_equal(first, run_adapter(adapter, request))
     assert torch.equal(torch.rand(2), expected)
-    assert (first != run(adapter, make_request(36, size=SMALL, seed=1))).any()
+    assert (first != run_adapter(adapter, make_request(36, size=SMALL, seed=1))).any()
 
 
 def test_frame_rate_comes_from_the_setting_or_the_request(folder: Folder) -> None:
     for fps, expected_fps in ((24.0, 24), (0.0, 10)):
         adapter = build_adapter(folder, "ltx_condition", num_frames=17, fps=fps)
         spy = Spy(adapter)
-        run(adapter, make_request(18))
+        run_adapter(adapter, make_request(18))
         assert spy.calls[0]["frame_rate"] == expected_fps
 
 
 def test_frames_are_padded_to_the_native_resolution(folder: Folder) -> None:
     adapter = build_adapter(folder, "wan22_a14b_i2v", num_frames=17, height=64, width=96)
     spy = Spy(adapter)
-    video = run(adapter, make_request(20))
+    video = run_adapter(adapter, make_request(20))
     assert video.shape == (4, SIZE, SIZE, 3)
     assert np.asarray(spy.calls[0]["image"]).shape == (64, 96, 3)
     assert np.asarray(spy.calls[0]["image"])[:, :16].max() == 0  # padded with black
@@ -289,7 +267,7 @@ def test_frames_are_padded_to_the_native_resolution(folder: Folder) -> None:
 def test_silently_changed_output_resolution_is_detected(folder: Folder) -> None:
     adapter = build_adapter(folder, "wan22_ti2v_5b", num_frames=17, height=80, width=80)
     with pytest.raises(ValueError, match="changed the resolution, set size_multiple"):
-        run(adapter, make_request(20))
+        run_adapter(adapter, make_request(20))
 
 
 def test_all_missing_frames_in_one_call(folder: Folder) -> None:
@@ -297,7 +275,7 @@ def test_all_missing_frames_in_one_call(folder: Folder) -> None:
         "temporal_tile_size": 24, "temporal_overlap": 8, "decode_horizontal_tiles": 1, "decode_vertical_tiles": 1,
     })  # fmt: skip
     spy = Spy(adapter)
-    assert len(run(adapter, make_request(56))) == 40
+    assert len(run_adapter(adapter, make_request(56))) == 40
     assert [call["num_frames"] for call in spy.calls] == [41]
     assert spy.calls[0]["seed"] != 0  # The pipeline's default seed would give every chunk the same noise.
 
@@ -332,7 +310,7 @@ def test_text_to_video_pipeline_generates_a_first_chunk(folder: Folder) -> None:
 
 def test_text_to_video_pipeline_generates_every_frame(folder: Folder) -> None:
     adapter = text_to_video(folder)
-    assert len(run(adapter, make_request(20))) == 20
+    assert len(run_adapter(adapter, make_request(20))) == 20
 
 
 def test_components_scheduler_and_precision_are_applied(folder: Folder) -> None:
@@ -363,7 +341,7 @@ def test_settings_that_a_pipeline_would_ignore_are_rejected(
     weights = folder("wan22_a14b_i2v")
     parts = {name: str(weights / subfolder) for name, subfolder in settings.pop("parts", {}).items()}
     with pytest.raises(ValueError, match=message):
-        run(build_adapter(folder, "wan22_a14b_i2v", num_frames=17, parts=parts, **settings), make_request())
+        run_adapter(build_adapter(folder, "wan22_a14b_i2v", num_frames=17, parts=parts, **settings), make_request())
 
 
 @pytest.mark.parametrize("part", ["transformer", "text_encoder"])
@@ -375,7 +353,7 @@ def test_checkpoint_with_missing_tensors_is_rejected(folder: Folder, tmp_path: P
     save_file({name: tensor for name, tensor in tensors.items() if name != removed_key}, file, {"format": "pt"})
     adapter = DiffusersVideo(pipeline="WanImageToVideoPipeline", weights=str(weights), num_frames=17)
     with pytest.raises(MissingWeightsError, match=rf"is missing tensors \({re.escape(removed_key)}\)"):
-        run(adapter, make_request())
+        run_adapter(adapter, make_request())
 
 
 def test_tokenizer_without_its_vocabulary_is_rejected(folder: Folder, tmp_path: Path) -> None:
@@ -386,7 +364,7 @@ def test_tokenizer_without_its_vocabulary_is_rejected(folder: Folder, tmp_path: 
     empty_tokenizer.save_pretrained(tmp_path)
     adapter = build_adapter(folder, "wan22_a14b_i2v", num_frames=17, parts={"tokenizer": str(tmp_path)})
     with pytest.raises(MissingWeightsError, match=r"tokenizer in .* maps all prompts to the same tokens"):
-        run(adapter, make_request())
+        run_adapter(adapter, make_request())
 
 
 def test_the_guider_is_set(folder: Folder) -> None:
@@ -396,4 +374,5 @@ def test_the_guider_is_set(folder: Folder) -> None:
     )  # fmt: skip
     assert adapter._pipeline.guider.guidance_scale == 2.5
     assert "height" not in inspect.signature(type(adapter._pipeline).__call__).parameters
-    assert run(adapter, make_request(20)).shape == (4, SIZE, SIZE, 3)  # Resized from the pipeline's own resolution.
+    # The frames are resized from the pipeline's own resolution.
+    assert run_adapter(adapter, make_request(20)).shape == (4, SIZE, SIZE, 3)

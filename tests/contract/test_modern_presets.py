@@ -13,22 +13,21 @@ import pytest
 import torch
 import yaml
 
-from baselines.adapters.diffusers_pipeline.checks import check_arguments, nearest_valid_counts
+from baselines.adapters.diffusers_pipeline.checks import check_arguments
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
 from baselines.adapters.program.command import Command, fill_placeholders
 from bench.config.catalog import CLASS_KEY, find_plugins, strip_description
-from bench.config.profile import VideoSettings, load_profile
+from bench.config.profile import VideoSettings
 from bench.config.settings import construct, list_weight_locations, resolve_settings
 from bench.execution.check import sample_first_chunk
 from generators.api import Request
 from generators.pipelines import compile_blocks
 from generators.weights import required_weights
 from tests.support import tiny_modern
+from tests.support.models.tiny_presets import PROFILE, SECTIONS, TINY, tiny_settings
 
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
 
-PROFILE = load_profile("modern")
-SECTIONS = {name: section for name, section in PROFILE.methods.items() if CLASS_KEY in section}
 PIPELINES = [name for name, section in SECTIONS.items() if section[CLASS_KEY] == "diffusers_video"]
 PROGRAMS = [name for name in SECTIONS if name not in PIPELINES]
 RAN = (
@@ -36,65 +35,6 @@ RAN = (
     "causvid",
 )  # fmt: skip
 """The programs whose command lines have run against their own repositories."""
-
-PROMPT = {"template": "{}", "crop_start": 0}
-IMAGE_PROMPT = PROMPT | {"image_emb_len": 49, "image_emb_start": 5, "image_emb_end": 54}
-
-SHORT = {"max_sequence_length": 32}
-TINY: dict[str, tuple[str, dict[str, Any]]] = {
-    "anyflow_far_1_3b": ("anyflow_far", SHORT | {"chunk_partition": [1, 3, 3]}),
-    "anyflow_far_14b": ("anyflow_far", SHORT | {"chunk_partition": [1, 3, 3]}),
-    "cogvideox_5b_i2v": ("cogvideox_i2v", SHORT),
-    "cogvideox15_5b_i2v": ("cogvideox15_i2v", SHORT),
-    "cosmos2_2b": ("cosmos2_v2w", SHORT),
-    "cosmos2_14b": ("cosmos2_v2w", SHORT),
-    "cosmos25_2b": ("cosmos25_base", {"max_sequence_length": 64}),
-    "cosmos3_nano": ("cosmos3", {}),
-    "echo": ("echo", SHORT | {"sigmas": [1.0, 0.5, 0.0]}),
-    "framepack": ("framepack", {"max_sequence_length": 64, "prompt_template": PROMPT, "latent_window_size": 3}),
-    "framepack_f1": ("framepack", {"max_sequence_length": 64, "prompt_template": PROMPT, "latent_window_size": 3}),
-    "helios_base": ("helios", SHORT),
-    # On a CPU the default gamma of the pyramid's noise, 1/3, leaves no room for rounding in a Cholesky factor.
-    "helios_distilled": ("helios_pyramid", SHORT),
-    "hunyuan_i2v": ("hunyuan_i2v_token_replace", {"max_sequence_length": 64, "prompt_template": IMAGE_PROMPT}),
-    "hunyuan15_i2v": ("hunyuan15_i2v", {}),
-    "kandinsky5_i2v_lite": ("kandinsky5_i2v", {"max_sequence_length": 1023}),
-    "kandinsky5_i2v_pro": ("kandinsky5_i2v", {"max_sequence_length": 1023}),
-    "ltx2_19b": ("ltx2_condition", SHORT | {"spatio_temporal_guidance_blocks": [1]}),
-    "ltx_098_13b_distilled": ("ltx_condition", SHORT),
-    "minimax_h3": ("minimax_h3", {}),
-    "sana_video_2b": ("sana_i2v", SHORT | {"complex_human_instruction": None}),
-    "skyreels_v2_df_1_3b": ("skyreels_v2_df_v2v", SHORT | {"base_num_frames": 33}),
-    "skyreels_v2_df_14b": ("skyreels_v2_df_v2v", SHORT | {"base_num_frames": 33}),
-    "wan21_i2v_14b": ("wan21_i2v", SHORT),
-    "wan21_vace_14b": ("wan_vace", SHORT),
-    "wan21_vace_1_3b": ("wan_vace", SHORT),
-    "wan22_i2v_a14b": ("wan22_a14b_i2v", SHORT),
-    "wan22_ti2v_5b": ("wan22_ti2v_5b", SHORT),
-}
-"""For each preset, the name of its tiny pipeline and the extra arguments that the tiny models need."""
-
-
-NEED_64_PIXELS = ("cogvideox_5b_i2v", "echo", "helios_distilled", "ltx2_19b")
-
-
-def tiny_settings(name: str, folder: Path) -> dict[str, Any]:
-    """Return a preset's settings with the weights, resolution and steps replaced to fit its tiny pipeline."""
-    table, extra = TINY[name]
-    section = strip_description(SECTIONS[name])
-    preset = resolve_settings(DiffusersVideo, section, {}, name)
-    spec = construct(DiffusersVideo, preset | {"device": "cuda"}, name).facts
-    tiny_modern.save(table, folder)
-    steps = {"num_inference_steps": 2} if "num_inference_steps" in preset["arguments"] else {}
-    min_frames = max(spec.context_frames + 12, spec.least_frames)
-    frames = nearest_valid_counts(min_frames, spec.frame_step)[1] if preset["num_frames"] else 0
-    side = 64 if name in NEED_64_PIXELS else 32
-    return preset | {
-        "weights": str(folder), "revision": "", "device": "cpu", "dtype": "float32", "offload": "none", "height": side,
-        "width": side, "compile": False, "num_frames": 33 if "SkyReels" in preset["pipeline"] else frames,
-        "parts": {part: str(folder / part) for part in preset["parts"]},
-        "arguments": preset["arguments"] | steps | extra,
-    }  # fmt: skip
 
 
 @pytest.mark.parametrize("name", PIPELINES)

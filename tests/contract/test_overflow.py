@@ -16,9 +16,9 @@ from bench.execution.check import sample_first_chunk
 from generators.api import Request
 from generators.first_chunk import FirstChunk
 from generators.frames import NonFiniteError
-from tests.contract.test_methods_registered import generate_video, method_settings, quick_profile
-from tests.contract.test_modern_presets import tiny_settings
 from tests.support import tiny_modern
+from tests.support.models.quick_settings import generate_video, method_settings, quick_profile
+from tests.support.models.tiny_presets import tiny_settings
 
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
 

@@ -24,7 +24,7 @@ from bench.errors import ConfigError, StoreError
 from bench.store.bundles import unpack
 from bench.store.ffv1 import VideoWriter
 from bench.store.folder import ObjectStorage
-from tests.releases.test_releases import HERE
+from tests.support.releases import SAMPLES_FOLDER
 from tests.support.tiny_grid import environment
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
@@ -34,7 +34,7 @@ pytestmark = pytest.mark.usefixtures("blank_figures")
 def sample(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Return a results folder whose run.json lists plugin files that create a marker when they are imported."""
     folder = tmp_path / "sample"
-    shutil.copytree(HERE / "56d0f12", folder)
+    shutil.copytree(SAMPLES_FOLDER / "56d0f12", folder)
     for plugin in ("drift.py", "brightness.py"):
         with (folder / plugin).open("a") as file:
             file.write("\nfrom pathlib import Path\nPath('imported').touch()\n")

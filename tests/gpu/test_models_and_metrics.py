@@ -22,10 +22,10 @@ from metrics.api import Metric, StyledPrompt
 from metrics.features.amt import AmtS
 from metrics.scoring import VideoScorer
 from metrics.vbench.smoothness import MotionSmoothness
-from tests.contract.test_methods_registered import generate_video, method_settings, quick_profile
-from tests.contract.test_modern_presets import SECTIONS, TINY, tiny_settings
 from tests.support import tiny_modern
 from tests.support.fake_cuda import real_or_simulated_gpu
+from tests.support.models.quick_settings import generate_video, method_settings, quick_profile
+from tests.support.models.tiny_presets import SECTIONS, TINY, tiny_settings
 from tests.support.small_metrics import RAFT, small_metrics
 
 pytestmark = pytest.mark.filterwarnings("ignore")  # diffusers and transformers warn about tiny configurations

@@ -16,9 +16,9 @@ from bench.cli import cli
 from bench.config import provenance
 from bench.errors import BenchError
 from tests.conftest import REPOSITORY
-from tests.releases.test_releases import HERE
+from tests.support.releases import SAMPLES_FOLDER
 
-SAMPLE = HERE / "56d0f12"
+SAMPLE = SAMPLES_FOLDER / "56d0f12"
 
 
 def _set(pattern: str, key: str, value: object) -> Callable[[Path], None]:

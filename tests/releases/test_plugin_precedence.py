@@ -14,7 +14,7 @@ from bench.config.profile import load_profile
 from bench.errors import ConfigError
 from bench.planning.grid import metric_settings, plan
 from tests.releases.sample import METHOD, METRIC
-from tests.releases.test_releases import bench
+from tests.support.command_lines import bench
 
 SAMPLE = Path(__file__).with_name("48c8033a")
 LATER_METRIC_NAMES = sorted({*metrics.BUILT_IN, *metrics.GROUPS} - RESERVED_NAMES)

@@ -28,7 +28,7 @@ from generators.weights import resolve_weights
 from metrics import Score, TrackReader, score_frames
 from metrics._compat.table import NameTable
 from tests.conftest import REPOSITORY
-from tests.releases.test_releases import HERE
+from tests.support.releases import SAMPLES_FOLDER
 from tests.unit.repository.test_documents import unknown_words
 
 pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated; use :DeprecationWarning")
@@ -80,7 +80,7 @@ def test_command_works_under_its_old_name(
 
 def lines_of(name: str) -> list[str]:
     """Return the lines of a file in the samples of all releases."""
-    return sorted({line for file in HERE.glob(f"*/{name}") for line in file.read_text().splitlines()})
+    return sorted({line for file in SAMPLES_FOLDER.glob(f"*/{name}") for line in file.read_text().splitlines()})
 
 
 @pytest.mark.parametrize("line", lines_of("commands.txt"))
@@ -110,7 +110,7 @@ def test_documented_programs_still_accept_their_arguments(line: str, monkeypatch
 def test_a_plugin_keeps_its_name_when_a_release_adds_a_method_of_that_name(tmp_path: Path) -> None:
     assert "truth" in find_plugins().methods
     plugin = tmp_path / "truth.py"
-    plugin.write_text((HERE / "d6e5b39/drift.py").read_text().replace('"drift"', '"truth", group="truth"'))
+    plugin.write_text((SAMPLES_FOLDER / "d6e5b39/drift.py").read_text().replace('"drift"', '"truth", group="truth"'))
     assert find_plugins([str(plugin)]).methods["truth"].origin == str(plugin)
     other = tmp_path / "other.py"
     other.write_text(plugin.read_text() + "\n")

@@ -13,19 +13,18 @@ from pathlib import Path
 import cv2
 import pandas as pd
 import pytest
-from click.testing import CliRunner, Result
 
 from bench import load
 from bench._compat.earlier_videos import earlier_cell
-from bench.cli import cli
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
 from bench.store.store import open_store
 from tests.releases.sample import COMMANDS, PLUGINS, tables_of
+from tests.support.command_lines import bench
+from tests.support.releases import SAMPLES_FOLDER
 
-HERE = Path(__file__).parent
-RELEASES = sorted(path.parent for path in HERE.glob("*/mine.toml"))
+RELEASES = sorted(path.parent for path in SAMPLES_FOLDER.glob("*/mine.toml"))
 
 # The profiles of the samples use a deprecated setting.
 pytestmark = [
@@ -45,12 +44,6 @@ def sample(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.M
         file.write_text(json.dumps(info))
     monkeypatch.chdir(folder)
     return folder
-
-
-def bench(*arguments: str) -> Result:
-    result = CliRunner().invoke(cli, arguments)
-    assert result.exit_code == 0, result.output + repr(result.exception)
-    return result
 
 
 def test_run_opens_with_its_original_numbers(sample: Path) -> None:
@@ -96,7 +89,9 @@ def test_scores_open_with_their_original_numbers(sample: Path) -> None:
     assert sorted(path.name for path in (sample / "scores").iterdir()) == before
 
 
-@pytest.mark.parametrize("sample", [HERE / "d6e5b39", HERE / "56d0f12"], indirect=True, ids=lambda path: path.name)
+@pytest.mark.parametrize(
+    "sample", [SAMPLES_FOLDER / "d6e5b39", SAMPLES_FOLDER / "56d0f12"], indirect=True, ids=lambda path: path.name
+)
 def test_a_report_is_kept_beside_old_scores(sample: Path) -> None:
     """One release per format: without and with run.json."""
     assert "Open scores/report/index.html" in bench("report", "--out", "scores").output
@@ -162,7 +157,7 @@ def find_earlier_keys(profile, methods, overrides=()):
     return {method: cell and cell.key for method, cell in found.items()}
 
 
-@pytest.mark.parametrize("keys", sorted(HERE.glob("*/keys.json")), ids=lambda path: path.parent.name)
+@pytest.mark.parametrize("keys", sorted(SAMPLES_FOLDER.glob("*/keys.json")), ids=lambda path: path.parent.name)
 def test_every_method_of_a_release_keeps_its_cache_key(keys: Path) -> None:
     known = json.loads(keys.read_text())
     assert known.keys() == {"mini", "paper"}

@@ -12,9 +12,9 @@ from bench.analysis.ranking.marks import Ranking, is_better_mean, is_same_mean, 
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.stats.significance import fewest_prompts
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
-from tests.report.test_ranking import CLIP, MAWE, data_of
 from tests.support.curve_runs import build_report as build_curves_report
 from tests.support.curve_runs import make_video
+from tests.support.reports import CLIP, MAWE, report_from_scores
 from tests.support.table_1 import TWO_MODELS, build_report
 
 SIGNIFICANT, INSIGNIFICANT = 0.001, 0.5
@@ -22,7 +22,7 @@ SIGNIFICANT, INSIGNIFICANT = 0.001, 0.5
 
 @cache
 def make_blank_row():
-    return data_of({"a": [1.0]}).rows[0]
+    return report_from_scores({"a": [1.0]}).rows[0]
 
 
 def make_row(method, mean, column=MAWE, **changes):

@@ -38,71 +38,11 @@ from bench.reporting.templates import format_results_markdown
 from bench.reporting.terminal.summary import format_summary
 from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import Record, StoredScore
-from bench.store.run_info import SCHEMA, RunInfo
 from bench.validation.metrics_under_test import MEASUREMENTS
-from generators.api import MethodInfo
 from metrics.alignment.clip import ClipScore
 from metrics.api import MetricInfo, metric
 from tests.conftest import REPOSITORY
-from tests.support.reports import make_report, make_sources
-
-MAWE = MetricInfo("mawe", "MAWE", "px", "lower", "1")
-CLIP = MetricInfo("clip", "CLIP", "%", "higher", "1")
-
-
-def data_of(
-    scores: dict[str, Sequence[float]],
-    groups: dict[str, str] | None = None,
-    column: MetricInfo = MAWE,
-    sort: str = "",
-    without: tuple[str, Sequence[int]] = ("", ()),
-) -> Report:
-    """Build the findings of models from their values per prompt.
-
-    `groups` gives the group of each method that is not a ranked model. `without` gives a method and the prompts for
-    which it has no video.
-    """
-    prompts = tuple(Prompt(f"p{i}", f"prompt {i}") for i in range(len(next(iter(scores.values())))))
-    method_infos = {
-        name: MethodInfo(name, name.title(), "", "", name != "freenoise", (groups or {}).get(name, "table"))
-        for name in scores
-    }
-    records = [
-        Record(
-            f"{name}-{prompt.id}",
-            name,
-            name.title(),
-            prompt,
-            0,
-            "ok",
-            start="s",
-            num_frames=40,
-            fps=10.0,
-            seams=(16, 32),
-            scores={column.name: StoredScore(value, version="1")},
-        )
-        for name, values in scores.items()
-        for number, (prompt, value) in enumerate(zip(prompts, values, strict=True))
-        if name != without[0] or number not in without[1]
-    ]
-    cells = tuple(f"{record.method}/{record.key}" for record in records)
-    info = RunInfo(
-        SCHEMA,
-        "made",
-        "2026",
-        "made up",
-        tuple(scores),
-        (column,),
-        prompts,
-        (0,),
-        "mini",
-        {},
-        {},
-        (),
-        cells,
-        method_infos,
-    )
-    return make_report(info, records, sort=sort)
+from tests.support.reports import CLIP, MAWE, make_report, make_sources, report_from_scores
 
 
 def row(data: Report, method: str) -> TableRow:
@@ -120,7 +60,7 @@ FAR = {
 
 
 def test_baselines_and_upper_bound_come_last_and_are_not_ranked() -> None:
-    data = data_of(FAR, GROUPS)
+    data = report_from_scores(FAR, GROUPS)
     assert [(r.method, r.block) for r in data.rows] == [
         ("seine", "systems"),
         ("svd", "systems"),
@@ -139,25 +79,25 @@ def test_baselines_and_upper_bound_come_last_and_are_not_ranked() -> None:
 
 def test_models_follow_the_published_order_or_a_metric() -> None:
     scores = {"mine": [1.0], "streaming_t2v": [4.0], "sparsectrl": [9.0], "still": [0.0], "pan": [2.0]}
-    assert [r.method for r in data_of(scores, GROUPS).rows] == [
+    assert [r.method for r in report_from_scores(scores, GROUPS).rows] == [
         "sparsectrl",
         "streaming_t2v",
         "mine",
         "still",
         "pan",
     ]
-    by_metric = data_of(scores, GROUPS, CLIP, sort="clip")
+    by_metric = report_from_scores(scores, GROUPS, CLIP, sort="clip")
     assert [r.method for r in by_metric.rows] == ["sparsectrl", "streaming_t2v", "mine", "pan", "still"]
 
 
 def test_statistical_ties_with_the_best_model_are_marked() -> None:
-    data = data_of(FAR, GROUPS)
+    data = report_from_scores(FAR, GROUPS)
     assert [r.method for r in data.rows if r.marks.get("mawe") == "best"] == ["seine"]
     assert [r.method for r in data.rows if "mawe" in r.tied] == ["opensora"]
 
 
 def test_with_few_prompts_all_models_tie() -> None:
-    data = data_of({name: values[:4] for name, values in FAR.items()}, GROUPS)
+    data = report_from_scores({name: values[:4] for name, values in FAR.items()}, GROUPS)
     assert {r.method for r in data.rows if "mawe" in r.tied or r.marks.get("mawe") == "best"} == {
         "svd",
         "seine",
@@ -169,10 +109,10 @@ def test_with_few_prompts_all_models_tie() -> None:
 
 
 def test_the_scorecard_names_only_a_sole_winner_and_the_baseline_that_beats_it() -> None:
-    scorecard = data_of(FAR, GROUPS).scorecard
+    scorecard = report_from_scores(FAR, GROUPS).scorecard
     assert scorecard.verdict.startswith("No clear winner on MAWE")
     assert scorecard.notes == ("The trivial baseline Pan beats every model on MAWE.",)
-    alone = data_of({"svd": FAR["svd"], "seine": FAR["seine"]})
+    alone = report_from_scores({"svd": FAR["svd"], "seine": FAR["seine"]})
     assert alone.scorecard.verdict.startswith("Seine is significantly best on MAWE")
 
 
@@ -196,7 +136,7 @@ def with_metrics(data: Report, further: dict[str, dict[str, Sequence[float]]]) -
 
 def test_the_verdict_names_significant_differences_instead_of_best_means() -> None:
     level = [50.0 + i for i in range(12)]
-    data = data_of({"old": level, "new": [v - 0.1 * (-1) ** i - 0.03 for i, v in enumerate(level)]})
+    data = report_from_scores({"old": level, "new": [v - 0.1 * (-1) ** i - 0.03 for i, v in enumerate(level)]})
     exposure = {"old": [0.25 + 0.01 * i for i in range(12)], "new": [10.9 + 0.1 * i for i in range(12)]}
     report = with_metrics(data, {"exposure": exposure})
     assert report.scorecard.verdict.startswith("Old is significantly best on Exposure change (")
@@ -204,13 +144,13 @@ def test_the_verdict_names_significant_differences_instead_of_best_means() -> No
 
 def test_intervals_of_few_prompts_are_called_too_narrow() -> None:
     scores = {"a": [*map(float, range(12))], "b": [*map(float, range(12))]}
-    assert "too narrow" not in " ".join(data_of(scores).notes)
-    assert "too narrow with 4 prompts" in " ".join(data_of(scores, without=("b", range(4, 12))).notes)
+    assert "too narrow" not in " ".join(report_from_scores(scores).notes)
+    assert "too narrow with 4 prompts" in " ".join(report_from_scores(scores, without=("b", range(4, 12))).notes)
 
 
 @pytest.mark.parametrize("flow", ["dis", "raft_large"])
 def test_every_table_names_a_nonstandard_flow_estimator(flow: str) -> None:
-    data = data_of({"a": [1.0, 2.0]})
+    data = report_from_scores({"a": [1.0, 2.0]})
     records = [
         replace(r, scores={"mawe": replace(r.scores["mawe"], settings={"flow": flow})}) for r in data.results.records
     ]
@@ -220,7 +160,7 @@ def test_every_table_names_a_nonstandard_flow_estimator(flow: str) -> None:
 
 
 def test_metrics_with_the_same_result_share_a_sentence() -> None:
-    data = data_of({"a": [1.0 + i % 2 for i in range(12)], "b": [3.0 + i % 3 for i in range(12)]})
+    data = report_from_scores({"a": [1.0 + i % 2 for i in range(12)], "b": [3.0 + i % 3 for i in range(12)]})
     far = {"a": [1.0 + 0.1 * (i % 2) for i in range(12)], "b": [90.0 + i % 3 for i in range(12)]}
     report = with_metrics(data, {"flicker": far, "wobble": {"a": far["b"], "b": far["a"]}})
     assert report.scorecard.verdict.startswith("A is significantly best on MAWE and Flicker; B on Wobble (")
@@ -229,12 +169,12 @@ def test_metrics_with_the_same_result_share_a_sentence() -> None:
 def test_no_model_wins_if_the_best_mean_beats_no_other() -> None:
     steady = [10.0 + i for i in range(12)]
     wild = [v - 3 + 40 * (-1) ** i for i, v in enumerate(steady)]
-    data = data_of({"wild": wild, "good": steady, "poor": [v + 5 for v in steady]})
+    data = report_from_scores({"wild": wild, "good": steady, "poor": [v + 5 for v in steady]})
     assert data.scorecard.verdict.startswith("No clear winner on MAWE")
 
 
 def test_models_that_generate_their_own_first_chunk_are_marked() -> None:
-    data = data_of({"freenoise": [1.0], "svd": [2.0]})
+    data = report_from_scores({"freenoise": [1.0], "svd": [2.0]})
     assert [r.own_start for r in data.rows] == [False, True]
     assert "† Generates its own first frames." in data.notes
     assert [data.results.shared_frames(record) for record in data.results.records] == [0, 16]
@@ -242,7 +182,7 @@ def test_models_that_generate_their_own_first_chunk_are_marked() -> None:
 
 def test_own_frames_reading_excludes_the_shared_first_chunk() -> None:
     cosines = [-1.0] * 8 + [0.5] * 32  # the worst frames are the shared ones
-    data = data_of({"svd": [1.0], "freenoise": [1.0]}, column=CLIP)
+    data = report_from_scores({"svd": [1.0], "freenoise": [1.0]}, column=CLIP)
     scored = tuple(
         Record(**{**vars(r), "scores": {"clip": StoredScore(1.0, series={"cosine": cosines}, version="1")}})
         for r in data.results.records
@@ -276,7 +216,7 @@ def test_a_better_mean_over_easier_prompts_is_no_win() -> None:
     """A has ten more easy videos, but B is better on all shared prompts. There is no mark or ≈, and B does not lose."""
     hard, easy = [50.0 + i for i in range(10)], [1.0 + 0.1 * i for i in range(10)]
     scores = {"a": [*hard, *easy], "b": [v - 5 for v in hard] + [math.nan] * 10}
-    data = data_of(scores, without=("b", range(10, 20)))
+    data = report_from_scores(scores, without=("b", range(10, 20)))
     assert row(data, "a").scores["mawe"].mean < row(data, "b").scores["mawe"].mean
     assert not row(data, "a").marks
     assert not row(data, "b").tied
@@ -286,23 +226,23 @@ def test_a_better_mean_over_easier_prompts_is_no_win() -> None:
 
 def test_models_without_shared_prompts_are_not_called_equal() -> None:
     scores = {"a": [*range(8)], "b": [*range(8)]}
-    data = data_of(scores, without=("b", range(8)))
+    data = report_from_scores(scores, without=("b", range(8)))
     assert not row(data, "b").tied
 
 
 def test_a_model_with_missing_videos_is_flagged() -> None:
     scores = {name: [*range(8)] for name in ("a", "b", "c")}
-    data = data_of(scores, without=("c", range(3)))
+    data = report_from_scores(scores, without=("c", range(3)))
     assert [flag.word for flag in row(data, "c").flags] == ["5 of 8 videos"]
     assert not row(data, "a").flags
 
 
 def test_a_model_has_its_title_before_its_first_video() -> None:
-    assert row(data_of({"a": [1.0] * 3, "b": [2.0] * 3}, without=("b", range(3))), "b").title == "B"
+    assert row(report_from_scores({"a": [1.0] * 3, "b": [2.0] * 3}, without=("b", range(3))), "b").title == "B"
 
 
 def test_pending_videos_are_not_called_excluded() -> None:
-    data = data_of({"a": [1.0] * 3, "b": [2.0] * 3})
+    data = report_from_scores({"a": [1.0] * 3, "b": [2.0] * 3})
     assert format_summary(data).splitlines()[0].split() == ["model", "MAWE", "↓"]
     rows = [replace(row, planned=row.planned + 2 * (row.method == "b")) for row in data.rows]
     head, first, second, *_ = format_summary(replace(data, rows=tuple(rows))).splitlines()
@@ -312,7 +252,7 @@ def test_pending_videos_are_not_called_excluded() -> None:
 
 @pytest.mark.parametrize("name", ["brightness", "collapse"])
 def test_the_terminal_shows_a_diagnostic_metric_if_it_is_a_plugin_or_the_only_one(name: str) -> None:
-    alone = data_of({"a": [5.0] * 3}, column=MetricInfo(name, "Found", "px", "neither", "1"))
+    alone = report_from_scores({"a": [5.0] * 3}, column=MetricInfo(name, "Found", "px", "neither", "1"))
     assert format_summary(alone).splitlines()[0].split() == ["model", "Found"]
     beside = replace(alone, columns=(CLIP, *alone.columns), rows=tuple(_with_clip(row) for row in alone.rows))
     assert ("Found" in format_summary(beside)) is (name == "brightness")
@@ -324,16 +264,16 @@ def _with_clip(row: TableRow) -> TableRow:
 
 def test_equal_models_on_many_prompts_get_no_sample_size_warning() -> None:
     same = [*range(30)]
-    data = data_of({"a": same, "b": same[::-1], "c": same})
+    data = report_from_scores({"a": same, "b": same[::-1], "c": same})
     notes = " ".join(data.notes)
     assert "no difference can be significant" not in notes
 
 
 def test_verdict_for_a_single_model_and_for_diagnostic_columns() -> None:
-    assert data_of({"a": [1.0, 2.0]}).scorecard.verdict == "Scores of A (2 prompts, 4 s)."
-    assert "none is ranked" in data_of({"still": [1.0], "truth": [2.0]}, GROUPS).scorecard.verdict
+    assert report_from_scores({"a": [1.0, 2.0]}).scorecard.verdict == "Scores of A (2 prompts, 4 s)."
+    assert "none is ranked" in report_from_scores({"still": [1.0], "truth": [2.0]}, GROUPS).scorecard.verdict
     diagnosis = MetricInfo("mawe", "M", "px", "neither", "1")
-    assert "name no winner" in data_of({"a": [1.0], "b": [2.0]}, column=diagnosis).scorecard.verdict
+    assert "name no winner" in report_from_scores({"a": [1.0], "b": [2.0]}, column=diagnosis).scorecard.verdict
 
 
 def test_differences_can_be_significant_among_very_many_pairs() -> None:
@@ -342,13 +282,13 @@ def test_differences_can_be_significant_among_very_many_pairs() -> None:
 
 def test_only_baselines_that_beat_every_model_are_named() -> None:
     scores = {"svd": [3.0] * 8, "seine": [4.0] * 8, "still": [0.0] * 8, "pan": [0.0] * 8}
-    assert "The trivial baseline Still beats every model on MAWE." in data_of(scores, GROUPS).scorecard.notes
+    assert "The trivial baseline Still beats every model on MAWE." in report_from_scores(scores, GROUPS).scorecard.notes
     level = scores | {"still": [3.0 + 1e-12] * 8, "pan": [3.0] * 8}
-    assert not any("baseline" in sentence for sentence in data_of(level, GROUPS).scorecard.all_notes)
+    assert not any("baseline" in sentence for sentence in report_from_scores(level, GROUPS).scorecard.all_notes)
 
 
 def test_the_only_model_with_a_score_is_not_a_winner() -> None:
-    data = data_of({"svd": [1.0] * 8, "seine": [2.0] * 8})
+    data = report_from_scores({"svd": [1.0] * 8, "seine": [2.0] * 8})
     scored = [
         replace(r, scores={**r.scores, "clip": StoredScore(90.0, version="1")}) if r.method == "svd" else r
         for r in data.results.records
@@ -359,7 +299,7 @@ def test_the_only_model_with_a_score_is_not_a_winner() -> None:
 
 def with_other_settings(**changes: object) -> Report:
     """Three models and a trivial baseline. SEINE and the baseline differ as given by `changes`, and score best."""
-    data = data_of({"svd": [5.0] * 8, "opensora": [6.0] * 8, "seine": [0.5] * 8, "pan": [0.1] * 8}, GROUPS)
+    data = report_from_scores({"svd": [5.0] * 8, "opensora": [6.0] * 8, "seine": [0.5] * 8, "pan": [0.1] * 8}, GROUPS)
     info, records = data.info, list(data.results.records)
     settings: dict[str, object] = {"flow": "mini", "mode": "official"}
     score = {r.key: replace(r.scores["mawe"], settings=settings) for r in records}
@@ -407,7 +347,7 @@ def test_incomparable_scores_are_marked_in_every_format_and_never_win(changes: d
 
 
 def test_a_model_with_mixed_settings_is_not_compared() -> None:
-    data = data_of({"svd": [5.0] * 8, "seine": [6.0] * 8})
+    data = report_from_scores({"svd": [5.0] * 8, "seine": [6.0] * 8})
     records = [
         replace(r, scores={"mawe": replace(r.scores["mawe"], settings={"mode": "official" if i % 2 else "paper"})})
         for i, r in enumerate(data.results.records)
@@ -432,7 +372,9 @@ def test_human_agreement_uses_only_comparable_scores(tmp_path: Path, mode: str, 
 
 
 def test_extra_videos_are_flagged_and_the_notes_count_shared_prompts() -> None:
-    data = data_of({"a": [5.0] * 4 + [1.0] * 6, "b": [4.0] * 10, "c": [4.5] * 10}, without=("b", range(4, 10)))
+    data = report_from_scores(
+        {"a": [5.0] * 4 + [1.0] * 6, "b": [4.0] * 10, "c": [4.5] * 10}, without=("b", range(4, 10))
+    )
     records = [r for r in data.results.records if r.method != "c" or int(r.prompt.id[1:]) < 4]
     new_report = make_report(data.info, records)
     assert [flag.word for flag in row(new_report, "a").flags] == ["6 more videos"]
@@ -454,7 +396,7 @@ def test_rounded_and_unknown_frame_rates_are_not_mismatches(
 def test_the_note_states_the_holm_family_which_depends_on_the_selected_models() -> None:
     near = {"a": [10.0 + i for i in range(7)], "b": [10.5 + i + 0.1 * (i % 2) for i in range(7)]}
     many = near | {f"c{n}": [10.2 + i + (-1) ** (i + n) for i in range(7)] for n in range(3)}
-    pair, table = data_of(near), data_of(many)
+    pair, table = report_from_scores(near), report_from_scores(many)
     assert ["b" in rank_models(data.rows, MAWE, data.comparisons).beats.get("a", ()) for data in (pair, table)] == [
         True,
         False,
@@ -463,7 +405,7 @@ def test_the_note_states_the_holm_family_which_depends_on_the_selected_models() 
 
 
 def test_equal_values_have_no_interval_and_the_notes_say_why() -> None:
-    data = data_of({"a": [0.0] * 4, "b": [0.0, 1.0, 2.0, 5.0]})
+    data = report_from_scores({"a": [0.0] * 4, "b": [0.0, 1.0, 2.0, 5.0]})
     assert (row(data, "a").scores["mawe"].low, row(data, "a").scores["mawe"].high) == (None, None)
     assert row(data, "b").scores["mawe"].low is not None
     assert "bootstrap confidence intervals" in " ".join(data.notes)
@@ -473,12 +415,12 @@ def test_equal_values_have_no_interval_and_the_notes_say_why() -> None:
 def test_decibel_scores_are_compared_as_mean_squared_errors() -> None:
     """One video of A is identical to the reference, which counts as 200 dB; on every other one B is closer."""
     psnr = MetricInfo("psnr", "PSNR", "dB", "higher", "1")
-    data = data_of({"a": [200.0] + [30.0] * 11, "b": [31.0 + 0.01 * i for i in range(12)]}, column=psnr)
+    data = report_from_scores({"a": [200.0] + [30.0] * 11, "b": [31.0 + 0.01 * i for i in range(12)]}, column=psnr)
     (test,) = data.comparisons.itertuples()
     means = [row(data, method).scores["psnr"].mean for method in "ab"]
     assert test.difference == pytest.approx(means[0] - means[1])  # type: ignore[operator]
     assert test.difference < 0
-    apart = data_of({"a": [200.0] + [20.0] * 11, "b": [31.0 + 0.01 * i for i in range(12)]}, column=psnr)
+    apart = report_from_scores({"a": [200.0] + [20.0] * 11, "b": [31.0 + 0.01 * i for i in range(12)]}, column=psnr)
     assert apart.scorecard.verdict.startswith("B is significantly best on PSNR")
     (test,) = apart.comparisons.itertuples()
     assert test.low < test.difference < test.high < 0
@@ -487,7 +429,7 @@ def test_decibel_scores_are_compared_as_mean_squared_errors() -> None:
 def test_identical_videos_give_no_spurious_decibel_statistics() -> None:
     psnr = MetricInfo("psnr", "PSNR", "dB", "higher", "1")
     near = [42.0 + 0.01 * i for i in range(12)]
-    data = data_of({"same": [200.0] * 12, "near": near, "half": [200.0, 28.0] * 6}, column=psnr)
+    data = report_from_scores({"same": [200.0] * 12, "near": near, "half": [200.0, 28.0] * 6}, column=psnr)
     half = row(data, "half").scores["psnr"]
     assert half.mean == pytest.approx(half.median) == pytest.approx(28 + 10 * np.log10(2))
     tests = data.comparisons.set_index(["first", "second"])
@@ -507,7 +449,7 @@ def test_a_diagnostic_metric_ranks_no_model() -> None:
 
 def test_flickering_is_not_compared_at_another_rate() -> None:
     column = MetricInfo("flickering", "Flickering", "1 - difference / 255", "higher", "1")
-    data = data_of({"a": [0.9] * 8, "b": [0.8] * 8, "c": [0.99] * 8}, column=column)
+    data = report_from_scores({"a": [0.9] * 8, "b": [0.8] * 8, "c": [0.99] * 8}, column=column)
     records = [replace(r, fps=24.0) if r.method == "c" else r for r in data.results.records]
     new_report = make_report(data.info, records)
     assert [row(new_report, method).marks.get("flickering") for method in "abc"] == ["best", "second", None]
@@ -517,7 +459,7 @@ def test_flickering_is_not_compared_at_another_rate() -> None:
 def test_two_models_are_corrected_over_metrics_as_in_compare() -> None:
     """Six prompts show a consistent difference, which Holm's correction for two metrics would hide."""
     near = {"a": [1.0 + i for i in range(6)], "b": [2.0 + i + 0.1 * (i % 2) for i in range(6)]}
-    one = data_of(near)
+    one = report_from_scores(near)
     two = with_metrics(one, {"exposure": {"a": [1.0, 3.0, 1.5, 4.0, 0.0, 2.5], "b": [2.0] * 6}})
     assert rank_models(two.rows, MAWE, two.comparisons).beats == {"a": ["b"]}
     sides = combine_versions(*((two.results.sources, method, method) for method in "ab"))
@@ -538,7 +480,7 @@ def as_external(data: Report, **changes: dict[str, object]) -> Report:
 
 def test_no_model_is_best_among_incomparable_models() -> None:
     """Three models without prompts or with different lengths get no mark, card or test. A note says why."""
-    made = data_of({"a": [1.0] * 3, "b": [2.0] * 3, "c": [3.0] * 3})
+    made = report_from_scores({"a": [1.0] * 3, "b": [2.0] * 3, "c": [3.0] * 3})
     unknown = make_report(made.info, [replace(r, prompt=Prompt(r.key, "")) for r in made.results.records])
     longer = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "width": 576, "height": 320}}
     unstated = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "flags": (ASSUMED_RATE_FLAG,)}}
@@ -563,14 +505,14 @@ def test_no_model_is_best_among_incomparable_models() -> None:
 
 def test_the_best_mean_over_easier_prompts_is_not_called_best() -> None:
     """B lacks the hard prompts; on those that both have, A is better on every one."""
-    data = data_of({"a": [1.0, 2, 1, 2, 1, 30, 40, 50], "b": [5.0] * 8}, without=("b", (5, 6, 7)))
+    data = report_from_scores({"a": [1.0, 2, 1, 2, 1, 30, 40, 50], "b": [5.0] * 8}, without=("b", (5, 6, 7)))
     assert row(data, "b").scores["mawe"].mean < row(data, "a").scores["mawe"].mean  # type: ignore[operator]
     assert not any(row.marks for row in data.rows)
     assert "best" not in data.scorecard.verdict
 
 
 def test_only_the_model_with_mixed_resolutions_is_flagged() -> None:
-    data = data_of({"ours": [5.0] * 4, "theirs": [6.0] * 4})
+    data = report_from_scores({"ours": [5.0] * 4, "theirs": [6.0] * 4})
     sizes = {record.key: 96 if record.key in ("ours-p0", "ours-p1") else 90 for record in data.results.records}
     flow = replace(data.results.records[0].scores["mawe"], settings={"flow": "dis"})
     records = [replace(r, width=160, height=sizes[r.key], scores={"mawe": flow}) for r in data.results.records]
@@ -581,7 +523,7 @@ def test_only_the_model_with_mixed_resolutions_is_flagged() -> None:
 
 
 def test_an_unranked_model_shows_the_reason() -> None:
-    data = data_of({"glide": [1.0] * 3, "svd": [2.0] * 3, "seine": [3.0, 2.0, 4.0]})
+    data = report_from_scores({"glide": [1.0] * 3, "svd": [2.0] * 3, "seine": [3.0, 2.0, 4.0]})
     loop = StoredScore(0.0, {"flag": "loop", "period": 12.0, "repeated_share": 0.6}, version="1")
     records = [
         replace(r, scores={**r.scores, "stillness": loop}) if r.method == "glide" else r for r in data.results.records
@@ -597,7 +539,7 @@ def test_an_unranked_model_shows_the_reason() -> None:
 
 
 def test_every_format_warns_about_toy_models() -> None:
-    data = data_of({"svd": [1.0] * 3, "seine": [2.0] * 3})
+    data = report_from_scores({"svd": [1.0] * 3, "seine": [2.0] * 3})
     settings = {"methods": {"svd": {"weights": "mini:svd"}, "seine": {"weights": "mini:seine"}}}
     new_report = make_report(replace(data.info, settings=settings), data.results.records)
     assert new_report.scorecard.notes[0] == "Toy models: not comparable with papers."
@@ -608,7 +550,7 @@ def test_every_format_warns_about_toy_models() -> None:
 
 
 def test_a_selection_of_models_counts_only_their_prompts() -> None:
-    data = data_of({"a": [1.0] * 3, "b": [2.0] * 3})
+    data = report_from_scores({"a": [1.0] * 3, "b": [2.0] * 3})
     records = [replace(r, prompt=Prompt(r.key, f"text {r.key}")) for r in data.results.records]
     info = replace(data.info, prompts=tuple(record.prompt for record in records))
     assert [prompt.id for prompt in select_models(info, records, "a")[0].prompts] == ["a-p0", "a-p1", "a-p2"]
@@ -619,8 +561,8 @@ def _a_beats_b(data: Report) -> bool:
 
 
 def test_a_caveat_warns_if_frozen_videos_were_not_checked() -> None:
-    exposure = replace(data_of(FAR, GROUPS).columns[0], name="exposure", title="Exposure")
-    rows = data_of(FAR, GROUPS).rows
+    exposure = replace(report_from_scores(FAR, GROUPS).columns[0], name="exposure", title="Exposure")
+    rows = report_from_scores(FAR, GROUPS).rows
     (said,) = [sentence for sentence in write_caveats(rows, [exposure], []) if "frozen frames" in sentence]
     assert "Exposure change. Add `stillness` to `--metrics`" in said
     stillness = replace(exposure, name="stillness")
@@ -641,12 +583,12 @@ def test_a_caveat_warns_if_frozen_videos_were_not_checked() -> None:
     ],
 )
 def test_every_format_names_a_substitute_clip_model(settings: dict[str, str], said: str) -> None:
-    data = data_of({"a": [1.0, 2.0]}, column=CLIP)
+    data = report_from_scores({"a": [1.0, 2.0]}, column=CLIP)
     records = [replace(r, scores={"clip": replace(r.scores["clip"], settings=settings)}) for r in data.results.records]
     assert [sentence[: len(said)] for sentence in make_report(data.info, records).caveats] == ([said] if said else [])
 
 
 def test_videos_without_any_value_are_not_called_unscored() -> None:
-    data = data_of({"a": [1.0, 2.0]})
+    data = report_from_scores({"a": [1.0, 2.0]})
     records = [replace(r, scores={"mawe": StoredScore(None, reason="nothing moves")}) for r in data.results.records]
     assert make_report(data.info, records).scorecard.notes == ("No model has a score for MAWE: nothing moves.",)

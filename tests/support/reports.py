@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 
 from bench.analysis.leaderboard.report import Report, build_short_report
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
+from bench.config.prompt import Prompt
+from bench.store.records import Record, StoredScore
+from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.store import Store
+from generators.api import MethodInfo
+from metrics.api import MetricInfo
+
+MAWE = MetricInfo("mawe", "MAWE", "px", "lower", "1")
+CLIP = MetricInfo("clip", "CLIP", "%", "higher", "1")
 
 
 def make_sources(info, records, folder=Path("nowhere")) -> Sources:
@@ -17,3 +26,58 @@ def make_sources(info, records, folder=Path("nowhere")) -> Sources:
 
 def make_report(info, records, classes=None, **options) -> Report:
     return build_short_report(Results(make_sources(info, records), classes or {}), **options)
+
+
+def report_from_scores(
+    scores: dict[str, Sequence[float]],
+    groups: dict[str, str] | None = None,
+    column: MetricInfo = MAWE,
+    sort: str = "",
+    without: tuple[str, Sequence[int]] = ("", ()),
+) -> Report:
+    """Build a report from each model's score per prompt.
+
+    `groups` gives the group of each method that is not a ranked model. `without` gives a method and the prompts for
+    which it has no video.
+    """
+    prompts = tuple(Prompt(f"p{i}", f"prompt {i}") for i in range(len(next(iter(scores.values())))))
+    method_infos = {
+        name: MethodInfo(name, name.title(), "", "", name != "freenoise", (groups or {}).get(name, "table"))
+        for name in scores
+    }
+    records = [
+        Record(
+            f"{name}-{prompt.id}",
+            name,
+            name.title(),
+            prompt,
+            0,
+            "ok",
+            start="s",
+            num_frames=40,
+            fps=10.0,
+            seams=(16, 32),
+            scores={column.name: StoredScore(value, version="1")},
+        )
+        for name, values in scores.items()
+        for number, (prompt, value) in enumerate(zip(prompts, values, strict=True))
+        if name != without[0] or number not in without[1]
+    ]
+    cells = tuple(f"{record.method}/{record.key}" for record in records)
+    info = RunInfo(
+        SCHEMA,
+        "made",
+        "2026",
+        "made up",
+        tuple(scores),
+        (column,),
+        prompts,
+        (0,),
+        "mini",
+        {},
+        {},
+        (),
+        cells,
+        method_infos,
+    )
+    return make_report(info, records, sort=sort)

@@ -18,6 +18,8 @@ from metrics.api import MetricInfo
 
 PROMPTS = (Prompt("fox", "A fox"), Prompt("otter", "An otter"), Prompt("crane", "A crane"))
 WOBBLE = MetricInfo("wobble", "Wobble", "px", "lower", "1")
+SCORES_FOLDER = "results/scores"
+"""The default results folder of `score`."""
 
 
 def info(name: str, methods: Sequence[str], *, prompts: Sequence[Prompt] = PROMPTS, frames: int = 24) -> RunInfo:

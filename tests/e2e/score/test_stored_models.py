@@ -9,48 +9,34 @@ import shutil
 import sys
 from pathlib import Path
 
-import numpy as np
 import pytest
 
 import bench
 from bench.analysis.records.sources import gather
-from bench.store.ffv1 import VideoWriter
 from bench.store.renaming import Rename, rename_models
 from bench.store.run_info import list_aliases
 from bench.store.store import Store
 from tests.e2e.score.scoring import get_brightness, score
 from tests.support.repositories import define_method, define_metric, get_means, run, write
+from tests.support.stores import SCORES_FOLDER
+from tests.support.video_files import write_gray_videos
 
 pytestmark = pytest.mark.usefixtures("here")
-
-RESULTS = "results/scores"
-
-
-def write_videos(folder, levels):
-    """Write one gray video per level, whose brightness score is that level."""
-    Path(folder).mkdir(parents=True, exist_ok=True)
-    for number, level in enumerate(levels):
-        cached = Path(f"level-{level}.mkv")  # Equal levels must give equal bytes.
-        if not cached.exists():
-            with VideoWriter(cached, 8.0) as video:
-                video.write(np.full((2, 16, 16, 3), level, np.uint8))
-        shutil.copy(cached, Path(folder, f"{number}.mkv"))
-    return folder
 
 
 def load_levels():
     """Return the scores of each model."""
-    table = bench.load(RESULTS).query("metric == 'brightness'")
+    table = bench.load(SCORES_FOLDER).query("metric == 'brightness'")
     return {method: sorted(rows["value"]) for method, rows in table.groupby("method", observed=True)}
 
 
-def load_aliases(run=RESULTS):
+def load_aliases(run=SCORES_FOLDER):
     return list_aliases(gather([Store(run)]).info)
 
 
 def forget_former_models():
     """Reduce run.json to the fields that release 0.7.0 wrote."""
-    path = Path(RESULTS, "run.json")
+    path = Path(SCORES_FOLDER, "run.json")
     content = json.loads(path.read_text())
     del content["former_models"]
     path.write_text(json.dumps(content))
@@ -62,36 +48,36 @@ def forget_former_models():
     ids=["named, one changed", "named, unchanged", "one changed", "one missing"],
 )
 def test_a_deleted_baseline_is_kept(options, new_levels):
-    score(write_videos("baseline", [1, 2, 3]), *options)
+    score(write_gray_videos("baseline", [1, 2, 3]), *options)
     shutil.rmtree("baseline")
-    score(write_videos("candidate", new_levels))
+    score(write_gray_videos("candidate", new_levels))
     assert load_levels() == {"baseline": [1, 2, 3], "candidate": new_levels}
 
 
 def test_a_folder_of_the_same_name_with_some_of_the_videos_is_another_model():
-    score(write_videos("a/samples", [1, 2, 3]))
+    score(write_gray_videos("a/samples", [1, 2, 3]))
     shutil.rmtree("a")
-    score(write_videos("b/samples", [1, 2, 9]))
+    score(write_gray_videos("b/samples", [1, 2, 9]))
     assert load_levels() == {"a": [1, 2, 3], "b": [1, 2, 9]}
 
 
 def test_a_replaced_model_returns_when_its_successor_changes():
     """Otherwise a gate whose first candidate was identical would compare every later candidate with itself."""
-    score(write_videos("baseline", [1, 2, 3]))
+    score(write_gray_videos("baseline", [1, 2, 3]))
     shutil.rmtree("baseline")
-    score(write_videos("candidate", [1, 2, 3]))
+    score(write_gray_videos("candidate", [1, 2, 3]))
     assert load_levels() == {"candidate": [1, 2, 3]}
     assert load_aliases() == {"baseline": "candidate"}
-    score(write_videos("candidate", [1, 2, 9]))
+    score(write_gray_videos("candidate", [1, 2, 9]))
     assert load_levels() == {"baseline": [1, 2, 3], "candidate": [1, 2, 9]}
     assert load_aliases() == {}
 
 
 @pytest.mark.parametrize("is_from_0_7", [False, True])
 def test_a_model_that_was_only_told_apart_does_not_return(is_from_0_7):
-    score(write_videos("a/samples", [1, 2]))
-    score(write_videos("b/samples", [3, 4]))
-    score(write_videos("a/samples", [5, 6]))
+    score(write_gray_videos("a/samples", [1, 2]))
+    score(write_gray_videos("b/samples", [3, 4]))
+    score(write_gray_videos("a/samples", [5, 6]))
     if is_from_0_7:
         forget_former_models()
     assert load_levels() == {"a": [5, 6], "b": [3, 4]}
@@ -104,23 +90,23 @@ def test_a_model_that_was_only_told_apart_does_not_return(is_from_0_7):
     ids=["one changed", "named by the user", "renamed folder"],
 )
 def test_a_baseline_that_release_0_7_replaced_is_shown_again(folder, new_levels, is_restored):
-    score(write_videos(folder, [1, 2, 3]), "--method", "baseline")
+    score(write_gray_videos(folder, [1, 2, 3]), "--method", "baseline")
     shutil.rmtree(folder)
-    rename_models(Store(RESULTS), [Rename("baseline", "candidate", "candidate")])
-    score(write_videos("candidate", new_levels), "--method", "candidate")
+    rename_models(Store(SCORES_FOLDER), [Rename("baseline", "candidate", "candidate")])
+    score(write_gray_videos("candidate", new_levels), "--method", "candidate")
     forget_former_models()
     expected = {"candidate": new_levels} | ({"baseline": [1, 2, 3]} if is_restored else {})
     assert load_levels() == expected
     if is_restored:
-        score(write_videos("other/baseline", [7]))
+        score(write_gray_videos("other/baseline", [7]))
         assert load_levels() == expected | {"other_baseline": [7]}
 
 
 def test_a_replaced_model_is_kept_when_other_videos_take_its_name():
-    score(write_videos("ours", [1, 2]))
+    score(write_gray_videos("ours", [1, 2]))
     Path("ours").rename("first")
     score("first")
-    score(write_videos("ours", [3, 4]))
+    score(write_gray_videos("ours", [3, 4]))
     Path("ours").rename("second")
     score("second")
     assert load_levels() == {"first": [1, 2], "second": [3, 4]}
@@ -146,7 +132,7 @@ class Project:
         self.folders[folder] = levels or [next(self.unused_levels) for _ in range(3)]
         if self.random.random() < 0.3:
             self.chosen_names[folder] = f"chosen{len(self.chosen_names)}"
-        return write_videos(folder, self.folders[folder])
+        return write_gray_videos(folder, self.folders[folder])
 
     def copy(self, folder):
         return self.create(list(self.folders[folder]))
@@ -162,7 +148,7 @@ class Project:
 
     def change(self, folder):
         self.folders[folder][self.random.randrange(3)] = next(self.unused_levels)
-        return write_videos(folder, self.folders[folder])
+        return write_gray_videos(folder, self.folders[folder])
 
     def move_and_change(self, folder):
         return self.change(self.move(folder))

@@ -8,9 +8,9 @@ import pytest
 from bench.analysis.leaderboard.report import ReportOptions, build_full_report
 from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
-from tests.report.failures.test_time_to_failure import stillness
 from tests.report.stable_runs import stability_run, stability_scores
 from tests.support.reports import make_sources
+from tests.support.series.stillness import stillness
 
 FPS = 10.0
 FRAMES = 300

@@ -26,13 +26,7 @@ from metrics.stability.severity import build_series
 from tests.report.sample import FPS, NUM_FRAMES, write_video
 from tests.report.stable_runs import stability_report, stability_run, stability_scores
 from tests.support.reports import make_report, make_sources
-
-
-def stillness(num_frames=NUM_FRAMES, frozen=(), cuts=()):
-    """Return the score of steady motion, except for the frames that repeat their predecessor or follow a cut."""
-    difference = [60.0 if frame in cuts else 0.0 if frame in frozen else 4.0 for frame in range(1, num_frames)]
-    series = {"difference": difference, "frozen": [float(value == 0) for value in difference]}
-    return {"stillness": StoredScore(0.0, {}, series)}
+from tests.support.series.stillness import stillness
 
 
 def find(num_frames=900, frozen=(), cuts=(), **facts):

@@ -15,14 +15,14 @@ from bench.reporting import write_report
 from bench.store.records import Record, write_record
 from bench.store.store import Store
 from generators.seeds import LARGEST_SEED, parse_seed
-from tests.report.test_ranking import data_of
+from tests.support.reports import report_from_scores
 
 SEEDS = (LARGEST_SEED - 1, LARGEST_SEED)
 
 
 @pytest.fixture
 def store(tmp_path: Path) -> Store:
-    data = data_of({"svd": [1.0, 2.0]})
+    data = report_from_scores({"svd": [1.0, 2.0]})
     store = Store(tmp_path / "run")
     records = [
         replace(record, prompt=data.info.prompts[0], seed=seed, video_bytes=1, height=8, width=8)
@@ -48,7 +48,9 @@ def test_small_seeds_keep_the_column_dtype() -> None:
 
 
 def test_too_large_seed_is_rejected(tmp_path: Path) -> None:
-    record = Record("a", "svd", "SVD", data_of({"svd": [1.0]}).info.prompts[0], LARGEST_SEED + 1, "skipped", "none")
+    record = Record(
+        "a", "svd", "SVD", report_from_scores({"svd": [1.0]}).info.prompts[0], LARGEST_SEED + 1, "skipped", "none"
+    )
     with pytest.raises(CorruptFileError, match="`seed` is above 18446744073709551615"):
         write_record(tmp_path / "svd" / "a.json", record)
 

@@ -19,7 +19,7 @@ from generators.streaming_t2v.loading import refiner_folder
 from generators.weights import MissingWeightsError
 from generators.weights.conversion import convert_once
 from tests.mock_hub.checkpoints import lvdm_name
-from tests.unit.generators.streaming_t2v.test_checkpoint import tiny_unet
+from tests.support.models.tiny_networks import tiny_unet
 
 
 @pytest.fixture

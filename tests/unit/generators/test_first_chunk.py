@@ -13,7 +13,7 @@ from generators.first_chunk import FirstChunk
 from generators.frames import resize
 from generators.seeds import chunk_seed
 from generators.streaming_t2v.refiner import Refiner
-from tests.contract.test_methods_tiny import autoencoder, text_encoder, tokenizer
+from tests.support.models.tiny_networks import autoencoder, text_encoder, tokenizer
 
 REQUEST = Request("a red circle", seed=5, num_frames=40, height=24, width=48, fps=8.0)
 

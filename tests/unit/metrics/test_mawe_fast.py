@@ -7,7 +7,7 @@ from generators.weights import resolve_weights
 from metrics.errors import SettingError
 from metrics.motion.mawe import Mawe
 from metrics.motion.mawe_fast import MaweFast
-from tests.unit.metrics.flow.test_estimators import make_moving_frames
+from tests.support.moving_texture import make_moving_frames
 
 TOY_FLOW = {"flow": "mini", "flow_weights": str(resolve_weights("mini:raft")), "size": 64}
 

@@ -5,14 +5,7 @@ from dataclasses import replace
 from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
 from tests.support.reports import make_sources
-from tests.unit.bench.analysis.test_model_events import (
-    JOINS,
-    at_joins,
-    make_jumping_run,
-    make_video,
-    make_videos,
-    name_events,
-)
+from tests.support.series.events import JOINS, at_joins, make_jumping_run, make_video, make_videos, name_events
 
 
 def make_jumping_videos(num_other_jumps):

@@ -20,7 +20,7 @@ from bench.reporting.export.csv_text import format_csv, strip_control_characters
 from bench.reporting.templates import escape_markdown
 from bench.store.records import StoredScore
 from bench.store.store import Store
-from tests.report.test_ranking import data_of
+from tests.support.reports import report_from_scores
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 
@@ -28,7 +28,7 @@ pytestmark = pytest.mark.usefixtures("blank_figures")
 @pytest.fixture
 def store(tmp_path: Path) -> Store:
     """One video whose prompt, title, reason and extra columns start like formulas."""
-    data = data_of({"svd": [1.0]})
+    data = report_from_scores({"svd": [1.0]})
     store, prompt = Store(tmp_path / "run"), Prompt("p0", "=1+1 \x1b[31mred")
     store.open(replace(data.info, prompts=(prompt,), seeds=(2**64 - 1,)))
     score = StoredScore(None, version="1", reason="-nothing \x1b]moves")

@@ -29,7 +29,7 @@ from metrics.aggregation.drift import DRIFTS
 from metrics.continuity.scuts import DETECTOR_WINDOW_WIDTH, MIN_SCENE_LEN, SceneCuts
 from metrics.motion.stillness import Stillness
 from tests.conftest import REPOSITORY
-from tests.unit.bench.validation.test_verdicts import classify_curves
+from tests.support.series.responses import classify_curves
 
 pytestmark = pytest.mark.slow
 

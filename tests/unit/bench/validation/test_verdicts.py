@@ -1,19 +1,9 @@
 """Classification of a measurement's response to corruption severity."""
 
 import numpy as np
-import pandas as pd
 import pytest
 
-from bench.validation.metrics_under_test import MEASUREMENTS_BY_NAME
-from bench.validation.verdicts import classify_response
-
-LOWER, HIGHER = "mawe", "background"
-"""A lower-is-better and a higher-is-better measurement, both without a minimum change."""
-
-
-def classify_curves(curves, measurement=LOWER):
-    """Classify one curve per scene. Each curve starts with the clean video's value."""
-    return classify_response(pd.DataFrame(curves), MEASUREMENTS_BY_NAME[measurement])
+from tests.support.series.responses import HIGHER, LOWER, classify_curves
 
 
 def test_monotone_response_has_rank_correlation_one():

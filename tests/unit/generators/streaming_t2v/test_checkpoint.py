@@ -20,6 +20,7 @@ from generators.streaming_t2v.loading import read_network
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
 from generators.streaming_t2v.unet import VideoUNetConfig
 from tests.mock_hub.checkpoints import lvdm_name, to_streaming_t2v_names
+from tests.support.models.tiny_networks import tiny_unet
 
 
 def write_checkpoint(path: Path, state: object) -> Path:
@@ -81,13 +82,6 @@ def test_a_pickle_cannot_run_code(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     with pytest.raises(CheckpointError, match=r"contains objects other than tensors \(posix\.mkdir\).*safetensors"):
         read_pickle(file)
     assert not (tmp_path / "mischief").exists()
-
-
-def tiny_unet() -> UNet3DConditionModel:
-    return UNet3DConditionModel(
-        down_block_types=("CrossAttnDownBlock3D", "DownBlock3D"), up_block_types=("UpBlock3D", "CrossAttnUpBlock3D"),
-        block_out_channels=(8, 16), layers_per_block=1, norm_num_groups=4, attention_head_dim=4, cross_attention_dim=8,
-    )  # fmt: skip
 
 
 def test_lvdm_names_are_converted_to_diffusers_names() -> None:

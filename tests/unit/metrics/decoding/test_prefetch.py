@@ -21,7 +21,7 @@ from metrics.files import score_file
 from metrics.motion.mawe import Mawe
 from metrics.scoring import VideoScorer
 from tests.support.small_metrics import CLIP
-from tests.unit.metrics.decoding.test_reader import picture_frames, write
+from tests.support.video_files import picture_frames, write_video
 
 METRICS = {
     "scuts": SceneCuts(),
@@ -83,7 +83,7 @@ def threads(request):
 
 @pytest.mark.usefixtures("threads")
 def test_corrupt_file_gets_the_same_scores_as_without_threads(tmp_path):
-    path = write(tmp_path / "a.mp4", picture_frames(40), codec="mpeg4", pixels="yuv420p")
+    path = write_video(tmp_path / "a.mp4", picture_frames(40), codec="mpeg4", pixels="yuv420p")
     data = bytearray(path.read_bytes())
     middle = data.index(b"mdat") + len(data) // 3
     data[middle : middle + 40] = bytes(40)
@@ -100,7 +100,7 @@ def test_corrupt_file_gets_the_same_scores_as_without_threads(tmp_path):
 
 
 def test_a_video_is_opened_once(tmp_path, monkeypatch):
-    path, opened, really_open = write(tmp_path / "a.mp4", picture_frames(4)), [], av.open
+    path, opened, really_open = write_video(tmp_path / "a.mp4", picture_frames(4)), [], av.open
     monkeypatch.setattr(av, "open", lambda *words, **options: opened.append(words) or really_open(*words, **options))
     assert score_file(path, {"scuts": SceneCuts()}).num_frames == 4
     assert len(opened) == 1
@@ -143,7 +143,8 @@ class InstrumentedPass(PreparingPass):
 
 
 def test_next_chunk_is_preprocessed_while_the_model_runs(tmp_path):
-    path, prepared, taken = write(tmp_path / "a.mkv", picture_frames(48)), [threading.Event() for _ in range(4)], []
+    path = write_video(tmp_path / "a.mkv", picture_frames(48))
+    prepared, taken = [threading.Event() for _ in range(4)], []
 
     def take(chunk):
         assert prepared[min(chunk, 2)].wait(timeout=60)  # by then the next one is there
@@ -154,7 +155,7 @@ def test_next_chunk_is_preprocessed_while_the_model_runs(tmp_path):
 
 
 def test_preprocessing_error_is_raised_in_the_scoring_thread(tmp_path):
-    path, taken = write(tmp_path / "a.mkv", picture_frames(48)), []
+    path, taken = write_video(tmp_path / "a.mkv", picture_frames(48)), []
 
     def prepare(chunk):
         if chunk == 2:

@@ -3,10 +3,8 @@
 import shutil
 import struct
 import wave
-from fractions import Fraction
 from pathlib import Path
 
-import av
 import numpy as np
 import pytest
 from PIL import Image
@@ -20,24 +18,7 @@ from metrics.features.flow_statistics import FlowStatistics
 from metrics.files import score_file
 from metrics.motion.mawe import Mawe
 from tests.conftest import shared_data
-
-
-def picture_frames(num_frames=12, height=48, width=64, seed=0):
-    rng = np.random.default_rng(seed)
-    texture = rng.integers(0, 256, (40, 60, 3), dtype=np.uint8).repeat(4, 0).repeat(4, 1)
-    return np.stack([texture[i : i + height, 2 * i : 2 * i + width] for i in range(num_frames)])
-
-
-def write(path, frames, codec="ffv1", fps=8, pixels="bgr0", times=None):
-    with av.open(str(path), "w") as container:
-        stream = container.add_stream(codec, rate=fps)
-        stream.width, stream.height, stream.pix_fmt = frames.shape[2], frames.shape[1], pixels
-        for i, image in enumerate(frames):
-            frame = av.VideoFrame.from_ndarray(image, format="rgb24")
-            frame.pts, frame.time_base = (i if times is None else times[i]), Fraction(1, fps)
-            container.mux(stream.encode(frame))
-        container.mux(stream.encode())
-    return path
+from tests.support.video_files import picture_frames, write_video
 
 
 def read(path, **options):
@@ -52,7 +33,7 @@ def read_error_reason(path):
 
 
 def test_a_file_without_its_end_is_named_once_with_advice(tmp_path):
-    path = write(tmp_path / "a.mp4", picture_frames(), codec="mpeg4", pixels="yuv420p")
+    path = write_video(tmp_path / "a.mp4", picture_frames(), codec="mpeg4", pixels="yuv420p")
     path.write_bytes(path.read_bytes()[: path.stat().st_size // 2])
     with pytest.raises(VideoError, match="Check that the file is complete") as caught:
         read(path)
@@ -60,7 +41,7 @@ def test_a_file_without_its_end_is_named_once_with_advice(tmp_path):
 
 
 def test_read_frames_yields_the_frames_that_score_uses(tmp_path):
-    path = write(tmp_path / "a.mp4", picture_frames(), codec="mpeg4", pixels="yuv420p")
+    path = write_video(tmp_path / "a.mp4", picture_frames(), codec="mpeg4", pixels="yuv420p")
     frames = np.concatenate(list(metrics.read_frames(path, chunk=5)))
     chosen = [Mawe(flow="dis", size=0), "exposure"]
     assert metrics.score_frames(frames, fps=8, metrics=chosen) == metrics.score(path, metrics=chosen)
@@ -71,7 +52,7 @@ def test_read_frames_yields_the_frames_that_score_uses(tmp_path):
     [("a.mkv", "ffv1", "bgr0", False), ("a.mp4", "mpeg4", "yuv420p", True), ("a.gif", "gif", "rgb8", True)],
 )
 def test_probe_reports_lossy_codecs(tmp_path, name, codec, pixels, lossy):
-    assert probe(write(tmp_path / name, picture_frames(), codec=codec, pixels=pixels)).lossy is lossy
+    assert probe(write_video(tmp_path / name, picture_frames(), codec=codec, pixels=pixels)).lossy is lossy
 
 
 @pytest.mark.parametrize(("name", "lossy"), [("0.png", False), ("0.jpg", True), ("0.tif", False)])
@@ -83,7 +64,7 @@ def test_probe_reports_lossy_image_folders(tmp_path, name, lossy):
 @pytest.mark.parametrize("suffix", ["mkv", "avi"])
 def test_lossless_file_is_read_exactly(tmp_path, suffix):
     frames = picture_frames()
-    path = write(tmp_path / f"a.{suffix}", frames)
+    path = write_video(tmp_path / f"a.{suffix}", frames)
     assert probe(path) == Probe(8.0, 48, 64)
     np.testing.assert_array_equal(read(path, chunk=5), frames)
     assert [len(chunk) for chunk in read_frames(path, chunk=5)] == [5, 5, 2]
@@ -93,19 +74,19 @@ def test_lossless_file_is_read_exactly(tmp_path, suffix):
 @pytest.mark.parametrize(("codec", "suffix"), [("mpeg4", "mp4"), ("libvpx-vp9", "webm"), ("gif", "gif")])
 def test_common_formats(tmp_path, codec, suffix):
     pixels = "rgb8" if codec == "gif" else "yuv420p"
-    path = write(tmp_path / f"a.{suffix}", picture_frames(), codec, pixels=pixels)
+    path = write_video(tmp_path / f"a.{suffix}", picture_frames(), codec, pixels=pixels)
     assert read(path).shape == (12, 48, 64, 3)
     assert probe(path).fps == pytest.approx(8, rel=0.05)
 
 
 def test_variable_rate_gives_every_frame_once(tmp_path):
     frames = picture_frames(6)
-    path = write(tmp_path / "a.mkv", frames, times=[0, 1, 2, 10, 11, 40])
+    path = write_video(tmp_path / "a.mkv", frames, times=[0, 1, 2, 10, 11, 40])
     np.testing.assert_array_equal(read(path), frames)
 
 
 def test_rotated_frames_are_returned_upright(tmp_path):
-    path = write(tmp_path / "a.mp4", picture_frames(), "mpeg4", pixels="yuv420p")
+    path = write_video(tmp_path / "a.mp4", picture_frames(), "mpeg4", pixels="yuv420p")
     lying = read(path)
     data = bytearray(path.read_bytes())
     matrix = data.index(b"tkhd") + 4 + 40  # the track header's display matrix: a quarter turn in its place
@@ -150,7 +131,9 @@ def test_audio_only_file_is_rejected(tmp_path):
 
 @pytest.mark.parametrize(("codec", "suffix"), [("ffv1", "mkv"), ("mpeg4", "mp4")])
 def test_truncated_files_are_rejected(tmp_path, codec, suffix):
-    whole = write(tmp_path / f"a.{suffix}", picture_frames(40), codec, pixels="bgr0" if codec == "ffv1" else "yuv420p")
+    whole = write_video(
+        tmp_path / f"a.{suffix}", picture_frames(40), codec, pixels="bgr0" if codec == "ffv1" else "yuv420p"
+    )
     corrupt = tmp_path / f"torn.{suffix}"
     corrupt.write_bytes(whole.read_bytes()[: whole.stat().st_size // 2])
     assert read_error_reason(corrupt) in ("truncated", "not-a-video")
@@ -180,7 +163,7 @@ def test_single_image_is_rejected(tmp_path):
 
 
 def test_scoring_again_in_another_mode_computes_no_flow(tmp_path, monkeypatch):
-    path = write(tmp_path / "a.mkv", picture_frames())
+    path = write_video(tmp_path / "a.mkv", picture_frames())
     cache = FeatureCache(tmp_path / "cache")
     first = score_file(path, {"mawe": Mawe(flow="dis", size=0)}, cache=cache)
     moved = shutil.copy(path, tmp_path / "renamed.mkv")
@@ -192,7 +175,7 @@ def test_scoring_again_in_another_mode_computes_no_flow(tmp_path, monkeypatch):
 
 
 def test_cache_key_depends_on_content_settings_and_length(tmp_path):
-    a, b = (write(tmp_path / f"{s}.mkv", picture_frames(seed=s)) for s in (0, 1))
+    a, b = (write_video(tmp_path / f"{s}.mkv", picture_frames(seed=s)) for s in (0, 1))
     assert len({content_hash(a), content_hash(b), content_hash(a, 5)}) == 3
     names = {FlowStatistics(flow="dis", size=size).identity("") for size in (0, 64)}
     assert len(names) == 2
@@ -235,7 +218,7 @@ def test_scores_survive_a_cache_that_becomes_full(tmp_path, monkeypatch):
     warned = []
     cache = FeatureCache(tmp_path / "cache", warn=warned.append)
     monkeypatch.setattr(np, "savez_compressed", lambda *_, **__: (_ for _ in ()).throw(OSError(28, "No space left")))
-    path = write(tmp_path / "a.mkv", picture_frames())
+    path = write_video(tmp_path / "a.mkv", picture_frames())
     scored = score_file(path, {"mawe": Mawe(flow="dis", size=0)}, cache=cache)
     assert scored.num_frames == 12
     assert len(warned) == 1
@@ -245,7 +228,7 @@ def test_scores_survive_a_cache_that_becomes_full(tmp_path, monkeypatch):
 
 def test_score_writes_to_the_default_cache_folder(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "home"))
-    path = write(tmp_path / "a.mkv", picture_frames())
+    path = write_video(tmp_path / "a.mkv", picture_frames())
     scores = metrics.score(path, prompt="a texture", metrics=[Mawe(flow="dis", size=0), "scuts"], cache=True)
     assert list(scores) == ["mawe", "scuts"]
     assert list((tmp_path / "home" / "longvideo-bench" / "features").glob("*.npz"))

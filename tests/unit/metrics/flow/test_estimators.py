@@ -17,21 +17,11 @@ from metrics.flow.estimators import load_estimator, load_vbench_raft, weights_id
 from metrics.flow.raft import RAFT_MINI, build_raft, load_pretrained_raft, load_raft, save_raft
 from metrics.flow.raft_streaming import RaftFlow
 from metrics.flow.resizing import resize_frames
+from tests.support.moving_texture import make_moving_frames
 
 PRECISIONS_TRIED = ("float32", "bfloat16")
 GPU_PATH = "tf32"  # On a CPU, this precision runs the code for GPUs.
 PLAIN = {**RAFT_MINI, "mask_hidden": None, "gru_kernels": [[3, 3]], "gru_paddings": [[1, 1]], "context_norm": "none"}
-
-
-def make_moving_frames(num_frames, side, seed=0, step=(2, 1)):
-    """A smooth texture that moves `step` pixels (x, y) per frame."""
-    generator = torch.Generator().manual_seed(seed)
-    coarse = torch.rand(1, 3, side // 4, side // 4, generator=generator)
-    margin = 4 * num_frames * max(step)
-    fine = torch.nn.functional.interpolate(coarse, size=side + margin, mode="bicubic", align_corners=False)
-    texture = fine.clamp(0, 1).mul(255).byte()[0].permute(1, 2, 0).numpy()
-    starts = [((num_frames - i) * step[0], (num_frames - i) * step[1]) for i in range(num_frames)]
-    return np.stack([texture[y : y + side, x : x + side] for x, y in starts])
 
 
 def estimate_flow(estimator, frames):
