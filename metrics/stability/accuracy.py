@@ -21,11 +21,6 @@ class DetectorAccuracy:
     false_alarms: int
     clean: int
 
-    @property
-    def miss_rate(self) -> float:
-        """The fraction of clearly degraded videos that are reported to hold up."""
-        return self.missed / self.failures
-
 
 @dataclass(frozen=True)
 class LengthBand:

@@ -37,7 +37,10 @@ NEW_VIEW_DISCOUNT = 0.5
 """The fraction of the networks' estimates that is ignored in a new view, whose textures differ without any damage."""
 
 PIXEL_FLOOR_DIVISORS = (1.4, 1.9)
-"""The pixel distance counts by itself after division by this: with the opening's layout, and with an unrelated one."""
+"""A variant's distance is at least the pixel distance divided by a number in this range.
+
+The first divisor applies if a sample has the layout of the opening, and the second if its layout is unrelated.
+"""
 
 
 @dataclass(frozen=True)
@@ -126,11 +129,16 @@ class VideoChanges:
         return damage * (1 - NEW_VIEW_DISCOUNT * self.pixel_changes.new_view)
 
     def _apply_pixel_floor(self, mean_distance: Curve, pixel_distance: Curve) -> Curve:
-        """Keep the networks, which ignore the exposure, from diluting the distance of a video that only gets darker."""
+        """Raise the mean distance to a fraction of the pixel distance.
+
+        The networks ignore the exposure, so they would otherwise dilute the distance of a video that only gets darker.
+        """
         divisor = np.interp(self.pixel_changes.layout_change, (0, 1), PIXEL_FLOOR_DIVISORS)
-        return np.asarray(np.maximum(mean_distance, pixel_distance / divisor))
+        floor = pixel_distance / divisor
+        return np.asarray(np.maximum(mean_distance, floor))
 
     def _name_kinds(self, series: Series, scales: Mapping[str, float]) -> str:
+        """Return the strongest kinds of change, averaged over the degraded samples, or "" if there are none."""
         is_degraded = np.array(series["degraded"], bool)
         if not is_degraded.any():
             return ""
@@ -141,6 +149,7 @@ class VideoChanges:
 
     def _name_notes(self) -> str:
         notes = list_picture_notes(self.statistics)
-        if self.pixel_changes.reference.start > 0:
+        skips_opening = self.pixel_changes.reference.start > 0
+        if skips_opening:
             notes.insert(0, "opening")
         return ",".join(notes)

@@ -54,7 +54,8 @@ def compute_distance(signals: Mapping[str, Curve], scales: Mapping[str, float]) 
 
     On videos from held-out sources, equal weights gave a better ranking than weights fitted to the labels.
     """
-    return np.asarray(np.sqrt(np.mean([(curve / scales[name]) ** 2 for name, curve in signals.items()], axis=0)))
+    scaled = np.array([curve / scales[name] for name, curve in signals.items()])  # [signals, samples]
+    return np.asarray(np.sqrt(np.mean(scaled**2, axis=0)))
 
 
 def map_to_severity(distance: Curve, knots: Sequence[float]) -> Curve:

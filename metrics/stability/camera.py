@@ -20,8 +20,11 @@ from metrics.stability.features.image_statistics import TILES_PER_SIDE
 from metrics.stability.features.sampling import Curve
 
 Thumbnail = NDArray[np.float32]
+"""The lightness of one sample [28, 28]."""
 
 BLUR_SIGMA = 1.0
+"""Blur of the thumbnails before they are compared, in thumbnail pixels."""
+
 BORDER = 2
 """Thumbnail pixels that are left out on each side, because the blur and the gradients are wrong there."""
 
@@ -47,28 +50,38 @@ def measure_new_view(statistics: Arrays) -> Curve:
     Args:
         statistics: The arrays of `ImageStatistics`.
     """
-    steps = estimate_camera_steps(statistics["thumbnail"])
-    travel = np.linalg.norm(np.cumsum(steps, axis=0), axis=1)
+    steps = estimate_camera_steps(statistics["thumbnail"])  # [samples, 3]
+    travel = np.linalg.norm(np.cumsum(steps, axis=0), axis=1)  # [samples], the distance from the first view
     if not travel.any():
         return np.zeros(len(steps))
-    tiles = statistics["colors"].astype(np.float32).reshape(-1, TILES_PER_SIDE, TILES_PER_SIDE, 3)
-    color_steps = np.zeros((len(steps), 4))
-    for index in range(1, len(steps)):
+    novelty = np.minimum(travel / NEW_VIEW_TRAVEL, 1)
+
+    # The move explains a new look only until the colors drift, or until blur or noise sets in.
+    color_drift = _measure_color_drift(statistics["colors"], steps)
+    trust = np.interp(color_drift, DRIFT_LIMITS, [1, 0])
+    first_damaged = _find_detail_jump(statistics)
+    trust[first_damaged:] = 0
+    return np.asarray(novelty * trust)
+
+
+def _measure_color_drift(colors: NDArray[np.float16], steps: NDArray[np.float64]) -> Curve:
+    """Return how far the colors have drifted since the first sample, judged only by content that stayed in view."""
+    tiles = colors.astype(np.float32).reshape(-1, TILES_PER_SIDE, TILES_PER_SIDE, 3)
+    color_steps = np.zeros((len(steps), 4))  # the change of L, a, b and chroma since the previous sample
+    for sample in range(1, len(steps)):
         # Both views are moved halfway, so that the interpolation changes them alike.
-        before = _measure_shared_colors(tiles[index - 1], -steps[index] / 2)
-        after = _measure_shared_colors(tiles[index], steps[index] / 2)
-        color_steps[index] = after - before
-    drift = np.linalg.norm(np.cumsum(color_steps, axis=0), axis=1)
-    trust = np.interp(drift, DRIFT_LIMITS, [1, 0])
-    trust[_find_detail_jump(statistics) :] = 0
-    return np.asarray(np.minimum(travel / NEW_VIEW_TRAVEL, 1) * trust)
+        before = _measure_shared_colors(tiles[sample - 1], -steps[sample] / 2)
+        after = _measure_shared_colors(tiles[sample], steps[sample] / 2)
+        color_steps[sample] = after - before
+    return np.asarray(np.linalg.norm(np.cumsum(color_steps, axis=0), axis=1))
 
 
 def _find_detail_jump(statistics: Arrays) -> int:
     """Return the first sample at which blur or noise sets in abruptly, or the number of samples if there is none."""
-    changes = np.abs(np.diff([statistics["sharpness"], statistics["grain"]], axis=1)).max(axis=0)
-    jumps = np.flatnonzero(changes > MAX_DETAIL_STEP)
-    return int(jumps[0]) + 1 if len(jumps) else len(changes) + 1
+    sharpness_steps = np.abs(np.diff(statistics["sharpness"]))  # Step i leads to sample i + 1.
+    grain_steps = np.abs(np.diff(statistics["grain"]))
+    jumps = np.flatnonzero(np.maximum(sharpness_steps, grain_steps) > MAX_DETAIL_STEP)
+    return int(jumps[0]) + 1 if len(jumps) else len(statistics["grain"])
 
 
 def _measure_shared_colors(tiles: NDArray[np.float32], motion: NDArray[np.float64]) -> NDArray[np.float64]:
@@ -76,15 +89,20 @@ def _measure_shared_colors(tiles: NDArray[np.float32], motion: NDArray[np.float6
     import cv2
 
     right, down, zoom = motion
-    coordinates = []
-    for shift in (right, down):
-        reach = 0.5 - 0.5 / TILES_PER_SIDE - abs(shift) - abs(zoom) / 2
-        positions = np.linspace(-reach, reach, 2 * TILES_PER_SIDE) * (1 + zoom) + shift
-        coordinates.append(((positions + 0.5) * TILES_PER_SIDE - 0.5).astype(np.float32))
-    x, y = np.meshgrid(*coordinates)
-    shared = cv2.remap(tiles, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
+    x, y = np.meshgrid(_list_shared_positions(right, zoom), _list_shared_positions(down, zoom))
+    shared = cv2.remap(tiles, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)  # [rows, columns, 3]
     chroma = np.hypot(shared[..., 1], shared[..., 2])
     return np.append(shared.mean(axis=(0, 1), dtype=np.float64), chroma.mean())
+
+
+def _list_shared_positions(shift: float, zoom: float) -> NDArray[np.float32]:
+    """Return evenly spaced positions along one axis, in tiles, that cover the content which both views show."""
+    # Until the last step, positions are in frame sides, measured from the center of the frame.
+    outermost_tile = 0.5 - 0.5 / TILES_PER_SIDE
+    reach = outermost_tile - abs(shift) - abs(zoom) / 2
+    moved = np.linspace(-reach, reach, 2 * TILES_PER_SIDE) * (1 + zoom) + shift
+    in_tiles = (moved + 0.5) * TILES_PER_SIDE - 0.5
+    return in_tiles.astype(np.float32)
 
 
 def estimate_camera_steps(thumbnails: NDArray[np.float32]) -> NDArray[np.float64]:
@@ -100,6 +118,7 @@ def estimate_camera_steps(thumbnails: NDArray[np.float32]) -> NDArray[np.float64
 
 def _estimate_step(before: Thumbnail, after: Thumbnail) -> NDArray[np.float64]:
     """Return the motion between two views in frame sides, or zeros if no camera move explains their difference."""
+    # First align the views by whole pixels, and keep the part that both show.
     side = len(before)
     right, down = _find_pixel_shift(before, after)
     rows = np.arange(BORDER + max(0, -down), side - BORDER - max(0, down))
@@ -109,16 +128,18 @@ def _estimate_step(before: Thumbnail, after: Thumbnail) -> NDArray[np.float64]:
 
     # The rest of the motion is small, so the difference is linear in it (Lucas and Kanade, 1981).
     gradient_y, gradient_x = np.gradient((overlap_before + overlap_after) / 2, 1 / side)
-    x, y = np.meshgrid((columns + 0.5) / side - 0.5, (rows + 0.5) / side - 0.5)
-    effects = np.stack([gradient_x, gradient_y, gradient_x * x + gradient_y * y], axis=-1).reshape(-1, 3)
-    difference = (overlap_before - overlap_after).ravel()
-    motion = np.linalg.lstsq(effects, difference)[0]
+    x, y = np.meshgrid((columns + 0.5) / side - 0.5, (rows + 0.5) / side - 0.5)  # in frame sides from the center
+    gradient_zoom = gradient_x * x + gradient_y * y
+    gradients = np.stack([gradient_x, gradient_y, gradient_zoom], axis=-1).reshape(-1, 3)  # [pixels, 3]
+    difference = (overlap_before - overlap_after).ravel()  # [pixels]
+    fine_motion = np.linalg.lstsq(gradients, difference)[0]
 
-    remaining = np.sum((difference - effects @ motion) ** 2)
-    total = np.sum((overlap_before - after[np.ix_(rows, columns)]) ** 2)
-    if remaining >= (1 - MIN_EXPLAINED_FRACTION) * total:
+    error_with_move = np.sum((difference - gradients @ fine_motion) ** 2)
+    error_without_move = np.sum((overlap_before - after[np.ix_(rows, columns)]) ** 2)
+    if error_with_move >= (1 - MIN_EXPLAINED_FRACTION) * error_without_move:
         return np.zeros(3)
-    return np.asarray(motion + np.array([right, down, 0]) / side)
+    coarse_motion = np.array([right, down, 0]) / side
+    return np.asarray(fine_motion + coarse_motion)
 
 
 def _find_pixel_shift(before: Thumbnail, after: Thumbnail) -> tuple[int, int]:

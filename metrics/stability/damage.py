@@ -27,9 +27,10 @@ def measure_synthetic_change(strengths: NDArray[np.float64], pixels: PixelChange
 
     A decrease of one kind does not offset the increase of another: a video that gets noisy also looks less blurred.
     """
-    changes = strengths - np.median(strengths[pixels.reference], axis=0)
-    changes[: pixels.reference.start] = 0
-    increases = np.maximum([remove_scene_changes(change, pixels.cuts) for change in changes.T], 0)
+    changes = strengths - np.median(strengths[pixels.reference], axis=0)  # [samples, kinds]
+    changes[: pixels.reference.start] = 0  # A skipped opening is not damage.
+    within_scenes = [remove_scene_changes(change, pixels.cuts) for change in changes.T]  # [kinds, samples]
+    increases = np.maximum(within_scenes, 0)
     curve = SYNTHETIC_GAIN * np.sqrt(np.mean(increases**2, axis=0))
     return running_median(pixels.discount_new_light(curve))
 
@@ -61,18 +62,22 @@ class DamageModel:
     bias: float
 
     def measure_change(self, features: SampleFeatures, pixels: PixelChanges) -> Curve:
-        """Return the increase in damage since the beginning, for every sample.
-
-        The step at a cut or at a new prompt is removed, but half of any damage beyond the level of clean videos still
-        counts. If the beginning looks unusually clean, any new view would look worse. The reference then lies halfway
-        between the beginning and that level.
-        """
-        damage = np.sum(features.values * np.array(self.weights), axis=1) + self.bias
+        """Return the increase in damage since the beginning, for every sample. It is the larger of two estimates."""
+        damage = np.sum(features.values * np.array(self.weights), axis=1) + self.bias  # [N]; clean frames are below 0
         reference = features.select_reference(pixels)
         initial = float(np.median(damage[reference]))
-        damage[: reference.start] = initial
-        cuts = np.diff(np.cumsum(pixels.cuts)[features.samples], prepend=0) > 0
-        within_scenes = remove_scene_changes(damage - initial, cuts) + min(initial, 0) / 2
-        change = np.maximum(within_scenes, (damage - max(initial, 0)) / 2)
-        curve = hold_values(np.maximum(change, 0), features.samples, len(pixels.cuts))
+        damage[: reference.start] = initial  # A skipped opening is not damage.
+
+        # The first estimate leaves out the steps at cuts and at new prompts. After an unusually clean beginning, any
+        # new view would look worse, so the increase is then measured from halfway between the beginning and 0.
+        scenes = pixels.number_scenes(features.samples)
+        starts_scene = np.diff(scenes, prepend=0) > 0
+        clean_start_offset = min(initial, 0) / 2
+        within_scenes = remove_scene_changes(damage - initial, starts_scene) + clean_start_offset
+
+        # The second estimate also counts across cuts: half of the damage beyond both the beginning and clean videos.
+        excess = (damage - max(initial, 0)) / 2
+
+        increase = np.maximum(np.maximum(within_scenes, excess), 0)
+        curve = hold_values(increase, features.samples, len(pixels.cuts))  # [samples]
         return running_median(pixels.discount_new_light(curve))

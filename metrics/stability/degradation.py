@@ -80,12 +80,15 @@ class SeverityReader(EmbeddingReader):
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         if video.num_frames < 2:
             return Score(None, {"variant": self._variant}, reason=TOO_SHORT)
-        changes = VideoChanges.measure(video, *(tables[feature] for feature in self.features_at(video.fps)))
-        scores = {
-            variant: self.build_score(changes.assess(variant, load_calibration()), video)
-            for variant in (self._variant, *list_simpler_variants(self._variant))
-        }
-        return attach_variants(scores.pop(self._variant), scores)
+        arrays = [tables[feature] for feature in self.features_at(video.fps)]  # the statistics, and any embeddings
+        changes = VideoChanges.measure(video, *arrays)
+
+        def score_variant(variant: str) -> Score:
+            return self.build_score(changes.assess(variant, load_calibration()), video)
+
+        score = score_variant(self._variant)
+        simpler_scores = {variant: score_variant(variant) for variant in list_simpler_variants(self._variant)}
+        return attach_variants(score, simpler_scores)
 
     @abstractmethod
     def build_score(self, assessment: Assessment, video: VideoFacts) -> Score:
@@ -128,8 +131,8 @@ class Degradation(SeverityReader):
 
     def score_prefix(self, prefix: Prefix) -> Score:
         onset = find_onset(prefix.series, 0, prefix.num_frames)
-        has_kinds = onset is not None and prefix.num_frames >= MIN_FRACTION_FOR_KINDS * prefix.full_num_frames
-        kinds = prefix.full_score.parts.get("kinds") if has_kinds else ""
+        is_nearly_whole = prefix.num_frames >= MIN_FRACTION_FOR_KINDS * prefix.full_num_frames
+        kinds = prefix.full_score.parts.get("kinds") if onset is not None and is_nearly_whole else ""
         return Score(prefix.value, {**onset_parts(onset, prefix.fps), "kinds": kinds}, prefix.series)
 
     def build_score(self, assessment: Assessment, video: VideoFacts) -> Score:

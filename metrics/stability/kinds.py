@@ -27,6 +27,10 @@ MIN_RELATIVE_STRENGTH = 0.6
 """A kind is reported if its evidence is at least this fraction of the strongest kind's evidence."""
 
 MAX_KINDS = 3
+"""The most kinds that are reported for one video."""
+
+STRUCTURE_WEIGHT = 0.8
+"""Keeps the loss of structure below the blur or noise from which it is derived."""
 
 
 def parse_kinds(text: object) -> tuple[str, ...]:
@@ -43,18 +47,28 @@ def weigh_kinds(change: Mapping[str, float], layout_change: float) -> dict[str, 
     """
     vivid = (change["more_chroma"] + change["more_color_spread"]) / 2
     burnt = (change["more_contrast"] + change["more_clipping"]) / 2
-    faded = (change["less_chroma"] + change["less_contrast"]) / 2
-    # A loss of contrast also weakens edges, and oversaturated colors also shift the mean and add color detail.
-    blur = max(change["less_sharpness"], change["softer_edges"] - change["less_contrast"] / 2)
-    noise = max(change["more_grain"], change["more_color_detail"] - change["more_color_spread"] / 2)
+    crushed_shadows = (change["darker"] + change["more_black"]) / 2
+
+    # Darkening also lowers the chroma and the contrast, so its share is subtracted.
+    faded = (change["less_chroma"] + change["less_contrast"]) / 2 - change["darker"]
+    flattened = change["less_contrast"] - change["darker"]
+    # Likewise, a loss of contrast also weakens the edges.
+    softened = change["softer_edges"] - change["less_contrast"] / 2
+    # And oversaturation also shifts the mean color and adds color detail.
+    color_cast = change["color_shift"] - change["more_color_spread"] / 3
+    color_noise = change["more_color_detail"] - change["more_color_spread"] / 2
+
+    blur = max(change["less_sharpness"], softened)
+    noise = max(change["more_grain"], color_noise)
     return {
         "oversaturation": max(vivid, change["more_color_spread"], burnt),
-        "color_cast": change["color_shift"] - change["more_color_spread"] / 3,
-        "darkening": max(change["darker"], (change["darker"] + change["more_black"]) / 2),
-        "washing_out": max(change["brighter"], faded - change["darker"]),
+        "color_cast": color_cast,
+        "darkening": max(change["darker"], crushed_shadows),
+        "washing_out": max(change["brighter"], faded),
         "blur": blur,
         "noise": noise,
-        "loss_of_structure": 0.8 * layout_change**2 * max(blur, noise, change["less_contrast"] - change["darker"]),
+        # The structure is lost if the layout disappears together with the detail.
+        "loss_of_structure": STRUCTURE_WEIGHT * layout_change**2 * max(blur, noise, flattened),
     }
 
 

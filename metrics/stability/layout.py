@@ -27,8 +27,8 @@ def layout_vectors(thumbnails: NDArray[np.float32]) -> NDArray[np.float64]:
     import cv2
 
     foreground = [thumbnail - cv2.GaussianBlur(thumbnail, (0, 0), BACKGROUND_SIGMA) for thumbnail in thumbnails]
-    vectors = np.array(foreground, np.float64).reshape(len(thumbnails), -1)
-    vectors -= vectors.mean(axis=1, keepdims=True)
-    flatness = np.full((len(vectors), 1), FLAT_AMPLITUDE * np.sqrt(vectors.shape[1]))
-    vectors = np.hstack([vectors, flatness])
+    pixels = np.array(foreground, np.float64).reshape(len(thumbnails), -1)  # [samples, pixels]
+    pixels -= pixels.mean(axis=1, keepdims=True)
+    flat_norm = FLAT_AMPLITUDE * np.sqrt(pixels.shape[1])  # the norm of a thumbnail that is barely not flat
+    vectors = np.hstack([pixels, np.full((len(pixels), 1), flat_norm)])  # [samples, pixels + 1]
     return np.asarray(vectors / np.linalg.norm(vectors, axis=1, keepdims=True))

@@ -22,4 +22,6 @@ NOTES = MappingProxyType(
 
 def describe_notes(notes: object) -> tuple[str, ...]:
     """Return the text of each identifier in a score's `parts["notes"]`. Earlier scores have no notes."""
-    return tuple(NOTES.get(note, note) for note in notes.split(",")) if isinstance(notes, str) and notes else ()
+    if not isinstance(notes, str) or not notes:
+        return ()
+    return tuple(NOTES.get(note, note) for note in notes.split(","))

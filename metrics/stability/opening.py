@@ -7,6 +7,7 @@ its first frames as the reference.
 from __future__ import annotations
 
 import numpy as np
+from numpy.typing import NDArray
 
 from metrics.features.base import Arrays
 from metrics.stability.features.sampling import OPENING_SAMPLES, SAMPLES_PER_SECOND
@@ -38,42 +39,66 @@ FADE_STEP = 0.08
 
 def find_reference(statistics: Arrays) -> slice:
     """Return the samples that represent the beginning, given the arrays of `ImageStatistics`."""
-    scaled = scale_statistics(statistics)[:OPENING_SAMPLES]
-    count = min(REFERENCE_SAMPLES, max(1, len(statistics["frame"]) // 3))
-    damage = select_damage_strengths(statistics["texture"]).sum(axis=1)
-    is_worse = (damage > damage[0] + MAX_ADDED_DAMAGE) | (
-        statistics["grain"] > statistics["grain"][0] + MAX_ADDED_GRAIN
-    )
-    is_usable = find_ordinary_frames(statistics, reference=None) & ~is_worse
+    third_of_video = max(1, len(statistics["frame"]) // 3)
+    start = _skip_unusual_opening(statistics)
+    return slice(start, start + min(REFERENCE_SAMPLES, third_of_video))
+
+
+def _skip_unusual_opening(statistics: Arrays) -> int:
+    """Return the first sample after a fade-in or a garbled opening, or 0 if the video has neither."""
+    scaled = scale_statistics(statistics)[:OPENING_SAMPLES]  # [samples, statistics]
+    is_usable = find_ordinary_frames(statistics, reference=None) & ~_mark_worse_than_first(statistics)
 
     def distance(first: int, second: int) -> float:
         return float(np.sqrt(np.mean((scaled[first] - scaled[second]) ** 2)))
 
-    candidates = range(1, len(scaled) - REFERENCE_SAMPLES + 1)
-    for start in candidates:
-        jump = distance(start - 1, start)
-        later_jump = max(distance(start, start + 1), distance(start + 1, start + 2))
-        if _is_fade_in(statistics, start) and distance(0, start) >= _required_difference(2 * later_jump):
-            while start + 1 in candidates and _is_fade_in(statistics, start + 1) and _gains_light(statistics, start):
-                start += 1
-            return slice(start, start + count)
-        if start <= MAX_ABRUPT_SAMPLES and is_usable[start] and jump >= _required_difference(later_jump):
-            return slice(start, start + count)
-    return slice(0, count)
+    last_candidate = len(scaled) - REFERENCE_SAMPLES
+    for sample in range(1, last_candidate + 1):
+        later_step = max(distance(sample, sample + 1), distance(sample + 1, sample + 2))
+
+        # A fade-in is gradual, so its whole change is compared with a whole second of the later change.
+        fade_settles = _settles(distance(0, sample), later_change=SAMPLES_PER_SECOND * later_step)
+        if fade_settles and _is_fade_in(statistics, sample):
+            return _follow_fade_in(statistics, sample, last_candidate)
+
+        # A garbled opening ends in a single early jump to an ordinary image.
+        jump_settles = _settles(distance(sample - 1, sample), later_change=later_step)
+        if jump_settles and sample <= MAX_ABRUPT_SAMPLES and is_usable[sample]:
+            return sample
+    return 0
 
 
-def _required_difference(later_change: float) -> float:
-    return max(MIN_DIFFERENCE, MIN_SETTLING_RATIO * later_change)
+def _mark_worse_than_first(statistics: Arrays) -> NDArray[np.bool_]:
+    """Mark the samples that have clearly more damage or grain than the first sample."""
+    damage = select_damage_strengths(statistics["texture"]).sum(axis=1)
+    grain = statistics["grain"]
+    has_more_damage = damage > damage[0] + MAX_ADDED_DAMAGE
+    has_more_grain = grain > grain[0] + MAX_ADDED_GRAIN
+    return np.asarray(has_more_damage | has_more_grain)
+
+
+def _settles(change: float, later_change: float) -> bool:
+    """Return whether a change is large, and the video is steady after it."""
+    return change >= max(MIN_DIFFERENCE, MIN_SETTLING_RATIO * later_change)
 
 
 def _is_fade_in(statistics: Arrays, sample: int) -> bool:
     """Return whether the first sample looks like a faded version of a later one, and that one is not a white-out."""
     lightness, contrast = statistics["lightness"], statistics["contrast"]
-    gain = contrast[sample] - contrast[0]
-    return bool(gain > MIN_FADE_CONTRAST or (lightness[sample] > 2 * lightness[0] and gain > -MIN_FADE_CONTRAST))
+    contrast_gain = contrast[sample] - contrast[0]
+    gains_contrast = contrast_gain > MIN_FADE_CONTRAST
+    keeps_contrast = contrast_gain > -MIN_FADE_CONTRAST
+    doubles_lightness = lightness[sample] > 2 * lightness[0]
+    return bool(gains_contrast or (doubles_lightness and keeps_contrast))
 
 
-def _gains_light(statistics: Arrays, sample: int) -> bool:
-    """Return whether the fade continues to the next sample."""
-    lightness, contrast = (statistics[name][sample : sample + 2] for name in ("lightness", "contrast"))
-    return bool(contrast[1] - contrast[0] > FADE_STEP or lightness[1] > (1 + FADE_STEP) * lightness[0])
+def _follow_fade_in(statistics: Arrays, start: int, last_candidate: int) -> int:
+    """Return the sample at which a fade-in that has reached `start` is complete, at most `last_candidate`."""
+    lightness, contrast = statistics["lightness"], statistics["contrast"]
+    for sample in range(start, last_candidate):
+        gains_contrast = contrast[sample + 1] - contrast[sample] > FADE_STEP
+        gains_lightness = lightness[sample + 1] > (1 + FADE_STEP) * lightness[sample]
+        fade_continues = (gains_contrast or gains_lightness) and _is_fade_in(statistics, sample + 1)
+        if not fade_continues:
+            return sample
+    return last_candidate

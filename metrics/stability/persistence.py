@@ -41,7 +41,7 @@ def classify_persistence(series: Series, num_frames: int) -> Persistence | None:
     fps = float(np.array(series["fps"], float)[0])
     if num_frames - onset <= LASTING_SECONDS * fps:
         return "only_at_end"
-    # The stored `degraded` may have looked at frames after `num_frames`.
+    # The stored `degraded` may have looked at frames after `num_frames`, so it is computed again without them.
     frames = np.array(series["frame"], int)
     is_kept = frames < num_frames
     prefix = build_series(frames[is_kept].tolist(), np.array(series["severity"], float)[is_kept], fps)
@@ -64,7 +64,9 @@ def find_degraded_spans(score: ScoreLike, num_frames: int) -> list[tuple[int, in
         return []
     if not any(score.series.get("degraded", ())):
         return [(int(onset), num_frames)]
-    frames = [*(int(frame or 0) for frame in score.series["frame"]), num_frames]
+    frames = [int(frame or 0) for frame in score.series["frame"]]
+    frames.append(num_frames)  # the stop of a range that lasts to the end
     is_degraded = np.array(score.series["degraded"], dtype=bool)
-    edges = np.flatnonzero(np.diff(is_degraded, prepend=False, append=False))  # a start, a stop, a start, ...
-    return [(frames[start], frames[stop]) for start, stop in edges.reshape(-1, 2)]
+    changes_state = np.diff(is_degraded, prepend=False, append=False)
+    sample_ranges = np.flatnonzero(changes_state).reshape(-1, 2)  # Starts and stops alternate.
+    return [(frames[start], frames[stop]) for start, stop in sample_ranges]

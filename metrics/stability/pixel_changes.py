@@ -7,7 +7,7 @@ changed. A running median removes flashes.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 import numpy as np
@@ -59,7 +59,12 @@ class PixelChanges:
 
     def discount_new_light(self, damage: Curve) -> Curve:
         """Discount a network's curve where a new prompt may have changed the light, which networks take for damage."""
-        return np.asarray(np.where(self.is_relit, discount_requested_change(damage, self.switches), damage))
+        discounted = discount_requested_change(damage, self.switches)
+        return np.asarray(np.where(self.is_relit, discounted, damage))
+
+    def number_scenes(self, samples: NDArray[np.intp]) -> NDArray[np.intp]:
+        """Return a number for the scene of each of these samples. It starts at 0, and rises at every cut."""
+        return np.cumsum(self.cuts, dtype=np.intp)[samples]
 
 
 def measure_changes(statistics: Arrays, switch_frames: Sequence[int] = ()) -> PixelChanges:
@@ -69,50 +74,75 @@ def measure_changes(statistics: Arrays, switch_frames: Sequence[int] = ()) -> Pi
         statistics: The arrays of `ImageStatistics`, for two or more samples.
         switch_frames: The first frame of each prompt after the first.
     """
-    layouts = layout_vectors(statistics["thumbnail"])
-    reference = find_reference(statistics)
-    first = reference.start
-    cuts = find_scene_changes(statistics, layouts, first)
-    cuts[: first + 1] = False
-    if cuts[reference].any():  # The opening shot is a single sample or two.
-        reference = slice(first, first + 1)
-    samples = np.searchsorted(statistics["frame"], switch_frames).tolist()
-    switches = sorted({sample for sample in samples if first < sample < len(cuts)})
+    layouts = layout_vectors(statistics["thumbnail"])  # [samples, components]
+    reference, cuts = _find_reference_and_cuts(statistics, layouts)
+    num_samples = len(cuts)
+    switch_samples = np.searchsorted(statistics["frame"], switch_frames).tolist()
+    switches = sorted({sample for sample in switch_samples if reference.start < sample < num_samples})
     is_blank = statistics["contrast"] < BLANK_CONTRAST
     new_view = measure_new_view(statistics)
 
-    change = {}
+    changes = {}
     for name in STATISTICS:
-        values = statistics[name] - np.median(statistics[name][reference])
-        values[:first] = 0
-        values = remove_scene_changes(values, cuts)
+        change = statistics[name] - np.median(statistics[name][reference])
+        change[: reference.start] = 0  # A skipped opening is not a change.
+        change = remove_scene_changes(change, cuts)
         if name not in NEVER_REQUESTED:
-            unexplained = (1 - new_view) * discount_requested_change(values, switches)
-            values = np.where(is_blank, values, unexplained)
-        change[name] = running_median(values)
+            # A new view or a new prompt explains a new look, but never a blank frame.
+            unexplained = (1 - new_view) * discount_requested_change(change, switches)
+            change = np.where(is_blank, change, unexplained)
+        changes[name] = running_median(change)
 
-    signed = {
-        "more_chroma": change["chroma"],
-        "less_chroma": -change["chroma"],
-        "color_shift": np.hypot(change["green_red"], change["blue_yellow"]),
-        "more_color_spread": change["color_spread"],
-        "less_color_spread": -change["color_spread"],
-        "darker": -change["lightness"],
-        "brighter": change["lightness"],
-        "more_contrast": change["contrast"],
-        "less_contrast": -change["contrast"],
-        "softer_edges": -change["edges"],
-        "less_sharpness": -change["sharpness"],
-        "harder_edges": change["edges"],
-        "more_grain": change["grain"],
-        "more_color_detail": change["color_detail"],
-        "more_black": change["black"],
-        "more_clipping": change["clipped"],
-    }
-    layout_change = np.clip(1 - running_median(layouts @ layouts[reference].mean(axis=0)), 0, 1)
+    layout_similarity = running_median(layouts @ layouts[reference].mean(axis=0))
+    layout_change = np.clip(1 - layout_similarity, 0, 1)
     discount = 1 + MOTION_DISCOUNT * layout_change
-    signals = {name: np.maximum(curve, 0) / discount for name, curve in signed.items()}
-    light = np.log(statistics["lightness"] + 1)
-    is_relit = (np.abs(light - np.median(light[reference])) > np.log(RELIT_RATIO)) & ~is_blank
-    cuts |= mark_transitions(len(cuts), switches)
-    return PixelChanges(signals, layout_change, reference, cuts, switches, is_relit, new_view)
+    return PixelChanges(
+        signals={name: signal / discount for name, signal in _split_by_direction(changes).items()},
+        layout_change=layout_change,
+        reference=reference,
+        cuts=cuts | mark_transitions(num_samples, switches),
+        switches=switches,
+        is_relit=_mark_new_light(statistics["lightness"], reference) & ~is_blank,
+        new_view=new_view,
+    )
+
+
+def _find_reference_and_cuts(statistics: Arrays, layouts: NDArray[np.float64]) -> tuple[slice, NDArray[np.bool_]]:
+    """Return the samples that represent the beginning, and whether each later sample is the first of a new scene."""
+    reference = find_reference(statistics)
+    first = reference.start
+    cuts = find_scene_changes(statistics, layouts, first)
+    cuts[: first + 1] = False  # The end of a skipped opening is not a cut.
+    if cuts[reference].any():  # The opening shot is a single sample or two.
+        reference = slice(first, first + 1)
+    return reference, cuts
+
+
+def _split_by_direction(changes: Mapping[str, Curve]) -> dict[str, Curve]:
+    """Turn the signed change of each statistic into non-negative signals, one for each direction that can be damage."""
+    signed = {
+        "more_chroma": changes["chroma"],
+        "less_chroma": -changes["chroma"],
+        "color_shift": np.hypot(changes["green_red"], changes["blue_yellow"]),
+        "more_color_spread": changes["color_spread"],
+        "less_color_spread": -changes["color_spread"],
+        "darker": -changes["lightness"],
+        "brighter": changes["lightness"],
+        "more_contrast": changes["contrast"],
+        "less_contrast": -changes["contrast"],
+        "softer_edges": -changes["edges"],
+        "less_sharpness": -changes["sharpness"],
+        "harder_edges": changes["edges"],
+        "more_grain": changes["grain"],
+        "more_color_detail": changes["color_detail"],
+        "more_black": changes["black"],
+        "more_clipping": changes["clipped"],
+    }
+    return {name: np.maximum(curve, 0) for name, curve in signed.items()}
+
+
+def _mark_new_light(lightness: Curve, reference: slice) -> NDArray[np.bool_]:
+    """Mark the samples that are darker or brighter than the beginning by more than `RELIT_RATIO`."""
+    log_lightness = np.log(lightness + 1)
+    log_ratio = log_lightness - np.median(log_lightness[reference])
+    return np.asarray(np.abs(log_ratio) > np.log(RELIT_RATIO))

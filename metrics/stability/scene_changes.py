@@ -46,6 +46,9 @@ Pure noise has the same amount of detail everywhere.
 MAX_SIMILARITY = 0.4
 """Layouts that correlate less than this belong to different scenes."""
 
+MIN_STEP = 1.0
+"""The smallest change of the statistics at a cut, in units of `CONTENT_VARIATION`."""
+
 MIN_STEP_RATIO = 2.0
 """Factor by which the change of the statistics at a cut exceeds their change in the adjacent seconds."""
 
@@ -66,13 +69,26 @@ def find_scene_changes(statistics: Arrays, layouts: NDArray[np.float64], referen
         layouts: The layout vector of each sample.
         reference: Index of the sample that represents the beginning.
     """
-    steps = np.sqrt(np.mean(np.diff(scale_statistics(statistics), axis=0) ** 2, axis=1))
+    # Step i leads from sample i to sample i + 1.
+    differences = np.diff(scale_statistics(statistics), axis=0)  # [steps, statistics]
+    step_sizes = np.sqrt(np.mean(differences**2, axis=1))
+    is_isolated_jump = step_sizes > np.maximum(MIN_STEP, MIN_STEP_RATIO * _find_largest_neighbors(step_sizes))
+
+    layout_similarity = np.sum(layouts[:-1] * layouts[1:], axis=1)
+    changes_layout = layout_similarity < MAX_SIMILARITY
+
+    is_ordinary = find_ordinary_frames(statistics, reference)
+    joins_ordinary_frames = is_ordinary[:-1] & is_ordinary[1:]
+
+    is_cut = is_isolated_jump & changes_layout & joins_ordinary_frames
+    return np.concatenate([[False], is_cut])
+
+
+def _find_largest_neighbors(steps: NDArray[np.float64]) -> NDArray[np.float64]:
+    """Return, for each step, the largest of the two steps before it and the one after it. This limits the lookahead."""
     padded = np.pad(steps, 2)
-    neighbors = np.max([padded[:-4], padded[1:-3], padded[3:-1]], axis=0)  # only one sample ahead
-    similarity = np.sum(layouts[:-1] * layouts[1:], axis=1)
-    jumps = (similarity < MAX_SIMILARITY) & (steps > np.maximum(1, MIN_STEP_RATIO * neighbors))
-    ordinary = find_ordinary_frames(statistics, reference)
-    return np.concatenate([[False], jumps & ordinary[:-1] & ordinary[1:]])
+    two_before, one_before, one_after = padded[:-4], padded[1:-3], padded[3:-1]
+    return np.asarray(np.max([two_before, one_before, one_after], axis=0))
 
 
 def remove_scene_changes(change: NDArray[np.float64], cuts: NDArray[np.bool_]) -> NDArray[np.float64]:
@@ -84,17 +100,22 @@ def remove_scene_changes(change: NDArray[np.float64], cuts: NDArray[np.bool_]) -
         >>> remove_scene_changes(np.array([0.0, 1.0, 9.0, 10.0, 0.0]), np.array([0, 0, 1, 0, 1], bool)).tolist()
         [0.0, 1.0, 1.0, 2.0, 0.0]
     """
-    within_scenes = change - np.cumsum(np.where(cuts, np.diff(change, prepend=0), 0))
-    return np.asarray(np.clip(within_scenes, np.minimum(change, 0), np.maximum(change, 0)))
+    steps_at_cuts = np.where(cuts, np.diff(change, prepend=0), 0)
+    within_scenes = change - np.cumsum(steps_at_cuts)
+    lowest, highest = np.minimum(change, 0), np.maximum(change, 0)  # between 0 and the original change
+    return np.asarray(np.clip(within_scenes, lowest, highest))
 
 
 def find_ordinary_frames(statistics: Arrays, reference: int | None) -> NDArray[np.bool_]:
     """Return whether each sample looks like a real scene, or like the sample `reference`."""
-    ordinary: NDArray[np.bool_] = statistics["edges"] - statistics["grain"] >= MIN_EDGES_OVER_GRAIN
+    edges_over_grain = statistics["edges"] - statistics["grain"]
+    is_ordinary: NDArray[np.bool_] = edges_over_grain >= MIN_EDGES_OVER_GRAIN
     for name, (low, high) in ORDINARY_RANGES.items():
         values = statistics[name]
-        usual = (low <= values) & (values <= high)
-        if reference is not None:
-            usual |= np.abs(values - values[reference]) <= BEGINNING_TOLERANCE * CONTENT_VARIATION[name]
-        ordinary &= usual
-    return ordinary
+        is_in_range = (low <= values) & (values <= high)
+        if reference is None:
+            is_ordinary &= is_in_range
+        else:
+            resembles_reference = np.abs(values - values[reference]) <= BEGINNING_TOLERANCE * CONTENT_VARIATION[name]
+            is_ordinary &= is_in_range | resembles_reference
+    return is_ordinary

@@ -59,10 +59,10 @@ def measure_severity_level(severity: Curve, fps: float) -> Curve:
     the last `FINAL_MEAN_SECONDS`. One sample more or less therefore moves the highest level by at most a seventh of the
     curve's range. `severity` has the shape [samples] or [videos, samples].
     """
-    rate = min(fps, SAMPLES_PER_SECOND)
-    num_averaged = int(FINAL_MEAN_SECONDS * rate) + 1
+    sample_rate = min(fps, SAMPLES_PER_SECOND)
+    num_averaged = int(FINAL_MEAN_SECONDS * sample_rate) + 1
     final_mean = severity[..., -num_averaged:].mean(axis=-1, keepdims=True)
-    first_undecided = max(0, severity.shape[-1] - int(LASTING_SECONDS * rate))
+    first_undecided = max(0, severity.shape[-1] - int(LASTING_SECONDS * sample_rate))
 
     level = measure_lasting_level(severity, fps, LASTING_SECONDS, final_seconds=0)
     level[..., first_undecided:] = np.minimum(severity[..., first_undecided:], final_mean)
@@ -76,27 +76,40 @@ def measure_lasting_level(values: Curve, fps: float, seconds: float, final_secon
     `final_seconds` (at most half of all samples) have no level of their own: they get negative infinity.
     `values` has the shape [samples] or [videos, samples].
     """
-    rate = min(fps, SAMPLES_PER_SECOND)
-    ahead = int(seconds * rate)
-    num_samples = values.shape[-1]
-    padded = np.concatenate([values, np.full((*values.shape[:-1], ahead), np.inf)], axis=-1)
-    windows = np.sort(sliding_window_view(padded, ahead + 1, axis=-1), axis=-1)
-    kept = windows[..., 0]
-    if rate == SAMPLES_PER_SECOND:
+    sample_rate = min(fps, SAMPLES_PER_SECOND)
+    windows = _sort_windows_ahead(values, num_ahead=int(seconds * sample_rate))  # [..., samples, window]
+    lowest = windows[..., 0]
+    if sample_rate == SAMPLES_PER_SECOND:  # At a lower rate, one sample covers too much time to be tolerated.
+        second_lowest = windows[..., 1]
         is_complete = np.isfinite(windows[..., -1])
-        kept = np.where(is_complete, windows[..., 1], kept)
-    level = np.minimum(values, kept)
-    undecided = min(max(int(final_seconds * rate) - 1, 0), num_samples // 2)
-    level[..., num_samples - undecided :] = -np.inf
+        lowest = np.where(is_complete, second_lowest, lowest)
+    level = np.minimum(values, lowest)  # The tolerated sample cannot be the first one.
+
+    num_samples = values.shape[-1]
+    num_final = max(int(final_seconds * sample_rate) - 1, 0)
+    num_undecided = min(num_final, num_samples // 2)
+    level[..., num_samples - num_undecided :] = -np.inf
     return np.asarray(level)
+
+
+def _sort_windows_ahead(values: Curve, num_ahead: int) -> NDArray[np.float64]:
+    """Return each sample and the `num_ahead` samples after it, in ascending order. Those past the end are infinite."""
+    past_the_end = np.full((*values.shape[:-1], num_ahead), np.inf)
+    padded = np.concatenate([values, past_the_end], axis=-1)
+    return np.sort(sliding_window_view(padded, num_ahead + 1, axis=-1), axis=-1)
 
 
 def build_series(frames: list[int], severity: Curve, fps: float) -> Series:
     """Return the series of a score, with the samples at which the video is degraded."""
-    fails = measure_severity_level(severity, fps) >= CLEAR
-    recovers = -measure_severity_level(-severity, fps) < VISIBLE
-    last_event = np.maximum.accumulate(np.where(fails | recovers, np.arange(len(severity)), 0))
-    degraded = fails[last_event].astype(int).tolist()
+    lasting_minimum = measure_severity_level(severity, fps)
+    lasting_maximum = -measure_severity_level(-severity, fps)
+    fails = lasting_minimum >= CLEAR
+    recovers = lasting_maximum < VISIBLE
+
+    # A sample that neither fails nor recovers keeps the state of the latest sample that did.
+    deciding_samples = np.where(fails | recovers, np.arange(len(severity)), 0)
+    latest_deciding_sample = np.maximum.accumulate(deciding_samples)
+    degraded = fails[latest_deciding_sample].astype(int).tolist()
     return {
         "frame": list(frames),
         "severity": to_json_list(severity),
@@ -110,7 +123,7 @@ def summarize_severity(series: Series, start: int, stop: int) -> float | None:
     """Return the highest severity that lasts in frames start <= i < stop, or None if there are no such frames."""
     if stop <= start or not series.get("severity"):
         return None
-    if "degraded" not in series:
+    if _is_version_1(series):
         return severity_version_1.summarize_severity(series, start, stop)
     return float(_measure_window(series, start, stop).max())
 
@@ -123,17 +136,20 @@ def find_onset(series: Series, start: int = 0, stop: int | None = None) -> int |
     stop = int(frames[-1]) + 1 if stop is None else stop
     if stop <= start:
         return None
-    if "degraded" not in series:
+    if _is_version_1(series):
         return severity_version_1.find_onset(series, start, stop)
-    clear = np.flatnonzero(_measure_window(series, start, stop) >= CLEAR)
-    if len(clear) == 0:
+    clear_samples = np.flatnonzero(_measure_window(series, start, stop) >= CLEAR)  # counted from `start`
+    if len(clear_samples) == 0:
         return None
-    return start if clear[0] == 0 else int(frames[frames >= start][clear[0]])
+    if clear_samples[0] == 0:  # The range is degraded from its first frame, which need not be a sample.
+        return start
+    frames_from_start = frames[frames >= start]
+    return int(frames_from_start[clear_samples[0]])
 
 
 def can_measure_batch(series: Columns) -> bool:
     """Return whether `measure_batch_levels` and `find_batch_onsets` apply. They do not read series of version 1."""
-    return "degraded" in series and share_samples(series)
+    return not _is_version_1(series) and share_samples(series)
 
 
 def measure_batch_levels(series: Columns, start: int, stop: int) -> NDArray[np.float64]:
@@ -144,18 +160,26 @@ def measure_batch_levels(series: Columns, start: int, stop: int) -> NDArray[np.f
 
 def find_batch_onsets(series: Columns, start: int, stop: int) -> NDArray[np.float64]:
     """Return the result of `find_onset` for several videos, with NaN for a video that has no onset."""
-    is_clear = measure_batch_levels(series, start, stop) >= CLEAR
+    is_clear = measure_batch_levels(series, start, stop) >= CLEAR  # [videos, samples]
     frames = series["frame"][0]
-    onset_by_sample = np.concatenate([[start], frames[frames >= start][1:]])
-    return np.where(is_clear.any(axis=1), onset_by_sample[is_clear.argmax(axis=1)], np.nan)
+    frames_from_start = frames[frames >= start]
+    onset_by_sample = np.concatenate([[start], frames_from_start[1:]])
+    first_clear_samples = is_clear.argmax(axis=1)  # [videos]
+    return np.where(is_clear.any(axis=1), onset_by_sample[first_clear_samples], np.nan)
+
+
+def _is_version_1(series: Series | Columns) -> bool:
+    return "degraded" not in series
 
 
 def _measure_window(series: Series, start: int, stop: int) -> Curve:
+    """Return the lasting severity of the samples in frames start <= i < stop."""
     values = window_values(np.array(series["frame"], float), np.array(series["severity"], float), start, stop)
     return _measure_level(values, series["fps"][0], has_version="version" in series)
 
 
 def _measure_level(severity: Curve, stored_fps: float | None, *, has_version: bool) -> Curve:
+    """Return the lasting severity by the rule that the series was stored with. Versions 2 and 3 state no version."""
     fps = stored_fps or SAMPLES_PER_SECOND
     if not has_version:
         return measure_lasting_level(severity, fps, LASTING_SECONDS, VERSION_3_FINAL_SECONDS)

@@ -54,7 +54,8 @@ def load_directions() -> NDArray[np.float64]:
     """Return [4, 768]: the directions from the clean descriptions to each kind of degraded description."""
     with resources.files("metrics.stability").joinpath(EMBEDDINGS_FILE).open("rb") as stream:
         embeddings = np.load(stream, allow_pickle=False).astype(np.float64)
-    return np.asarray(embeddings[:-1] - embeddings[-1])
+    degraded, clean = embeddings[:-1], embeddings[-1]
+    return np.asarray(degraded - clean)
 
 
 def measure_siglip_changes(embeddings: Arrays, statistics: Arrays, pixels: PixelChanges) -> dict[str, Curve]:
@@ -69,23 +70,42 @@ def measure_siglip_changes(embeddings: Arrays, statistics: Arrays, pixels: Pixel
         statistics: The arrays of `ImageStatistics`.
         pixels: Provides the beginning of the video and its cuts.
     """
-    vectors = embeddings["embedding"].astype(np.float64)
+    # Only N of the samples have an embedding.
+    vectors = embeddings["embedding"].astype(np.float64)  # [N, 768]
     vectors /= np.linalg.norm(vectors, axis=1, keepdims=True)
-    samples = locate_embeddings(embeddings, statistics)
-    scenes = np.cumsum(pixels.cuts)[samples]
-    cuts = np.diff(scenes, prepend=0) > 0
-    first = min(int(np.searchsorted(samples, pixels.reference.start)), len(vectors) - 1)
-    vectors[:first] = vectors[first]
-    count = min(REFERENCE_EMBEDDINGS, max(1, len(vectors) // 3), np.sum(scenes[first:] == scenes[first]))
-    beginning = vectors[first : first + count].mean(axis=0)
+    samples = locate_embeddings(embeddings, statistics)  # [N]
+    scenes = pixels.number_scenes(samples)
+    starts_scene = np.diff(scenes, prepend=0) > 0
 
-    resemblance = vectors @ load_directions().T
-    initial = load_directions() @ beginning
-    changes = [remove_scene_changes(change, cuts) for change in (resemblance - initial).T]
+    reference = _select_reference(samples, scenes, pixels.reference.start)
+    vectors[: reference.start] = vectors[reference.start]  # A skipped opening is not a change.
+    beginning = vectors[reference].mean(axis=0)  # [768]
+
+    # How much more each embedding resembles each kind of degraded description than the clean descriptions.
+    resemblance = vectors @ load_directions().T  # [N, kinds]
+    initial_resemblance = load_directions() @ beginning  # [kinds]
+    changes = resemblance - initial_resemblance
+    within_scenes = [remove_scene_changes(change, starts_scene) for change in changes.T]  # [kinds, N]
+    increases = np.maximum(within_scenes, 0)
+    tolerated_resemblance = max(initial_resemblance.mean(), ORDINARY_RESEMBLANCE)
+
+    cosine_distance = 1 - vectors @ beginning / np.linalg.norm(beginning)  # [N]
     signals = {
-        "description_change": np.sqrt(np.mean(np.maximum(changes, 0) ** 2, axis=0)),
-        "description_excess": resemblance.mean(axis=1) - max(initial.mean(), ORDINARY_RESEMBLANCE),
-        "content_change": remove_scene_changes(1 - vectors @ beginning / np.linalg.norm(beginning), cuts),
+        "description_change": np.sqrt(np.mean(increases**2, axis=0)),
+        "description_excess": resemblance.mean(axis=1) - tolerated_resemblance,
+        "content_change": remove_scene_changes(cosine_distance, starts_scene),
     }
-    curves = {name: hold_values(np.maximum(curve, 0), samples, len(pixels.cuts)) for name, curve in signals.items()}
-    return {name: pixels.discount_new_light(curve) for name, curve in curves.items()}
+    curves = {}
+    for name, signal in signals.items():
+        at_every_sample = hold_values(np.maximum(signal, 0), samples, len(pixels.cuts))
+        curves[name] = pixels.discount_new_light(at_every_sample)
+    return curves
+
+
+def _select_reference(samples: NDArray[np.intp], scenes: NDArray[np.intp], first_sample: int) -> slice:
+    """Return the embeddings that represent the beginning: the first ones from `first_sample` on, within one scene."""
+    first = int(np.searchsorted(samples, first_sample))
+    first = min(first, len(samples) - 1)  # A short video may have no embedding after its opening.
+    num_in_scene = int(np.sum(scenes[first:] == scenes[first]))
+    third_of_video = max(1, len(samples) // 3)
+    return slice(first, first + min(REFERENCE_EMBEDDINGS, num_in_scene, third_of_video))

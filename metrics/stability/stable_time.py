@@ -50,12 +50,14 @@ class StableTime(SeverityReader):
         if fps is None or stop <= start:
             return None
         onset = find_onset(series, start, stop)
-        return ((stop if onset is None else onset) - start) / fps
+        end = stop if onset is None else onset
+        return (end - start) / fps
 
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
         if stop <= start or not can_measure_batch(series):
             return window_each_video(self, series, start, stop)
-        ends = np.nan_to_num(find_batch_onsets(series, start, stop), nan=stop)
+        onsets = find_batch_onsets(series, start, stop)  # [videos], NaN without an onset
+        ends = np.nan_to_num(onsets, nan=stop)
         return np.asarray((ends - start) / series["fps"][:, 0])
 
     def score_prefix(self, prefix: Prefix) -> Score:

@@ -25,19 +25,22 @@ def measure_subject_distance(statistics: Arrays, embeddings: Arrays, video: Vide
         embeddings: The arrays of `Embeddings` with DINOv2.
         video: Gives the prompt switches.
     """
-    samples = locate_embeddings(embeddings, statistics)
+    samples = locate_embeddings(embeddings, statistics)  # [N]; only N of the samples have an embedding
     opening = find_reference(statistics)
     is_usable = samples >= opening.start  # A fade-in or a garbled first frame is no reference.
     is_reference = is_usable & (samples < opening.stop)
-    is_reference[is_usable.argmax()] = True  # A late opening may fall between two embedded samples.
+    first_usable = is_usable.argmax()
+    is_reference[first_usable] = True  # A late opening may fall between two embedded samples.
     if isinstance(video.prompt, PromptSchedule):
-        for switch in np.searchsorted(statistics["frame"], video.prompt.switch_frames):
+        switch_samples = np.searchsorted(statistics["frame"], video.prompt.switch_frames)
+        for switch in switch_samples:
             is_reference |= (switch <= samples) & (samples < switch + SETTLING_SAMPLES)
 
-    vectors = embeddings["subject"].astype(np.float64)
+    vectors = embeddings["subject"].astype(np.float64)  # [N, 384]
     vectors /= np.linalg.norm(vectors, axis=1, keepdims=True)
     distances = np.zeros(len(samples))
     for row in np.flatnonzero(is_usable & ~is_reference):
         earlier_references = vectors[np.flatnonzero(is_reference[:row])]
-        distances[row] = 1 - np.max(earlier_references @ vectors[row])
+        similarities = earlier_references @ vectors[row]
+        distances[row] = 1 - similarities.max()
     return hold_values(np.clip(distances, 0, 1), samples, len(statistics["frame"]))

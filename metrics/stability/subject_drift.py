@@ -90,7 +90,8 @@ class SubjectDrift(EmbeddingReader):
             return window_each_video(self, series, start, stop)
         distances = window_values(series["frame"][0], series["distance"], start, stop)
         fps = series["fps"][0, 0] or SAMPLES_PER_SECOND
-        return np.asarray(measure_lasting_level(distances, fps, LASTING_SECONDS, FINAL_SECONDS).max(axis=1))
+        levels = measure_lasting_level(distances, fps, LASTING_SECONDS, FINAL_SECONDS)  # [videos, samples]
+        return np.asarray(levels.max(axis=1))
 
     def score_prefix(self, prefix: Prefix) -> Score:
         if prefix.num_frames < MIN_SECONDS * prefix.fps:
@@ -106,18 +107,21 @@ def score_subject_drift(statistics: Arrays, embeddings: Arrays, threshold: float
     distance = measure_subject_distance(statistics, embeddings, video).round(DISTANCE_DECIMALS)
     series = {"frame": statistics["frame"].tolist(), "distance": to_json_list(distance), "fps": [float(video.fps)]}
     onset = find_subject_onset(series, video.num_frames, threshold)
-    return Score(float(_measure_level(series, 0, video.num_frames).max()), onset_parts(onset, video.fps), series)
+    drift = float(_measure_level(series, 0, video.num_frames).max())
+    return Score(drift, onset_parts(onset, video.fps), series)
 
 
 def find_subject_onset(series: Series, stop: int, threshold: float) -> int | None:
     """Return the first frame before `stop` from which the distance stays at or above a threshold, or None."""
-    changed = np.flatnonzero(_measure_level(series, 0, stop) >= threshold)
-    if len(changed) == 0:
+    changed_samples = np.flatnonzero(_measure_level(series, 0, stop) >= threshold)
+    if len(changed_samples) == 0:
         return None
-    return int(np.array(series["frame"], int)[changed[0]])
+    frames = np.array(series["frame"], int)
+    return int(frames[changed_samples[0]])
 
 
 def _measure_level(series: Series, start: int, stop: int) -> Curve:
+    """Return, for each sample in frames start <= i < stop, the distance that lasts from that sample on."""
     distances = window_values(np.array(series["frame"], float), np.array(series["distance"], float), start, stop)
     fps = series["fps"][0] or SAMPLES_PER_SECOND
     return measure_lasting_level(distances, fps, LASTING_SECONDS, FINAL_SECONDS)

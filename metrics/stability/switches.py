@@ -3,7 +3,7 @@
 The prompts themselves are not read. Any switch may change the look of the video within a short transition, and one
 prompt may change it slowly, as for nightfall. Drift that continues through several prompts is not discounted.
 
-Example:
+Example: a drift by 1 per sample. With one switch, only the first prompt's drift remains. With two, more of it does.
     >>> drift = np.arange(30.0)
     >>> float(discount_requested_change(drift, [10])[-1]), float(discount_requested_change(drift, [10, 20])[-1])
     (9.0, 15.0)
@@ -20,6 +20,7 @@ from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve
 from metrics.stability.scene_changes import remove_scene_changes
 
 TRANSITION_SAMPLES = 2 * SAMPLES_PER_SECOND
+"""The number of samples after a switch in which the look may change freely."""
 
 
 def mark_transitions(count: int, switches: Sequence[int]) -> NDArray[np.bool_]:
@@ -35,11 +36,18 @@ def discount_requested_change(change: Curve, switches: Sequence[int]) -> Curve:
     if not switches:
         return change
     change = remove_scene_changes(change, mark_transitions(len(change), switches))
-    samples = np.arange(len(change))
     stops = [*switches[1:], len(change)]
-    by_prompt = [
-        change[np.clip(samples, start - 1, stop - 1)] - change[start - 1]
-        for start, stop in zip(switches, stops, strict=True)
-    ]
-    largest = np.maximum(np.max(np.sign(change) * by_prompt, axis=0), 0)
-    return np.asarray(np.sign(change) * np.maximum(np.abs(change) - largest, 0))
+    by_prompt = [_isolate_change(change, start, stop) for start, stop in zip(switches, stops, strict=True)]
+
+    # Only a prompt that moved the video in the direction of the whole change can explain a part of it.
+    direction = np.sign(change)
+    contributions = direction * by_prompt  # [prompts, samples]
+    largest_contribution = np.maximum(contributions.max(axis=0), 0)
+    unexplained = np.maximum(np.abs(change) - largest_contribution, 0)
+    return np.asarray(direction * unexplained)
+
+
+def _isolate_change(change: Curve, start: int, stop: int) -> Curve:
+    """Return the part of a change that arises in samples start <= i < stop. It is 0 before them, and constant after."""
+    held_samples = np.clip(np.arange(len(change)), start - 1, stop - 1)
+    return np.asarray(change[held_samples] - change[start - 1])

@@ -64,11 +64,13 @@ def variant_of(model: str) -> str:
     Raises:
         SettingError: `model` is neither a variant nor the path of a local copy of a variant's checkpoint.
     """
-    if (name := model.partition("@")[0] if model.startswith(HUB_PREFIX) else model) in LABELS:
+    is_hub_name = model.startswith(HUB_PREFIX)
+    name = model.partition("@")[0] if is_hub_name else model  # without the revision
+    if name in LABELS:
         return name
     folder = Path(model)
-    if not model.startswith(HUB_PREFIX) and (folder.is_absolute() or (folder / "config.json").is_file()):
-        config = folder / "config.json"
+    config = folder / "config.json"
+    if not is_hub_name and (folder.is_absolute() or config.is_file()):
         # Results can be opened on a machine that lacks the folder, and then only its name is known.
         description = config.read_text("utf-8", errors="replace") if os.access(config, os.R_OK) else model
         return DINOV2 if "dinov2" in description else SIGLIP
@@ -79,7 +81,9 @@ def variant_of(model: str) -> str:
 
 def list_simpler_variants(variant: str) -> tuple[str, ...]:
     """Return the variants whose results are computed and stored together with this one."""
-    return BUNDLED[BUNDLED.index(variant) + 1 :] if variant in BUNDLED else BUNDLED
+    if variant not in BUNDLED:
+        return BUNDLED
+    return BUNDLED[BUNDLED.index(variant) + 1 :]
 
 
 def attach_variants(score: Score, others: Mapping[str, Score]) -> Score:
@@ -93,7 +97,8 @@ def attach_variants(score: Score, others: Mapping[str, Score]) -> Score:
 
 def list_variants(score: ScoreLike) -> tuple[str, ...]:
     """Return the variants whose results a `degradation` or `stable_time` score has, starting with its own."""
-    return (str(score.parts.get("variant")), *(name for name in BUNDLED if f"{name}_value" in score.parts))
+    attached = [name for name in BUNDLED if f"{name}_value" in score.parts]
+    return (str(score.parts.get("variant")), *attached)
 
 
 def view_variant(score: ScoreLike, variant: str) -> Score:
@@ -102,16 +107,19 @@ def view_variant(score: ScoreLike, variant: str) -> Score:
         return Score(score.value, score.parts, score.series, score.reason)
     parts = _remove_prefix(score.parts, f"{variant}_") | {"variant": variant}
     value = parts.pop("value")
-    view = Score(None if value is None else float(value), parts, _remove_prefix(score.series, f"{variant}_"))
+    series = _remove_prefix(score.series, f"{variant}_")
+    view = Score(None if value is None else float(value), parts, series)
     simpler = {name: view_variant(score, name) for name in list_simpler_variants(variant)}
     return attach_variants(view, simpler)
 
 
 def _add_prefix(items: Mapping[str, Value], prefix: str) -> dict[str, Value]:
+    """Return a variant's own items under prefixed keys, and leave out the shared items."""
     return {prefix + key: value for key, value in items.items() if key not in SHARED_KEYS}
 
 
 def _remove_prefix(items: Mapping[str, Value], prefix: str) -> dict[str, Value]:
+    """Return the shared items, and a variant's own items under their original keys."""
     return {
         key.removeprefix(prefix): value for key, value in items.items() if key in SHARED_KEYS or key.startswith(prefix)
     }

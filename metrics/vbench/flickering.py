@@ -22,6 +22,9 @@ from metrics.vbench.dynamic_degree import StaticPairs, passes_static_filter
 
 __all__ = ["Flickering"]
 
+HAS_MOTION = "the video contains motion, so the static filter excludes it"
+TOO_SMALL = "the frames are too small for the flow network of the static filter"
+
 
 @metric(
     name="flickering",
@@ -56,37 +59,44 @@ class Flickering(ClipwiseMean):
     static_filter: str = ""
     filter_weights: str = ""
     device: str = "cpu"
-    column = "difference"
-    compares = 2
-    per_frame = False
-    too_short = "flickering needs at least two frames"
+
+    # `ClipwiseMean` averages one series and passes the mean to `scaled`. These class attributes describe the series.
+    column = "difference"  # Its name.
+    compares = 2  # Each value compares two frames, so a window of N frames contains N - 1 values.
+    per_frame = False  # No pair spans two clips, so with `clip_seconds` only the clips' scores are stored.
+    too_short = "flickering needs at least two frames"  # The reason for an undefined score if the series is empty.
 
     def features(self) -> tuple[Feature, ...]:
-        return (FrameStatistics("difference"), *([self._filter()] if self.static_filter else []))
+        if self.static_filter:
+            return FrameStatistics("difference"), self._filter()
+        return (FrameStatistics("difference"),)
 
     def _filter(self) -> StaticPairs:
         return StaticPairs(self.static_filter, self.filter_weights, device=self.device)
 
     def scaled(self, mean: NDArray[np.float64]) -> NDArray[np.float64]:
+        """Convert the mean difference in gray levels to the score."""
         return (255 - mean) / 255
 
     def _read_video(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        score = self.scored(frame_columns(tables, "difference")["difference"])
+        """Return the score of a whole video or of one clip. It is undefined if the static filter rejects the frames."""
+        differences = frame_columns(tables, "difference")["difference"]
+        score = self.scored(differences)
         if score.value is None or not self.static_filter:
             return score
-        static = passes_static_filter(tables[self._filter()])
-        parts: dict[str, Part] = {"static": static, "unfiltered": score.value}
-        if static:
+        is_static = passes_static_filter(tables[self._filter()])  # None if the filter cannot tell
+        parts: dict[str, Part] = {"static": is_static, "unfiltered": score.value}
+        if is_static:
             return replace(score, parts=parts)
-        has_motion = "the video contains motion, so the static filter excludes it"
-        too_small = "the frames are too small for the flow network of the static filter"
-        return Score(None, parts, {"difference": []}, too_small if static is None else has_motion)
+        return Score(None, parts, {"difference": []}, TOO_SMALL if is_static is None else HAS_MOTION)
 
     def _average(self, scores: ClipScores) -> Score:
-        """Leave out the clips that the static filter rejects, as VBench-Long does."""
-        static = {span: score for span, score in scores.items() if score.parts.get("static")}
-        averaged = super()._average(static or scores)
-        if "unfiltered" not in averaged.parts:
+        """Return the mean score of the clips, without those that the static filter rejects, as VBench-Long does."""
+        static_scores = {span: score for span, score in scores.items() if score.parts.get("static")}
+        # Without a filter, all clips count. If it rejects them all, their mean is undefined and keeps their reason.
+        averaged = super()._average(static_scores or scores)
+        was_filtered = "unfiltered" in averaged.parts
+        if not was_filtered:
             return averaged
-        unfiltered = fmean(float(score.parts["unfiltered"] or 0) for score in scores.values())
-        return replace(averaged, parts={**averaged.parts, "unfiltered": unfiltered})
+        mean_of_all_clips = fmean(float(score.parts["unfiltered"] or 0) for score in scores.values())
+        return replace(averaged, parts={**averaged.parts, "unfiltered": mean_of_all_clips})

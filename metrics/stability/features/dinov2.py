@@ -21,6 +21,7 @@ LAYERS = (2, 4, 6, 9)
 """The layers that the texture network imitates. The DINOv2 variant of `degradation` reads the last of them."""
 
 TOKEN_EPSILON = 1e-5
+"""Added to the variance of a token before it is standardized."""
 
 
 @dataclass(frozen=True)
@@ -37,7 +38,8 @@ class Activations:
 
     def select_patches(self, layer: int) -> Array:
         """Return the standardized patch tokens of a layer."""
-        return standardize(self.states[layer][1:], TOKEN_EPSILON)
+        patch_tokens = self.states[layer][1:]  # The class token comes first.
+        return standardize(patch_tokens, TOKEN_EPSILON)
 
     def summarize(self) -> Arrays:
         """Return `embedding`, the mean and standard deviation of each channel of a middle layer, and `subject`."""
@@ -57,7 +59,8 @@ def load_dinov2(folder: Path, device: str) -> Dinov2:
 
     def run(image: Image) -> Activations:
         states = network.compute_states(normalize_exposure(image))
-        return Activations(states, network.normalize_output(states[-1][0]))
+        class_token = states[-1][0]
+        return Activations(states, network.normalize_output(class_token))
 
     return run
 
@@ -70,7 +73,7 @@ def load_dinov2_with_torch(folder: Path, device: str) -> Dinov2:
     network = load_pretrained(Dinov2Model, folder, use_safetensors=True).float().to(device)
 
     def run(image: Image) -> Activations:
-        pixels = torch.from_numpy(normalize_exposure(image)).to(device).permute(2, 0, 1)[None]
+        pixels = torch.from_numpy(normalize_exposure(image)).to(device).permute(2, 0, 1)[None]  # [1, 3, H, W]
         with torch.inference_mode(), full_float32():
             output = network(pixel_values=pixels, output_hidden_states=True)
             states = torch.cat(output.hidden_states).cpu().numpy()

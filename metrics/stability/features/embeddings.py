@@ -26,6 +26,9 @@ from metrics.stability.features.picture import PictureSampler
 from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve, Image
 from metrics.stability.variants import CHECKPOINT_FILES, CHECKPOINT_SHA256, DINOV2, LABELS, variant_of
 
+CACHE_VERSION = 2
+"""Part of the feature's key in the cache. Raise it whenever the arrays of `Embeddings` change."""
+
 Encoder = Callable[[Image], Arrays]
 """Maps one sample to named vectors. A network's rounding may depend on the batch size, so there are no batches."""
 
@@ -42,7 +45,8 @@ def locate_embeddings(embeddings: Arrays, statistics: Arrays) -> NDArray[np.intp
 
 def hold_values(values: Curve, samples: NDArray[np.intp], count: int) -> Curve:
     """Extend values at some samples to `count` samples, by repeating the latest. Interpolation would look ahead."""
-    return values[np.searchsorted(samples, np.arange(count), side="right") - 1]
+    latest = np.searchsorted(samples, np.arange(count), side="right") - 1  # [count], indices into `values`
+    return values[latest]
 
 
 def find_checkpoint(model: str) -> Path:
@@ -69,13 +73,18 @@ def load_encoder(model: str, device: str) -> Encoder:
     if variant_of(model) == DINOV2:
         dinov2 = load_dinov2(folder, device)
         return lambda image: dinov2(image).summarize()
+    return _load_siglip(folder, device)
+
+
+def _load_siglip(folder: Path, device: str) -> Encoder:
     import torch
     from transformers import SiglipVisionModel
 
     network = load_pretrained(SiglipVisionModel, folder, use_safetensors=True).float().to(device)
 
     def encode(image: Image) -> Arrays:
-        pixels = torch.from_numpy(image[None]).to(device).permute(0, 3, 1, 2).float() / 127.5 - 1
+        batch = torch.from_numpy(image[None]).to(device).permute(0, 3, 1, 2)  # [1, 3, H, W]
+        pixels = batch.float() / 127.5 - 1  # from -1 to 1
         with torch.inference_mode(), full_float32(), at_most_one_thread_per_core():
             return {"embedding": network(pixel_values=pixels).pooler_output[0].cpu().numpy()}
 
@@ -94,7 +103,8 @@ class Embeddings:
     fps: float = DEFAULT_FPS
 
     def identity(self, prompt: str) -> str:
-        return f"stability embeddings 2 {CHECKPOINT_SHA256[variant_of(self.model)]} {float(self.fps)!r}"
+        checkpoint = CHECKPOINT_SHA256[variant_of(self.model)]
+        return f"stability embeddings {CACHE_VERSION} {checkpoint} {float(self.fps)!r}"
 
     def load(self) -> Loaded:
         encoder = load_encoder(self.model, self.device)

@@ -11,6 +11,7 @@ Example:
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
 
 import numpy as np
@@ -23,6 +24,9 @@ from metrics.features.buffers import FrameRows
 from metrics.stability.features.picture import PICTURE_NOTES, PictureSampler
 from metrics.stability.features.sampling import Image, resize_square
 from metrics.stability.features.texture import Network, describe_texture, load_network
+
+CACHE_VERSION = 5
+"""Part of the feature's key in the cache. Raise it whenever the arrays of `ImageStatistics` change."""
 
 IMAGE_SIZE = 112
 THUMBNAIL_SIZE = 28
@@ -42,11 +46,23 @@ STATISTICS = (
     "black",
     "clipped",
 )
-"""Names of the values that `measure_image` returns."""
+"""Names of the values that `measure_image` returns.
+
+- `lightness`, `green_red`, `blue_yellow`: The means of L, a and b.
+- `chroma`: The mean distance of a color from gray.
+- `contrast`, `color_spread`: The standard deviations of the lightness and of the color.
+- `edges`, `grain`: The fine detail in the most detailed tenth, and in the least detailed quarter, of the tiles.
+- `sharpness`: The ratio of fine to coarse detail.
+- `color_detail`: The fine detail in a and b.
+- `black`, `clipped`: How much of the image is nearly black, and how much has a color channel near 0 or 255.
+"""
 
 _NEAR_BLACK = np.clip((30 - np.arange(256, dtype=np.float32)) / 25, 0, 1)
 _NEAR_WHITE = _NEAR_BLACK[::-1].copy()
-"""Closeness of each 8-bit level to clipping, 0 to 1. A soft limit is less sensitive to compression than a hard one."""
+"""Lookup tables with the closeness of each 8-bit level to clipping: 1 within 5 levels of the limit, and 0 from 30 on.
+
+A soft limit is less sensitive to compression than a hard one.
+"""
 
 
 @dataclass(frozen=True)
@@ -61,7 +77,7 @@ class ImageStatistics:
     fps: float = DEFAULT_FPS
 
     def identity(self, prompt: str) -> str:
-        return f"image statistics 5 {float(self.fps)!r}"
+        return f"image statistics {CACHE_VERSION} {float(self.fps)!r}"
 
     def load(self) -> ImageStatistics:
         return self
@@ -90,13 +106,14 @@ class ImageStatisticsPass(PreparingPass):
     def arrays(self) -> Arrays:
         self._measure(self._sampler.finish())
         notes = self._sampler.picture.notes if self._sampler.picture else ()
+        values = self._values.array((0, len(STATISTICS)))  # [samples, statistics]; the argument is the shape if empty
         return {
             "frame": np.array(self._sampler.indices, np.int64),
             "thumbnail": self._thumbnails.array((0, THUMBNAIL_SIZE, THUMBNAIL_SIZE)),
             "colors": self._colors.array((0, TILES_PER_SIDE**2, 3)),
             "texture": self._textures.array((0, 0)),
             "notes": np.isin(PICTURE_NOTES, notes),
-            **dict(zip(STATISTICS, self._values.array((0, len(STATISTICS))).T, strict=True)),
+            **dict(zip(STATISTICS, values.T, strict=True)),
         }
 
     def _measure(self, images: list[Image]) -> None:
@@ -130,34 +147,63 @@ def measure_image(image: Image) -> tuple[dict[str, float], NDArray[np.float32]]:
     """
     import cv2
 
-    lab = cv2.cvtColor(image.astype(np.float32) / 255, cv2.COLOR_RGB2Lab)
-    lightness, green_red, blue_yellow = cv2.split(lab)
-    means, deviations = (column.ravel() for column in cv2.meanStdDev(lab))
+    lab = np.asarray(cv2.cvtColor(image.astype(np.float32) / 255, cv2.COLOR_RGB2Lab), np.float32)
+    values = {**_measure_colors(lab), **_measure_detail(lab), **_measure_clipping(image)}
+    lightness = cv2.extractChannel(lab, 0)
+    thumbnail = cv2.resize(lightness, (THUMBNAIL_SIZE, THUMBNAIL_SIZE), interpolation=cv2.INTER_AREA)
+    return {name: float(value) for name, value in values.items()}, np.asarray(thumbnail, np.float32)
 
-    # The finest level of a Laplacian pyramid. Its high-energy tiles contain edges, and its low-energy tiles show grain.
-    half = cv2.pyrDown(lab)
-    detail = cv2.absdiff(lab, cv2.pyrUp(half))
-    tiles = cv2.resize(detail, (TILES_PER_SIDE, TILES_PER_SIDE), interpolation=cv2.INTER_AREA)
-    tile_detail = np.sort(tiles[..., 0], axis=None)
-    quarter = cv2.pyrDown(half[..., 0])
-    coarse_detail = cv2.absdiff(quarter, cv2.pyrUp(cv2.pyrDown(quarter)))
 
-    red, green, blue = cv2.split(image)
-    brightest = np.maximum(np.maximum(red, green), blue)
-    darkest = np.minimum(np.minimum(red, green), blue)
-    values = {
+def _measure_colors(lab: NDArray[np.float32]) -> dict[str, float]:
+    """Return the statistics of the distribution of colors."""
+    import cv2
+
+    _, green_red, blue_yellow = cv2.split(lab)
+    means, deviations = (column.ravel() for column in cv2.meanStdDev(lab))  # each for L, a and b
+    return {
         "lightness": means[0],
         "green_red": means[1],
         "blue_yellow": means[2],
         "chroma": cv2.magnitude(green_red, blue_yellow).mean(),
         "contrast": np.log(deviations[0] + 2),
         "color_spread": np.log(np.hypot(deviations[1], deviations[2]) + 3),
-        "edges": np.log(tile_detail[-len(tile_detail) // 10 :].mean() + 0.15),
-        "sharpness": np.log((tile_detail.mean() + 0.15) / (coarse_detail.mean() + 0.15)),
-        "grain": np.log(tile_detail[: len(tile_detail) // 4].mean() + 0.5),
-        "color_detail": np.log(tiles[..., 1:].mean() + 0.3),
-        "black": np.sqrt(cv2.LUT(brightest, _NEAR_BLACK).mean() + 0.01),
-        "clipped": np.maximum(cv2.LUT(brightest, _NEAR_WHITE), cv2.LUT(darkest, _NEAR_BLACK)).mean(),
     }
-    thumbnail = cv2.resize(lightness, (THUMBNAIL_SIZE, THUMBNAIL_SIZE), interpolation=cv2.INTER_AREA)
-    return {name: float(value) for name, value in values.items()}, np.asarray(thumbnail, np.float32)
+
+
+def _measure_detail(lab: NDArray[np.float32]) -> dict[str, float]:
+    """Return the statistics of blur and noise, from the first and the third level of a Laplacian pyramid."""
+    import cv2
+
+    half_size = cv2.pyrDown(lab)
+    fine_detail = cv2.absdiff(lab, cv2.pyrUp(half_size))  # [112, 112, 3]
+    quarter_size = cv2.pyrDown(half_size[..., 0])
+    coarse_detail = cv2.absdiff(quarter_size, cv2.pyrUp(cv2.pyrDown(quarter_size)))  # [28, 28], of the lightness
+
+    # The tiles with the most fine detail contain edges, and those with the least show only grain.
+    tiles = cv2.resize(fine_detail, (TILES_PER_SIDE, TILES_PER_SIDE), interpolation=cv2.INTER_AREA)
+    lightness_detail = np.sort(tiles[..., 0], axis=None)  # [tiles], ascending
+    num_tiles = len(lightness_detail)
+    busiest_tenth = lightness_detail[-math.ceil(num_tiles / 10) :]
+    calmest_quarter = lightness_detail[: num_tiles // 4]
+    return {
+        "edges": np.log(busiest_tenth.mean() + 0.15),
+        "sharpness": np.log((lightness_detail.mean() + 0.15) / (coarse_detail.mean() + 0.15)),
+        "grain": np.log(calmest_quarter.mean() + 0.5),
+        "color_detail": np.log(tiles[..., 1:].mean() + 0.3),
+    }
+
+
+def _measure_clipping(image: Image) -> dict[str, float]:
+    """Return the statistics of the pixels that are near the limits of the 8-bit range."""
+    import cv2
+
+    red, green, blue = cv2.split(image)
+    brightest_channel = np.maximum(np.maximum(red, green), blue)
+    darkest_channel = np.minimum(np.minimum(red, green), blue)
+    blackness = cv2.LUT(brightest_channel, _NEAR_BLACK)
+    clipped_high = cv2.LUT(brightest_channel, _NEAR_WHITE)
+    clipped_low = cv2.LUT(darkest_channel, _NEAR_BLACK)
+    return {
+        "black": np.sqrt(blackness.mean() + 0.01),
+        "clipped": np.maximum(clipped_high, clipped_low).mean(),
+    }

@@ -22,8 +22,13 @@ OPENING_SAMPLES = 5 * SAMPLES_PER_SECOND
 """Number of samples from which the picture and the reference are chosen. A verdict may look at most 5 s ahead."""
 
 TARGET_LEVEL = 0.5
+"""The root mean square level, from 0 to 1, to which `normalize_exposure` scales an image."""
+
 MIN_LEVEL = 0.1
 """Darker images are not brightened further, because that would only amplify compression artifacts."""
+
+INPUT_MEAN, INPUT_STD = 0.45, 0.225
+"""The normalization that the networks expect: about the mean and the standard deviation of ImageNet's pixels."""
 
 Image = NDArray[np.uint8]
 """One RGB frame [H, W, 3]."""
@@ -55,10 +60,11 @@ class FrameSampler:
         start = self._num_frames
         self._num_frames += len(frames)
         samples = []
-        while (index := int(len(self.indices) * self._frames_per_sample + 0.5)) < self._num_frames:
+        while (index := self._find_next_index()) < self._num_frames:
             self.indices.append(index)
             samples.append(resize_square(frames[index - start], self._size))
-        self._last_frame = frames[-1].copy() if len(self.indices) == 1 and self._num_frames > 1 else None
+        may_need_last_frame = len(self.indices) == 1 and self._num_frames > 1  # See `finish`.
+        self._last_frame = frames[-1].copy() if may_need_last_frame else None
         return samples
 
     def finish(self) -> list[Image]:
@@ -67,6 +73,10 @@ class FrameSampler:
             return []
         self.indices.append(self._num_frames - 1)
         return [resize_square(self._last_frame, self._size)]
+
+    def _find_next_index(self) -> int:
+        """Return the frame that is nearest to the time of the next sample. A tie goes to the later frame."""
+        return int(len(self.indices) * self._frames_per_sample + 0.5)
 
 
 def resize_square(frame: Image, size: int) -> Image:
@@ -84,9 +94,10 @@ def normalize_exposure(image: Image) -> NDArray[np.float32]:
     """
     import cv2
 
-    level = cv2.norm(image) / np.sqrt(image.size) / 255
-    gain = TARGET_LEVEL / max(level, MIN_LEVEL) / 255
-    return np.asarray(image * np.float32(gain / 0.225) - np.float32(0.45 / 0.225), np.float32)
+    rms_level = cv2.norm(image) / np.sqrt(image.size) / 255
+    gain = TARGET_LEVEL / max(rms_level, MIN_LEVEL) / 255
+    # This is (gain * image - mean) / std, in two passes over the image.
+    return np.asarray(image * np.float32(gain / INPUT_STD) - np.float32(INPUT_MEAN / INPUT_STD), np.float32)
 
 
 def window_values(
@@ -99,16 +110,20 @@ def window_values(
     is_inside = (frames >= start) & (frames < stop)
     if is_inside.any():
         return values.compress(is_inside, axis=-1)
-    interpolated = [np.interp((start + stop - 1) / 2, frames, curve) for curve in np.atleast_2d(values)]
+    middle = (start + stop - 1) / 2
+    interpolated = [np.interp(middle, frames, curve) for curve in np.atleast_2d(values)]
     return np.reshape(interpolated, (*values.shape[:-1], 1))
 
 
 def share_samples(series: Columns) -> bool:
     """Return whether several videos have samples, at the same frames and the same frame rate."""
-    timing = [series[name] for name in ("frame", "fps") if name in series]
-    return "frame" in series and all(column.size and (column == column[0]).all() for column in timing)
+    if "frame" not in series:
+        return False
+    timing = [series[name] for name in ("frame", "fps") if name in series]  # each with one row per video
+    return all(rows.size > 0 and (rows == rows[0]).all() for rows in timing)
 
 
 def running_median(values: NDArray[np.float64]) -> NDArray[np.float64]:
     """Return the median of each sample and its two neighbors, which removes flashes."""
-    return np.asarray(np.median(sliding_window_view(np.pad(values, 1, mode="edge"), 3), axis=1), np.float64)
+    triples = sliding_window_view(np.pad(values, 1, mode="edge"), 3)  # [samples, 3]
+    return np.asarray(np.median(triples, axis=1), np.float64)

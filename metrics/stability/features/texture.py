@@ -44,28 +44,37 @@ def describe_texture(image: Image, network: Network) -> NDArray[np.float32]:
     The last channels are the estimated strengths of the kinds of synthetic damage.
     """
     activations = normalize_exposure(resize_square(image, INPUT_SIZE))
-    outputs: list[NDArray[Any]] = []
+    outputs: list[NDArray[Any]] = []  # each [positions, channels]
     for layer, (_, _, stride) in enumerate(LAYERS):
         activations = _convolve(activations, network[f"weight{layer}"], network[f"bias{layer}"], stride)
         outputs.append(activations.reshape(-1, activations.shape[-1]))
     logits = outputs[-1] @ network["weight_damage"] + network["bias_damage"]
-    outputs.append((1 + np.tanh(logits / 2)) / 2)
-    return np.concatenate([statistic(output, axis=0) for output in outputs[1:] for statistic in (np.mean, np.std)])
+    damage_strengths = (1 + np.tanh(logits / 2)) / 2  # the sigmoid, in a form that cannot overflow
+
+    features = []
+    for output in (*outputs[1:], damage_strengths):
+        features += [output.mean(axis=0), output.std(axis=0)]
+    return np.concatenate(features)
 
 
 def select_damage_strengths(features: NDArray[np.float16]) -> NDArray[np.float64]:
     """Return the estimated strength of each kind of synthetic damage, from rows of results of `describe_texture`."""
-    kinds = len(load_network()["bias_damage"])
-    return features[:, -2 * kinds : -kinds].astype(np.float64)
+    num_kinds = len(load_network()["bias_damage"])
+    # A row ends with the mean strength of each kind, followed by its standard deviation.
+    return features[:, -2 * num_kinds : -num_kinds].astype(np.float64)
 
 
 def _convolve(
     inputs: NDArray[np.float32], weight: NDArray[np.float32], bias: NDArray[np.float32], stride: int
 ) -> NDArray[np.float32]:
-    padded = np.zeros((inputs.shape[0] + 2, inputs.shape[1] + 2, inputs.shape[2]), np.float32)  # faster than np.pad
+    """Apply a convolution and a ReLU to [H, W, channels], as one matrix product over all patches."""
+    height, width, channels = inputs.shape
+    padded = np.zeros((height + 2, width + 2, channels), np.float32)  # faster than np.pad
     padded[1:-1, 1:-1] = inputs
-    patches = sliding_window_view(padded, weight.shape[:3])[::stride, ::stride, 0]
+    windows = sliding_window_view(padded, weight.shape[:3])  # A window spans all channels, so axis 2 has one entry.
+    patches = windows[::stride, ::stride, 0]  # [rows, columns, kernel, kernel, channels]
     rows, columns = patches.shape[:2]
     outputs = patches.reshape(rows * columns, -1) @ weight.reshape(-1, len(bias))
     outputs += bias
-    return np.asarray(np.maximum(outputs, 0, out=outputs).reshape(rows, columns, -1))
+    np.maximum(outputs, 0, out=outputs)
+    return np.asarray(outputs.reshape(rows, columns, -1))

@@ -51,8 +51,9 @@ class VisionTransformer:
     def compute_states(self, image: Array) -> list[Array]:
         """Return the tokens [1 + patches, channels] of a normalized image [H, W, 3], before and after each layer."""
         states = [self._embed_patches(image)]
-        while f"encoder.layer.{len(states) - 1}.norm1.weight" in self.weights:
-            states.append(self._apply_layer(states[-1], f"encoder.layer.{len(states) - 1}"))
+        num_layers = sum(name.endswith(".norm1.weight") for name in self.weights)
+        for layer in range(num_layers):
+            states.append(self._apply_layer(states[-1], f"encoder.layer.{layer}"))
         return states
 
     def normalize_output(self, tokens: Array) -> Array:
@@ -60,25 +61,32 @@ class VisionTransformer:
         return self._normalize(tokens, "layernorm")
 
     def _embed_patches(self, image: Array) -> Array:
-        kernels = self.weights["embeddings.patch_embeddings.projection.weight"]
+        """Return the input of the first layer: the class token, and one token for each patch of the image."""
+        kernels = self.weights["embeddings.patch_embeddings.projection.weight"]  # [channels, 3, patch, patch]
         patch_size = kernels.shape[-1]
         side = len(image) // patch_size
-        patches = image.reshape(side, patch_size, side, patch_size, 3).transpose(0, 2, 4, 1, 3).reshape(side**2, -1)
+        grid = image.reshape(side, patch_size, side, patch_size, 3).transpose(0, 2, 4, 1, 3)  # [side, side, 3, p, p]
+        patches = grid.reshape(side**2, -1)
         tokens = patches @ kernels.reshape(len(kernels), -1).T
         tokens += self.weights["embeddings.patch_embeddings.projection.bias"]
         return np.vstack([self.weights["embeddings.cls_token"][0], tokens]) + self.positions
 
     def _apply_layer(self, tokens: Array, layer: str) -> Array:
-        attended = self._attend(self._normalize(tokens, f"{layer}.norm1"), f"{layer}.attention")
+        """Apply self-attention and then an MLP. Each has a normalization before it, and a scaled residual."""
+        normalized = self._normalize(tokens, f"{layer}.norm1")
+        attended = self._attend(normalized, f"{layer}.attention")
         tokens = tokens + attended * self.weights[f"{layer}.layer_scale1.lambda1"]
-        hidden = gelu(self._project(self._normalize(tokens, f"{layer}.norm2"), f"{layer}.mlp.fc1"))
+
+        normalized = self._normalize(tokens, f"{layer}.norm2")
+        hidden = gelu(self._project(normalized, f"{layer}.mlp.fc1"))
         return tokens + self._project(hidden, f"{layer}.mlp.fc2") * self.weights[f"{layer}.layer_scale2.lambda1"]
 
     def _attend(self, tokens: Array, name: str) -> Array:
         queries = _split_heads(self._project(tokens, f"{name}.attention.query") / np.float32(HEAD_SIZE**0.5))
         keys = _split_heads(self._project(tokens, f"{name}.attention.key"))
         values = _split_heads(self._project(tokens, f"{name}.attention.value"))
-        attention = queries @ keys.swapaxes(1, 2)
+        attention = queries @ keys.swapaxes(1, 2)  # [heads, tokens, tokens]
+        # A softmax in place. Its division comes after the product with the values, where the array is smaller.
         attention -= attention.max(axis=-1, keepdims=True)
         np.exp(attention, out=attention)
         heads = attention @ values / attention.sum(axis=-1, keepdims=True)
@@ -104,11 +112,13 @@ def gelu(values: Array) -> Array:
     """Return the Gaussian error linear unit. The steps work in place, because this is the largest array."""
     linear, cubic, quintic = GELU_COEFFICIENTS
     squares = np.minimum(np.square(values), np.float32(GELU_LIMIT**2))
+    # Horner's scheme for a x + b x³ + c x⁵.
     result = squares * np.float32(quintic)
     result += cubic
     result *= squares
     result += linear
     result *= values
+    # GELU is x (1 + erf(x / √2)) / 2.
     np.tanh(result, out=result)
     result += 1
     result *= values
@@ -121,9 +131,10 @@ def resize_positions(positions: Array, side: int) -> Array:
     import cv2
 
     stored_side = round((len(positions) - 1) ** 0.5)
-    grids = positions[1:].T.reshape(-1, stored_side, stored_side)
+    grids = positions[1:].T.reshape(-1, stored_side, stored_side)  # one per channel
     resized = np.array([cv2.resize(grid, (side, side), interpolation=cv2.INTER_CUBIC) for grid in grids])
-    return np.vstack([positions[:1], resized.reshape(len(resized), -1).T])
+    patch_positions = resized.reshape(len(resized), -1).T  # [patches, channels]
+    return np.vstack([positions[:1], patch_positions])
 
 
 def _split_heads(tokens: Array) -> Array:

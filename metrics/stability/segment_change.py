@@ -1,0 +1,92 @@
+"""Measure how much the image changes within each segment of a video, for `stagnation`.
+
+A segment is a window of `horizon + 1` consecutive samples. One starts at every sample that leaves room for it, so the
+results have `horizon` fewer entries than there are samples.
+"""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+from numpy.typing import NDArray
+
+from metrics.features.base import Arrays
+from metrics.stability.layout import layout_vectors
+
+TREND_PIXELS = 8
+"""Number of thumbnail pixels (1 %) in which a steady change counts as progress, as when a glass fills."""
+
+TREND_WEIGHT = 2.25
+"""Brings the steady change in static videos to the size of their loss of correlation."""
+
+ACTION_TILES = 8
+"""Number of tiles (4 % of the frame) whose change of color indicates action in a fixed shot, such as a dancer."""
+
+FLAT_COLOR_AMPLITUDE = 2.0
+"""Color variation in CIELAB that is barely visible. Changes in flatter images are not amplified further."""
+
+
+def measure_segment_change(statistics: Arrays, horizon: int) -> NDArray[np.float64]:
+    """Return, for each segment, the geometric mean of the layout change and the local color change.
+
+    Rippling water changes the layout, but hardly the colors. A subject that moves in a fixed shot changes the colors
+    strongly.
+
+    Args:
+        statistics: The arrays of `ImageStatistics`.
+        horizon: The number of steps from the first to the last sample of a segment.
+    """
+    layout_change = _measure_layout_change(layout_vectors(statistics["thumbnail"]), horizon)
+    color_change = _measure_local_color_change(statistics["colors"], horizon)
+    return np.asarray(np.sqrt(layout_change * color_change))
+
+
+def _measure_layout_change(layouts: NDArray[np.float64], horizon: int) -> NDArray[np.float64]:
+    """Return, for each segment, the loss of correlation or the steady change of a small region, whichever is larger."""
+    # Between unit vectors, half the squared distance is one minus the correlation.
+    correlation_loss = _average_squared_distances(layouts, horizon) / 2
+    steady_change = TREND_WEIGHT * _measure_local_trend(layouts, horizon)
+    return np.asarray(np.maximum(correlation_loss, steady_change))
+
+
+def _measure_local_trend(layouts: NDArray[np.float64], horizon: int) -> NDArray[np.float64]:
+    """Return, for each segment, how far the least-squares lines of the most steadily changing pixels rise or fall."""
+    pixels = layouts[:, :-1]  # The last component of a layout vector is not a pixel.
+    segments = sliding_window_view(pixels, horizon + 1, axis=0)  # [segments, pixels, samples]
+    times = np.linspace(-0.5, 0.5, horizon + 1)
+    slope_weights = times / (times @ times)  # The slope of a least-squares line is a weighted sum of the values.
+    slopes = segments @ slope_weights  # [segments, pixels]
+    return _average_largest(np.abs(slopes), TREND_PIXELS)
+
+
+def _measure_local_color_change(colors: NDArray[np.float16], horizon: int) -> NDArray[np.float64]:
+    """Return, for each segment, the change of the tiles that change most, regardless of exposure and color cast."""
+    centered = colors - colors.mean(axis=1, keepdims=True, dtype=np.float64)  # [samples, tiles, 3]
+    variances = np.sum(centered**2, axis=2, keepdims=True).mean(axis=1, keepdims=True)  # [samples, 1, 1]
+    normalized = centered / np.sqrt(variances + FLAT_COLOR_AMPLITUDE**2)
+    tile_changes = _average_squared_distances(normalized, horizon)  # [segments, tiles]
+    return _average_largest(tile_changes, ACTION_TILES)
+
+
+def _average_squared_distances(vectors: NDArray[np.float64], horizon: int) -> NDArray[np.float64]:
+    """Return, for each segment, the mean squared distance between samples that are at least half the horizon apart.
+
+    `vectors` has the shape [samples, ..., components], and the result has the shape [segments, ...].
+    """
+    total = np.zeros((len(vectors) - horizon, *vectors.shape[1:-1]))
+    num_pairs = 0
+    for lag in range(math.ceil(horizon / 2), horizon + 1):
+        # Pair i joins samples i and i + lag. The segment that starts at sample i contains it and the next few pairs.
+        squared_distances = np.sum((vectors[:-lag] - vectors[lag:]) ** 2, axis=-1)  # [pairs, ...]
+        pairs_per_segment = horizon - lag + 1
+        by_segment = sliding_window_view(squared_distances, pairs_per_segment, axis=0)  # [segments, ..., pairs]
+        total += by_segment.sum(axis=-1)
+        num_pairs += pairs_per_segment
+    return total / num_pairs
+
+
+def _average_largest(rows: NDArray[np.float64], count: int) -> NDArray[np.float64]:
+    """Return the mean of the `count` largest values in each row."""
+    return np.asarray(np.sort(rows, axis=1)[:, -count:].mean(axis=1))

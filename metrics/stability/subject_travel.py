@@ -1,0 +1,90 @@
+"""Measure how far a subject travels in front of the background, for `stagnation`.
+
+A small subject hardly changes the image as a whole. Unlike water, fire or a talking head, however, it stands out from
+the background in a place that moves.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+from numpy.typing import NDArray
+
+from metrics.features.base import Arrays
+from metrics.stability.features.image_statistics import THUMBNAIL_SIZE, TILES_PER_SIDE
+
+FOREGROUND_SIGMA = 1.0
+"""Blur of the differences from the background, in thumbnail pixels. It suppresses sparks, rain and shifting edges."""
+
+RESTLESS_FACTOR = 2.0
+"""A difference must exceed this multiple of the median difference at its place, so that moving water is background."""
+
+FOREGROUND_CONTRAST = 6.0
+"""A difference must exceed that level by this distance in CIELAB."""
+
+FULL_FOREGROUND = 80.0
+"""The sum of the foreground from which a subject counts fully. Fainter subjects count in proportion."""
+
+SUBJECT_RADIUS = 0.15
+"""The RMS radius, as a fraction of the frame, above which the foreground is scattered change and not one subject."""
+
+
+def measure_segment_travel(statistics: Arrays, horizon: int) -> NDArray[np.float64]:
+    """Return the subject's travel in each segment of `horizon + 1` consecutive samples, as a fraction of the frame.
+
+    Args:
+        statistics: The arrays of `ImageStatistics`.
+        horizon: The number of steps from the first to the last sample of a segment.
+    """
+    images = _restore_color_thumbnails(statistics)
+    segments = [images[start : start + horizon + 1] for start in range(len(images) - horizon)]
+    return np.array([_measure_travel(segment) for segment in segments])
+
+
+def _restore_color_thumbnails(statistics: Arrays) -> NDArray[np.float32]:
+    """Combine the lightness thumbnails and the tile colors of `ImageStatistics` into [samples, 28, 28, 3] in CIELAB."""
+    scale = THUMBNAIL_SIZE // TILES_PER_SIDE
+    tiles = statistics["colors"].reshape(-1, TILES_PER_SIDE, TILES_PER_SIDE, 3).astype(np.float32)
+    images = tiles.repeat(scale, axis=1).repeat(scale, axis=2)
+    images[..., 0] = statistics["thumbnail"]
+    return np.asarray(images)
+
+
+def _measure_travel(images: NDArray[np.float32]) -> float:
+    """Return the standard deviation of the subject's position over time, as a fraction of the frame.
+
+    Args:
+        images: [samples, size, size, 3] The color thumbnails of one segment.
+    """
+    num_samples, size = images.shape[:2]
+    foreground = _find_foreground(images).reshape(num_samples, -1)  # [samples, pixels]
+    positions = np.indices((size, size)).reshape(2, -1).T / size  # [pixels, 2]
+
+    # Treat each sample's foreground as a distribution over the pixels. Its mean and variance locate the subject.
+    totals = foreground.sum(axis=1)
+    distributions = foreground / np.maximum(totals, 1e-9)[:, None]
+    centers = distributions @ positions  # [samples, 2]
+    mean_squares = distributions @ np.sum(positions**2, axis=1)
+    squared_radii = mean_squares - np.sum(centers**2, axis=1)
+
+    # A sample counts less if its foreground is faint or scattered, so the result is 0 without a subject.
+    visibility = np.minimum(totals / FULL_FOREGROUND, 1)
+    compactness = 1 / (1 + (squared_radii / SUBJECT_RADIUS**2) ** 2)
+    weights = visibility * compactness
+
+    # The variance of the centers is half the mean squared distance between any two of them.
+    squared_distances = np.sum((centers[:, None] - centers) ** 2, axis=2)  # [samples, samples]
+    variance = np.mean(np.outer(weights, weights) * squared_distances) / 2
+    return float(np.sqrt(variance))
+
+
+def _find_foreground(images: NDArray[np.float32]) -> NDArray[np.float64]:
+    """Return by how much each pixel stands out from the median image, as [samples, size, size]."""
+    import cv2
+
+    background = np.median(images, axis=0)
+    differences = images - background
+    differences -= np.median(differences, axis=(1, 2), keepdims=True)  # a change of exposure or color cast
+    distances = np.linalg.norm(differences, axis=3)
+    blurred = np.array([cv2.GaussianBlur(distance, (0, 0), FOREGROUND_SIGMA) for distance in distances], np.float64)
+    threshold = RESTLESS_FACTOR * np.median(blurred, axis=0) + FOREGROUND_CONTRAST  # [size, size]
+    return np.asarray(np.maximum(blurred - threshold, 0))
