@@ -42,12 +42,15 @@ def compare_with_opening(thumbnails: NDArray[np.uint8], fps: float) -> dict[str,
     the same image in any brightness and contrast, and 1 for an unrelated image. `changed_fraction` is the fraction of
     the opening's patches that have changed. The opening starts at the first frame that is not blank.
     """
-    first = next((frame for frame, image in enumerate(thumbnails) if image.std() >= MIN_CONTRAST), len(thumbnails))
-    stop = first + max(1, round(OPENING_SECONDS * fps))
-    opening = thumbnails[first:stop]
-    distances, fractions = np.zeros((2, len(thumbnails)))
-    for start in range(stop, len(thumbnails), FRAMES_PER_BLOCK):
-        block = slice(start, start + FRAMES_PER_BLOCK)
+    opening_start = _count_leading_blanks(thumbnails)
+    opening_stop = opening_start + max(1, round(OPENING_SECONDS * fps))
+    opening = thumbnails[opening_start:opening_stop]
+
+    # Only the frames after the opening are compared with it. The others keep the value 0.
+    distances = np.zeros(len(thumbnails))
+    fractions = np.zeros(len(thumbnails))
+    for block_start in range(opening_stop, len(thumbnails), FRAMES_PER_BLOCK):
+        block = slice(block_start, block_start + FRAMES_PER_BLOCK)
         distances[block] = _measure_distances(thumbnails[block], opening)
         fractions[block] = _measure_changed_fractions(thumbnails[block], opening[-1])
     return {"opening_distance": to_json_list(distances.round(3)), "changed_fraction": to_json_list(fractions.round(2))}
@@ -56,21 +59,33 @@ def compare_with_opening(thumbnails: NDArray[np.uint8], fps: float) -> dict[str,
 def standardize(vectors: NDArray[Any]) -> NDArray[np.float64]:
     """Scale the last axis to zero mean and unit norm, so that dot products are correlations."""
     centered: NDArray[np.float64] = vectors - vectors.mean(axis=-1, keepdims=True)
-    norms = np.sqrt(np.einsum("...i,...i->...", centered, centered))
+    norms = np.sqrt(np.einsum("...i,...i->...", centered, centered))  # Unlike `np.linalg.norm`, this copies nothing.
     centered /= np.maximum(norms, 1e-9)[..., None]
     return centered
 
 
+def _count_leading_blanks(thumbnails: NDArray[np.uint8]) -> int:
+    for frame, image in enumerate(thumbnails):
+        if image.std() >= MIN_CONTRAST:
+            return frame
+    return len(thumbnails)
+
+
 def _measure_distances(images: NDArray[np.uint8], opening: NDArray[np.uint8]) -> NDArray[np.float64]:
-    correlations = standardize(images.reshape(len(images), -1)) @ standardize(opening.reshape(len(opening), -1)).T
+    """Return the distance of each image to the most similar frame of the opening, from 0 to 1."""
+    image_vectors = standardize(images.reshape(len(images), -1))
+    opening_vectors = standardize(opening.reshape(len(opening), -1))
+    correlations = image_vectors @ opening_vectors.T  # [images, frames of the opening]
     distances: NDArray[np.float64] = np.sqrt(np.clip(1 - correlations.max(axis=1), 0, 1))
     return distances
 
 
 def _measure_changed_fractions(images: NDArray[np.uint8], reference: NDArray[np.uint8]) -> NDArray[np.float64]:
-    (patches,) = _split_into_patches(reference[None])
-    has_texture = patches.std(axis=1) >= MIN_CONTRAST
-    correlations = np.einsum("tpi,pi->tp", standardize(_split_into_patches(images)), standardize(patches))
+    """Return, for each image, the fraction of the reference's patches that have changed. Blank ones do not count."""
+    patches = _split_into_patches(images)  # [T, patches, pixels]
+    reference_patches = _split_into_patches(reference[None])[0]  # [patches, pixels]
+    has_texture = reference_patches.std(axis=1) >= MIN_CONTRAST
+    correlations = np.einsum("tpi,pi->tp", standardize(patches), standardize(reference_patches))  # [T, patches]
     is_changed = correlations[:, has_texture] < SAME_PATCH_CORRELATION
     fractions: NDArray[np.float64] = is_changed.sum(axis=1) / max(1, has_texture.sum())
     return fractions

@@ -81,22 +81,25 @@ class SinkCollapse(WindowedMetric, FeatureReader):
         return (FrameStatistics("anchor_distance", self.sink_frames), FrameStatistics("gray"))
 
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
-        distances = series["distance"][:, start:stop]
+        distances = series["distance"][:, start:stop]  # [videos, frames]
         if distances.shape[1] < 2:
             return np.full(len(distances), np.nan)
-        drops = np.maximum.accumulate(distances, axis=1) - distances
-        largest: NDArray[np.float64] = (drops / np.maximum(distances.max(axis=1)[:, None], MIN_DISTANCE)).max(axis=1)
-        return 100 * largest
+        farthest_so_far = np.maximum.accumulate(distances, axis=1)
+        farthest_overall = np.maximum(distances.max(axis=1, keepdims=True), MIN_DISTANCE)
+        drops = (farthest_so_far - distances) / farthest_overall
+        return np.asarray(100 * drops.max(axis=1))
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        feature, gray = self.features()
-        columns = tables[feature]["anchor_distance"]
-        if len(columns) < max(2, self.sink_frames):
-            return Score(None, {}, {"distance": []}, f"collapse needs {max(2, self.sink_frames)} frames or more")
-        distances = columns.mean(axis=1)
-        series = {"distance": to_json_list(distances), **compare_with_opening(tables[gray]["gray"], video.fps)}
+        distance_feature, gray_feature = self.features()
+        to_sink_frames = tables[distance_feature]["anchor_distance"]  # [frames, sink frames]
+        min_frames = max(2, self.sink_frames)
+        if len(to_sink_frames) < min_frames:
+            return Score(None, {}, {"distance": []}, f"collapse needs {min_frames} frames or more")
+        distances = to_sink_frames.mean(axis=1)
+        drops = np.maximum.accumulate(distances) - distances
+        series = {"distance": to_json_list(distances), **compare_with_opening(tables[gray_feature]["gray"], video.fps)}
         parts: dict[str, Part] = {
-            "frame": int((np.maximum.accumulate(distances) - distances).argmax()),
+            "frame": int(drops.argmax()),
             "farthest": float(distances.max()),
             "sink_frames": self.sink_frames,
             SERIES_REVISION: self.series_revision,
@@ -139,8 +142,13 @@ class Repetition(FeatureReader):
     def window(self, series: Series, start: int, stop: int) -> float | None:
         """Return the score of the whole video, or None for any other window."""
         num_frames = int(series["num_frames"][0] or 0) if series["num_frames"] else 0
-        result = largest_return(series["rms_by_lag"], num_frames) if (start, stop) == (0, num_frames) else None
-        return None if result is None else result[0]
+        if (start, stop) != (0, num_frames):
+            return None
+        result = largest_return(series["rms_by_lag"], num_frames)
+        if result is None:
+            return None
+        percent, _ = result
+        return percent
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         by_lag = lag_distances(frame_columns(tables, "thumbnail")["thumbnail"])
@@ -167,24 +175,37 @@ def lag_distances(frames: NDArray[np.uint8]) -> NDArray[np.float64]:
     The longest lag still leaves an eighth of the video, and at least eight frames, to compare.
     """
     num_frames = len(frames)
-    num_lags = max(0, num_frames - max(8, num_frames // 8) + 1)
-    sums = np.zeros(num_frames)
+    min_pairs = max(8, num_frames // 8)
+    num_lags = max(0, num_frames - min_pairs + 1)
     flattened = frames.reshape(num_frames, -1)
-    for top in range(0, num_frames, _FRAMES_PER_BLOCK):
-        rows = flattened[top : top + _FRAMES_PER_BLOCK].astype(np.float64)
-        for left in range(top, min(top + _FRAMES_PER_BLOCK + num_lags, num_frames), _FRAMES_PER_BLOCK):
-            distances = _pairwise_rms(rows, flattened[left : left + _FRAMES_PER_BLOCK].astype(np.float64))
-            for row, others in enumerate(distances):
-                skipped = max(0, top + row - left)  # count each pair once, from its earlier frame
-                lag = left + skipped - (top + row)
-                sums[lag : lag + len(others) - skipped] += others[skipped:]
-    return sums[:num_lags] / (num_frames - np.arange(num_lags))
+
+    # Compare each block of frames with itself, and with the later blocks that are within the longest lag.
+    sums_by_lag = np.zeros(num_frames)
+    for start in range(0, num_frames, _FRAMES_PER_BLOCK):
+        block = flattened[start : start + _FRAMES_PER_BLOCK].astype(np.float64)
+        reach = min(start + _FRAMES_PER_BLOCK + num_lags, num_frames)
+        for later_start in range(start, reach, _FRAMES_PER_BLOCK):
+            later_block = flattened[later_start : later_start + _FRAMES_PER_BLOCK].astype(np.float64)
+            _add_by_lag(sums_by_lag, _pairwise_rms(block, later_block), block_lag=later_start - start)
+    pairs_by_lag = num_frames - np.arange(num_lags)
+    return sums_by_lag[:num_lags] / pairs_by_lag
+
+
+def _add_by_lag(sums_by_lag: NDArray[np.float64], distances: NDArray[np.float64], block_lag: int) -> None:
+    """Add the distances between two blocks to the sums. Entry [row, column] has the lag `block_lag + column - row`."""
+    for row, row_distances in enumerate(distances):
+        first_column = max(0, row - block_lag)  # Skip negative lags, so that each pair counts once.
+        first_lag = block_lag + first_column - row
+        to_later_frames = row_distances[first_column:]
+        sums_by_lag[first_lag : first_lag + len(to_later_frames)] += to_later_frames
 
 
 def _pairwise_rms(rows: NDArray[np.float64], columns: NDArray[np.float64]) -> NDArray[np.float64]:
     """Return the RMS difference between all pairs of flattened frames. Inputs are integers, so the sums are exact."""
-    squares = np.square(rows).sum(axis=1)[:, None] + np.square(columns).sum(axis=1) - 2 * (rows @ columns.T)
-    distances: NDArray[np.float64] = np.sqrt(squares / rows.shape[1])
+    row_squares = np.square(rows).sum(axis=1, keepdims=True)
+    column_squares = np.square(columns).sum(axis=1)
+    squared_distances = row_squares + column_squares - 2 * (rows @ columns.T)  # |a - b|² = |a|² + |b|² - 2 a·b
+    distances: NDArray[np.float64] = np.sqrt(squared_distances / rows.shape[1])
     return distances
 
 
@@ -194,13 +215,13 @@ def largest_return(by_lag: Sequence[float | None], num_frames: int) -> tuple[flo
     Return None if no lag is long enough to count as repetition. The drop is relative to at least `MIN_DISTANCE`, so
     that compression noise in a frozen video does not count.
     """
-    shortest = max(1, min(MIN_LAG, num_frames // 3))
+    shortest_lag = max(1, min(MIN_LAG, num_frames // 3))
     distances = np.array([distance for distance in by_lag if distance is not None])
-    if len(distances) <= shortest:
+    if len(distances) <= shortest_lag:
         return None
-    farthest = np.maximum.accumulate(distances)
-    drops = (farthest - distances) / np.maximum(farthest, MIN_DISTANCE)
-    lag = shortest + int(drops[shortest:].argmax())
+    farthest_so_far = np.maximum.accumulate(distances)
+    drops = (farthest_so_far - distances) / np.maximum(farthest_so_far, MIN_DISTANCE)
+    lag = shortest_lag + int(drops[shortest_lag:].argmax())
     return 100 * float(drops[lag]), lag
 
 
@@ -229,10 +250,11 @@ def norepeat(frames: NDArray[np.uint8], expected: int, radius: int) -> NoRepeatR
     Source: RIFLEx (arXiv:2502.15894), appendix D, which specifies neither the search radius nor the scale.
     """
     flattened = frames.reshape(len(frames), -1).astype(np.float64)
-    candidates = range(max(1, expected - radius), min(len(frames) - 1, expected + radius) + 1)
+    candidates = range(max(1, expected - radius), min(len(frames), expected + radius + 1))
     if not candidates:
         return None
     start = min(candidates, key=lambda frame: float(np.linalg.norm(flattened[frame] - flattened[0])))
     length = min(start, len(frames) - start)
-    distance = float(np.linalg.norm(flattened[start : start + length] - flattened[:length], axis=1).mean())
-    return NoRepeatResult(start, length, distance / flattened.shape[1] ** 0.5, distance / 255)
+    original, repetition = flattened[:length], flattened[start : start + length]
+    distance = float(np.linalg.norm(repetition - original, axis=1).mean())
+    return NoRepeatResult(start, length, rms_levels=distance / flattened.shape[1] ** 0.5, l2=distance / 255)

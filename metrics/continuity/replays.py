@@ -4,6 +4,8 @@ Two things make a replay. The image returns: a frame is much closer to an earlie
 And the motion is the same: all parts of the image change as they did then. A walking person or a talking head also
 returns to earlier poses, but the rest of the image moves differently each time.
 
+`match_earlier_frames` measures both while a video is scored. `find_replays` later reads the stored series.
+
 Example: twenty random frames, played three times.
     >>> frames = np.random.default_rng(0).integers(0, 256, (20, 8, 8), dtype=np.uint8)
     >>> series = match_earlier_frames(np.concatenate([frames] * 3), fps=8.0)
@@ -14,6 +16,7 @@ Example: twenty random frames, played three times.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import product
 from typing import NamedTuple
 
 import numpy as np
@@ -21,12 +24,15 @@ from numpy.typing import NDArray
 
 from metrics.api import Series
 from metrics.continuity.opening import standardize
-from metrics.continuity.spans import find_spans
+from metrics.continuity.spans import Span, find_spans
 from metrics.features.base import to_json_list
 from metrics.packed_series import has_values, to_array
 
 REPLAY_SERIES = ("replay_lag", "replay_distance", "replay_correlation")
 """The series of `match_earlier_frames`."""
+
+NO_MATCH = (0.0, 1.0, 0.0)
+"""The values of these series in the first frames, which have too little motion before them to be matched."""
 
 STEP_SECONDS = 0.25
 """The time between the frames that are matched. Motion is the change of the image over one step."""
@@ -35,7 +41,8 @@ CLIP_STEPS = 4
 """The number of steps over which motion is compared."""
 
 SPEEDS = (1.0, 0.8, 1.25)
-"""The playback speeds at which the earlier motion is tried."""
+FORWARDS, BACKWARDS = 1, -1
+"""The playback speeds and the directions in which the earlier motion is tried."""
 
 RECENT_FRAMES = 4096
 OPENING_FRAMES = 1024
@@ -115,22 +122,41 @@ def find_replays(series: Series, fps: float) -> Iterator[Replay]:
     if not has_replay_series(series):
         return
     lags, distances, correlations = (to_array(series, name) for name in REPLAY_SERIES)
-    may_retrace = _read_speeds(series, fps) >= np.where(correlations < 0, CALM_SPEED, TRAVEL_SPEED)
-    limits = np.where(may_retrace, MAX_REVERSED_DISTANCE, MAX_DISTANCE)
-    evidence = np.where(distances <= limits, np.abs(correlations) - NATURAL_CORRELATION, 0.0)
+    evidence = _weigh_evidence(distances, correlations, _read_speeds(series, fps))  # [frames]
+    runs_backwards = correlations < 0
     threshold = MIN_EVIDENCE_SECONDS * fps
-    clip_frames = CLIP_STEPS * _frames_per_step(fps)
     for span in find_spans(evidence, threshold, GAP_SECONDS * fps, MERGE_SECONDS * fps):
-        frames = span.start + np.flatnonzero(evidence[span.start : span.confirmed + 1] > 0)
-        is_reversed = bool(correlations[frames].sum() < 0)
-        frames = frames[(correlations[frames] < 0) == is_reversed]
-        lag = int(np.quantile(lags[frames], 0.25, method="lower"))  # Some matches are several periods back.
-        start = max(1, span.start - clip_frames)
+        # The frames that confirm the replay decide its direction, and those with that direction decide its lag.
+        confirming = span.start + np.flatnonzero(evidence[span.start : span.confirmed + 1] > 0)
+        is_reversed = bool(correlations[confirming].sum() < 0)
+        agreeing = confirming[runs_backwards[confirming] == is_reversed]
+        lag = int(np.quantile(lags[agreeing], 0.25, method="lower"))  # Some matches are several periods back.
+
         # A reversal starts no earlier than halfway between a frame and its match, and a loop after one period.
-        earliest = int(frames[0] - lags[frames[0]] / 2) + 1 if is_reversed else lag
-        if abs(start - earliest) <= 2 * clip_frames:
-            start = min(earliest, span.start)
+        turning_point = int(agreeing[0] - lags[agreeing[0]] / 2)
+        earliest_start = turning_point + 1 if is_reversed else lag
+        start = _estimate_start(span, earliest_start, fps)
         yield Replay(start, span.stop, lag, is_reversed, span.evidence / threshold)
+
+
+def _weigh_evidence(
+    distances: NDArray[np.float64], correlations: NDArray[np.float64], speeds: NDArray[np.float64]
+) -> NDArray[np.float64]:
+    """Return, for each frame whose image returns, by how much its motion repeats more than natural motion does."""
+    # A moving camera may retrace its path backwards, and a fast one may drive another lap. It must then match closer.
+    retracing_speeds = np.where(correlations < 0, CALM_SPEED, TRAVEL_SPEED)
+    may_retrace = speeds >= retracing_speeds
+    image_returns = distances <= np.where(may_retrace, MAX_REVERSED_DISTANCE, MAX_DISTANCE)
+    return np.where(image_returns, np.abs(correlations) - NATURAL_CORRELATION, 0.0)
+
+
+def _estimate_start(span: Span, earliest_start: int, fps: float) -> int:
+    """Return the first frame of a replay: its earliest possible start if the evidence agrees, or else an estimate."""
+    clip_frames = CLIP_STEPS * _frames_per_step(fps)
+    estimate = max(1, span.start - clip_frames)  # Evidence appears only once a whole clip has been replayed.
+    if abs(estimate - earliest_start) <= 2 * clip_frames:
+        return min(earliest_start, span.start)
+    return estimate
 
 
 def _read_speeds(series: Series, fps: float) -> NDArray[np.float64]:
@@ -138,7 +164,9 @@ def _read_speeds(series: Series, fps: float) -> NDArray[np.float64]:
     if not has_values(series, "thumbnail_difference"):
         return np.zeros(len(series["replay_lag"]))
     per_frame = np.append(0.0, to_array(series, "thumbnail_difference"))
-    return np.convolve(per_frame, np.ones(max(1, round(fps))))[: len(per_frame)]
+    frames_per_second = max(1, round(fps))
+    running_sums = np.convolve(per_frame, np.ones(frames_per_second))
+    return running_sums[: len(per_frame)]
 
 
 def match_earlier_frames(thumbnails: NDArray[np.uint8], fps: float) -> dict[str, list[float | None]]:
@@ -152,13 +180,14 @@ def match_earlier_frames(thumbnails: NDArray[np.uint8], fps: float) -> dict[str,
     One frame per step is matched, and the frames up to the next step repeat its values. No value depends on a later
     frame.
     """
-    frames = thumbnails.reshape(len(thumbnails), np.prod(thumbnails.shape[1:]))
+    frames = thumbnails.reshape(len(thumbnails), np.prod(thumbnails.shape[1:]))  # [T, pixels]
     step = _frames_per_step(fps)
-    cycle = max(2, round(MAX_CYCLE_SECONDS * fps))
-    values = np.tile([0.0, 1.0, 0.0], (len(frames), 1))
+    max_cycle_frames = max(2, round(MAX_CYCLE_SECONDS * fps))
+    values = np.tile(NO_MATCH, (len(frames), 1))  # [T, series]
     for frame, match, distance in _search_history(frames, step):
         correlation = _correlate_motion(frames, frame, match, step)
-        if abs(correlation) > NATURAL_CORRELATION and _is_subject_cycle(frames[max(0, frame - cycle) : frame + 1]):
+        recent_frames = frames[max(0, frame - max_cycle_frames) : frame + 1]
+        if abs(correlation) > NATURAL_CORRELATION and _is_subject_cycle(recent_frames):
             correlation = 0.0
         values[frame : frame + step] = frame - match, distance, correlation
     return {name: to_json_list(column) for name, column in zip(REPLAY_SERIES, values.round(2).T, strict=True)}
@@ -170,67 +199,85 @@ def _frames_per_step(fps: float) -> int:
 
 def _search_history(frames: NDArray[np.uint8], step: int) -> Iterator[tuple[int, int, float]]:
     """Yield (frame, best earlier match, relative distance) for one frame per step."""
-    span = SEARCH_BLOCK * step
-    match = 0
-    for start in range(CLIP_STEPS * step, len(frames), span):
-        stop = min(start + span, len(frames))
-        is_candidate = np.zeros(stop, bool)
-        is_candidate[:OPENING_FRAMES] = True
-        is_candidate[max(0, start - RECENT_FRAMES) :] = True
-        is_candidate[max(0, match - span) : match + span + 1] = True  # follows a replay of any length
-        candidates = np.flatnonzero(is_candidate)
-        distances = _pairwise_distances(frames[start:stop:step], frames[candidates])
-
-        for frame, row in zip(range(start, stop, step), distances, strict=True):
+    block_frames = SEARCH_BLOCK * step
+    latest_match = 0
+    for start in range(CLIP_STEPS * step, len(frames), block_frames):
+        stop = min(start + block_frames, len(frames))
+        candidates = _list_candidates(start, stop, latest_match, block_frames)
+        distances = _pairwise_distances(frames[start:stop:step], frames[candidates])  # [queries, candidates]
+        for frame, to_candidates in zip(range(start, stop, step), distances, strict=True):
             num_earlier = int(np.searchsorted(candidates, frame))
-            relative = _relate_to_frames_in_between(row[:num_earlier])
-            is_dip = np.diff(relative, append=np.inf) >= 0
-            best = int(np.argmax(is_dip & (relative <= TIE_RATIO * relative.min())))
-            match = int(candidates[num_earlier - 1 - best])
-            yield frame, match, float(relative[best])
+            latest_match, distance = _select_match(candidates[:num_earlier], to_candidates[:num_earlier])
+            yield frame, latest_match, distance
+
+
+def _list_candidates(start: int, stop: int, latest_match: int, radius: int) -> NDArray[np.intp]:
+    """Return the frames among which the matches of frames start <= i < stop are searched, in ascending order."""
+    is_candidate = np.zeros(stop, bool)
+    is_candidate[:OPENING_FRAMES] = True
+    is_candidate[max(0, start - RECENT_FRAMES) :] = True
+    # The frames around the latest match let the search follow a replay of any length.
+    is_candidate[max(0, latest_match - radius) : latest_match + radius + 1] = True
+    return np.flatnonzero(is_candidate)
+
+
+def _select_match(earlier_frames: NDArray[np.intp], distances: NDArray[np.float64]) -> tuple[int, float]:
+    """Return the most recent frame that matches about as well as the best one, and its relative distance."""
+    latest_first = earlier_frames[::-1]
+    relative = _relate_to_frames_in_between(distances)  # in the same order
+    is_near_best = relative <= TIE_RATIO * relative.min()
+    is_dip = np.diff(relative, append=np.inf) >= 0  # The frame before this one matches no better.
+    first = int(np.argmax(is_near_best & is_dip))
+    return int(latest_first[first]), float(relative[first])
 
 
 def _relate_to_frames_in_between(distances: NDArray[np.float64]) -> NDArray[np.float64]:
     """Divide a frame's distance to each earlier frame by its mean distance since then. The latest frame comes first."""
     by_lag = distances[::-1] + NOISE_LEVEL
-    means = np.cumsum(by_lag) / np.arange(1, len(by_lag) + 1)
-    return by_lag / means
+    running_means = np.cumsum(by_lag) / np.arange(1, len(by_lag) + 1)
+    return by_lag / running_means
 
 
 def _pairwise_distances(queries: NDArray[np.uint8], candidates: NDArray[np.uint8]) -> NDArray[np.float64]:
     """Return the RMS differences [queries, candidates], at the brightness and contrast of each query."""
     correlations = standardize(queries) @ standardize(candidates).T
-    distances: NDArray[np.float64] = queries.std(axis=1, keepdims=True) * np.sqrt(2 * np.maximum(1 - correlations, 0))
-    return distances
+    unit_distances = np.sqrt(2 * np.maximum(1 - correlations, 0))  # between images with a standard deviation of 1
+    return np.asarray(queries.std(axis=1, keepdims=True) * unit_distances)
 
 
 def _is_subject_cycle(clip: NDArray[np.uint8]) -> bool:
     """Return whether only a part of the image moves, smoothly, and the last frame closes a cycle within the clip."""
-    if np.mean(np.ptp(clip, axis=0) > STATIC_RANGE) > MAX_CYCLE_AREA:
+    is_moving = np.ptp(clip, axis=0) > STATIC_RANGE  # [pixels]
+    if is_moving.mean() > MAX_CYCLE_AREA or _has_seam(clip):
         return False
-    speeds = np.abs(np.diff(clip.astype(np.int16), axis=0)).mean(axis=1)
-    fastest = int(speeds.argmax())
-    neighbors = np.pad(speeds, 1)[[fastest, fastest + 2]]
-    if speeds[fastest] > SEAM_RATIO * neighbors.max():
-        return False
-    (distances,) = _pairwise_distances(clip[-1:], clip[:-1])
-    return bool(_relate_to_frames_in_between(distances).min() <= CYCLE_DISTANCE)
+    from_last_frame = _pairwise_distances(clip[-1:], clip[:-1])[0]
+    return bool(_relate_to_frames_in_between(from_last_frame).min() <= CYCLE_DISTANCE)
+
+
+def _has_seam(clip: NDArray[np.uint8]) -> bool:
+    """Return whether the largest frame difference in a clip far exceeds the differences just before and after it."""
+    differences = np.abs(np.diff(clip.astype(np.int16), axis=0)).mean(axis=1)
+    padded = np.pad(differences, 1)
+    peak = 1 + int(differences.argmax())
+    return bool(padded[peak] > SEAM_RATIO * max(padded[peak - 1], padded[peak + 1]))
 
 
 def _correlate_motion(frames: NDArray[np.uint8], frame: int, match: int, step: int) -> float:
     """Return the best correlation between the motion up to `frame` and the motion at `match`; negative if reversed."""
-    offsets = step * np.arange(CLIP_STEPS + 1)
+    offsets = step * np.arange(CLIP_STEPS + 1)  # A clip consists of the frames this far back.
     if step > 1:
         offsets[1::2] -= 1  # Equal steps would see no motion in a loop whose period is one step.
     motion = _describe_motion(frames[frame - offsets])
     best = 0.0
-    for direction in (1, -1):
-        for speed in SPEEDS:
-            earlier = match - np.rint(direction * speed * offsets).astype(int)
-            if 0 <= earlier[-1] <= frame:
-                correlation = round(float(np.vdot(motion, _describe_motion(frames[earlier]))), 2)
-                if correlation > abs(best):
-                    best = direction * correlation
+    for direction, speed in product((FORWARDS, BACKWARDS), SPEEDS):
+        earlier_clip = match - np.rint(direction * speed * offsets).astype(int)
+        is_available = 0 <= earlier_clip[-1] <= frame
+        if not is_available:
+            continue
+        earlier_motion = _describe_motion(frames[earlier_clip])
+        correlation = round(float(np.vdot(motion, earlier_motion)), 2)
+        if correlation > abs(best):
+            best = direction * correlation
     return best
 
 
@@ -239,8 +286,8 @@ def _describe_motion(clip: NDArray[np.uint8]) -> NDArray[np.float32]:
 
     Large changes are compressed, so that the background counts too, and not only the subject.
     """
-    changes = np.diff(clip.astype(np.float32), axis=0)
-    changes -= changes.mean(axis=1, keepdims=True)
+    changes = np.diff(clip.astype(np.float32), axis=0)  # [steps, pixels]
+    changes -= changes.mean(axis=1, keepdims=True)  # A change of brightness is not motion.
     motion: NDArray[np.float32] = np.tanh(changes / LARGE_CHANGE)
     motion /= max(float(np.linalg.norm(motion)), 1e-9)
     return motion

@@ -87,7 +87,8 @@ class SceneCuts:
         """
         if stop - start < 2:
             return None
-        return float(sum(start <= cut + DETECTOR_WINDOW_WIDTH < stop for cut in series["cuts"] if cut is not None))
+        reported_frames = [cut + DETECTOR_WINDOW_WIDTH for cut in series["cuts"] if cut is not None]
+        return float(sum(start <= frame < stop for frame in reported_frames))
 
 
 class _CutAccumulator:
@@ -120,14 +121,17 @@ class _CutAccumulator:
     def compute(self, seams: Sequence[int] = ()) -> Score:
         from importlib.metadata import version
 
-        cuts = self._cuts if self._metric.rule == "installed" else _enforce_min_scene_length(self._cuts, MIN_SCENE_LEN)
+        cuts = self._cuts
+        if self._metric.rule != "installed":
+            cuts = _enforce_min_scene_length(cuts, MIN_SCENE_LEN)
+        detector_height, detector_width = self._detector_size
         series = {"cuts": [float(cut) for cut in cuts]}
         parts: dict[str, Part] = {
             "rule": self._metric.rule,
             "scenedetect": version(DETECTOR_PACKAGE),
             "frames": self._num_frames,
-            "detector_height": self._detector_size[0],
-            "detector_width": self._detector_size[1],
+            "detector_height": detector_height,
+            "detector_width": detector_width,
             "first_cut": cuts[0] if cuts else None,
         }
         if self._num_frames < 2:
@@ -140,12 +144,16 @@ class _CutAccumulator:
         from scenedetect.scene_manager import compute_downscale_factor
 
         height, width = frame.shape[:2]
-        installed = self._metric.rule == "installed"
-        factor = compute_downscale_factor(max(height, width)) if installed else max(1, width // EFFECTIVE_WIDTH)
-        self._detector_size = (max(1, round(height / factor)), max(1, round(width / factor)))
+        if self._metric.rule == "installed":
+            factor = compute_downscale_factor(max(height, width))
+        else:
+            factor = max(1, width // EFFECTIVE_WIDTH)
+        new_height = max(1, round(height / factor))
+        new_width = max(1, round(width / factor))
+        self._detector_size = (new_height, new_width)
         if factor <= 1:
             return frame
-        return cv2.resize(frame, (self._detector_size[1], self._detector_size[0]), interpolation=cv2.INTER_LINEAR)
+        return cv2.resize(frame, (new_width, new_height), interpolation=cv2.INTER_LINEAR)
 
 
 def _enforce_min_scene_length(cuts: Sequence[int], shortest: int) -> list[int]:

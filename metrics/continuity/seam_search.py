@@ -17,6 +17,7 @@ from itertools import combinations
 from typing import NamedTuple
 
 import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
 __all__ = [
@@ -48,6 +49,12 @@ MIN_TOTAL_EXCESS = 6.0
 Hundreds of patterns are tried on every video, so weak evidence would produce false positives.
 """
 
+_STD_PER_MAD = 1.4826
+"""The standard deviation of a normal distribution, in median absolute deviations."""
+
+_STD_FLOOR = 0.01
+"""Added to the robust standard deviation, which is 0 in a frozen video."""
+
 
 class BoundaryGuess(NamedTuple):
     """Estimated chunk boundaries.
@@ -76,7 +83,8 @@ def guess_boundaries(signals: Mapping[str, NDArray[np.float64]], floors: Mapping
     z_scores = _robust_z_scores(relative_jumps(signals, floors))
     # A boundary is the first frame of a chunk, so pair b - 1 spans boundary b. It leaves a whole chunk on each side.
     candidates = range(MIN_CHUNK_FRAMES, num_frames - MIN_CHUNK_FRAMES + 1)
-    jumps = {frame: float(z_scores[frame - 1]) for frame in candidates if z_scores[frame - 1] > OUTLIER_THRESHOLD}
+    z_by_frame = {frame: float(z_scores[frame - 1]) for frame in candidates}
+    jumps = {frame: z_score for frame, z_score in z_by_frame.items() if z_score > OUTLIER_THRESHOLD}
 
     def total_excess(pattern: range) -> float:
         return sum(jumps[frame] - OUTLIER_THRESHOLD for frame in pattern)
@@ -87,12 +95,13 @@ def guess_boundaries(signals: Mapping[str, NDArray[np.float64]], floors: Mapping
         if total_excess(pattern) >= MIN_TOTAL_EXCESS
     ]
     # One or two jumps are usually cuts. The exception is one jump exactly in the middle, which may join two chunks.
-    if num_frames % 2 == 0 and (middle := num_frames // 2) in jumps:
+    middle = num_frames // 2
+    if num_frames % 2 == 0 and middle in jumps:
         patterns.append(range(middle, candidates.stop, middle))
     if not patterns:
         return None
-    best = max(patterns, key=lambda pattern: (total_excess(pattern), -pattern.step))
-    return BoundaryGuess(tuple(best), best.step, min(jumps[frame] for frame in best))
+    best = max(patterns, key=lambda pattern: (total_excess(pattern), -pattern.step))  # The shorter period wins a tie.
+    return BoundaryGuess(boundaries=tuple(best), period=best.step, strength=min(jumps[frame] for frame in best))
 
 
 def _list_periodic_patterns(jumps: Collection[int], stop: int) -> Iterator[range]:
@@ -106,7 +115,9 @@ def _list_periodic_patterns(jumps: Collection[int], stop: int) -> Iterator[range
     """
     for first, second in combinations(sorted(jumps), 2):
         period = second - first
-        if period >= MIN_CHUNK_FRAMES and first <= 3 * period and second + period in jumps:
+        begins_early = first <= 3 * period
+        has_third_jump = second + period in jumps
+        if period >= MIN_CHUNK_FRAMES and begins_early and has_third_jump:
             pattern = range(first, stop, period)
             if all(frame in jumps for frame in pattern):
                 yield pattern
@@ -114,19 +125,21 @@ def _list_periodic_patterns(jumps: Collection[int], stop: int) -> Iterator[range
 
 def relative_jumps(signals: Mapping[str, NDArray[np.float64]], floors: Mapping[str, float]) -> NDArray[np.float64]:
     """Return each frame pair's log ratio to its local median, averaged over `SEARCHED_SIGNALS`. Shape [P]."""
-    logs: list[NDArray[np.float64]] = []
+    log_ratios: list[NDArray[np.float64]] = []
     for name in sorted(SEARCHED_SIGNALS & set(signals)):
         signal = signals[name]
         padded = np.pad(signal, NEIGHBOR_PAIRS, constant_values=np.nan)
-        neighborhoods = np.lib.stride_tricks.sliding_window_view(padded, 2 * NEIGHBOR_PAIRS + 1)
-        local_median = np.nanmedian(np.delete(neighborhoods, NEIGHBOR_PAIRS, axis=1), axis=1)
-        logs.append(np.log((signal + floors[name]) / (local_median + floors[name])))
-    mean: NDArray[np.float64] = np.mean(logs, axis=0)
+        windows = sliding_window_view(padded, 2 * NEIGHBOR_PAIRS + 1)  # one around each pair
+        neighbors = np.delete(windows, NEIGHBOR_PAIRS, axis=1)  # without the pair itself
+        local_median = np.nanmedian(neighbors, axis=1)
+        log_ratios.append(np.log((signal + floors[name]) / (local_median + floors[name])))
+    mean: NDArray[np.float64] = np.mean(log_ratios, axis=0)
     return mean
 
 
 def _robust_z_scores(values: NDArray[np.float64]) -> NDArray[np.float64]:
-    """Subtract the median and divide by the robust standard deviation (1.4826 * median absolute deviation)."""
-    deviation = values - np.median(values)
-    z_scores: NDArray[np.float64] = deviation / (1.4826 * np.median(np.abs(deviation)) + 1e-2)
+    """Subtract the median, and divide by a standard deviation that outliers do not inflate."""
+    deviations = values - np.median(values)
+    robust_std = _STD_PER_MAD * np.median(np.abs(deviations))
+    z_scores: NDArray[np.float64] = deviations / (robust_std + _STD_FLOOR)
     return z_scores

@@ -18,6 +18,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
+from itertools import pairwise
 from types import MappingProxyType
 from typing import ClassVar
 
@@ -67,8 +68,7 @@ class Seams(FlowSettings, FeatureReader):
     """The mean contrast of the chunk boundaries. At 1, the video changes as much at boundaries as within chunks.
 
     For one signal, a boundary's contrast is the value at the boundary divided by the median within the two adjacent
-    chunks.
-    The overall contrast is the geometric mean over these signals:
+    chunks. The overall contrast is the geometric mean over these signals:
         warp_error: The error of predicting a frame from the previous one with optical flow.
         flow_change: The difference between the flow at the boundary and the flows before and after it.
         difference: The mean absolute pixel difference.
@@ -105,11 +105,13 @@ class Seams(FlowSettings, FeatureReader):
 
     def features(self) -> tuple[Feature, ...]:
         clip = self._available_clip
-        statistics = FrameStatistics("colour"), FrameStatistics("difference")
-        return (self.flow_feature(), *statistics, *([] if clip is None else [clip]))
+        required = (self.flow_feature(), FrameStatistics("colour"), FrameStatistics("difference"))
+        return required if clip is None else (*required, clip)
 
     def _clip(self) -> ClipFeatures | None:
-        if not (self.clip_model or self.clip_weights) and self.clip_pretrained == ClipSettings.pretrained:
+        """Return the CLIP feature if a setting asks for it, whether or not its weights are available."""
+        is_requested = self.clip_model or self.clip_weights or self.clip_pretrained != ClipSettings.pretrained
+        if not is_requested:
             return None
         return ClipFeatures(
             self.clip_model or ClipSettings.model,
@@ -135,7 +137,7 @@ class Seams(FlowSettings, FeatureReader):
             for seam, contrast in zip(series["seam"], series["contrast"], strict=True)
             if seam is not None and start <= seam < stop
         ]
-        return mean_or_none([c for c in inside if c is not None])
+        return _average_defined(inside)
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         score = self._score(tables, video)
@@ -145,12 +147,14 @@ class Seams(FlowSettings, FeatureReader):
 
     def _score(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         clip = self._available_clip
-        image = None if clip is None else tables[clip]["image"]
-        if image is not None and not image.any(axis=1).all():
+        embeddings = None if clip is None else tables[clip]["image"]  # [T, D]
+        has_zero_embedding = embeddings is not None and not embeddings.any(axis=1).all()
+        if has_zero_embedding:
             return Score(None, {}, {"seam": [], "contrast": []}, ZERO_NORM_REASON)
-        if not np.isfinite(tables[self.flow_feature()]["motion"]).all():
+        flow = tables[self.flow_feature()]
+        if not np.isfinite(flow["motion"]).all():
             return Score(None, {}, {"seam": [], "contrast": []}, NON_FINITE_FLOW_REASON)
-        signals = pair_signals(tables[self.flow_feature()], frame_columns(tables, "colour", "difference"), image)
+        signals = pair_signals(flow, frame_columns(tables, "colour", "difference"), embeddings)
         seams = sorted({seam for seam in video.seams if 0 < seam < video.num_frames})
         if not seams:
             return self._guess_seams(signals, video.num_frames)
@@ -178,18 +182,20 @@ class Seams(FlowSettings, FeatureReader):
 
 def pair_signals(pairs: Arrays, frame: Arrays, image: NDArray[np.float32] | None) -> Signals:
     """Compute a video's signals from its flow statistics, frame statistics and optional CLIP embeddings [T, D]."""
-    color = frame["colour"].astype(np.float64)
-    luminance = color @ LUMA_WEIGHTS
+    mean_color = frame["colour"].astype(np.float64)  # [T, 3]
+    luminance = mean_color @ LUMA_WEIGHTS
+    chrominance = mean_color - luminance[:, None]
     signals = {
         "warp_error": pairs["warp_error"].astype(np.float64),
         "flow_change": _min_neighbor_change(pairs["flow_change"].astype(np.float64)),
         "difference": frame["difference"].astype(np.float64),
         "luminance": np.abs(np.diff(luminance)),
-        "colour": np.linalg.norm(np.diff(color - luminance[:, None], axis=0), axis=1),
+        "colour": np.linalg.norm(np.diff(chrominance, axis=0), axis=1),
     }
     if image is not None:
         features = l2_normalize(image).astype(np.float64)
-        signals["clip"] = np.maximum(0.0, 1.0 - (features[1:] * features[:-1]).sum(axis=1))
+        cosines = (features[1:] * features[:-1]).sum(axis=1)
+        signals["clip"] = np.maximum(0.0, 1.0 - cosines)
     return signals
 
 
@@ -198,8 +204,8 @@ def _min_neighbor_change(change: NDArray[np.float64]) -> NDArray[np.float64]:
 
     A jump produces one anomalous flow field but two large differences. Only the anomalous field differs on both sides.
     """
-    after = np.append(change[1:], np.nan)
-    smaller: NDArray[np.float64] = np.nan_to_num(np.fmin(change, after))
+    change_to_next = np.append(change[1:], np.nan)
+    smaller: NDArray[np.float64] = np.nan_to_num(np.fmin(change, change_to_next))  # `fmin` skips a missing neighbor.
     return smaller
 
 
@@ -217,19 +223,26 @@ def seam_contrasts(signals: Signals, seams: Sequence[int], num_frames: int) -> d
         >>> series["seam"], round(series["contrast"][0], 6)
         ([3.0], 7.0)
     """
-    edges = [0, *seams, num_frames]
-    series: dict[str, list[float | None]] = {"seam": [float(s) for s in seams], "contrast": []}
-    table = np.full((len(seams), len(signals)), np.nan)
-    for i, (before, seam, after) in enumerate(zip(edges, edges[1:], edges[2:], strict=False)):
-        inside = np.r_[before : seam - 1, seam : after - 1].astype(int)  # pair p joins frames p and p + 1
-        if len(inside):
-            table[i] = [
-                (signal[seam - 1] + NOISE_FLOORS[name]) / (np.median(signal[inside]) + NOISE_FLOORS[name])
-                for name, signal in signals.items()
-            ]
-    series["contrast"] = to_json_list(np.exp(np.log(table).mean(axis=1)))
-    series |= {name: to_json_list(table[:, column]) for column, name in enumerate(signals)}
-    return series
+    chunks = list(pairwise([0, *seams, num_frames]))  # the (start, stop) of each chunk
+    contrasts = np.full((len(seams), len(signals)), np.nan)
+    for row, ((start, seam), (_, stop)) in enumerate(pairwise(chunks)):
+        seam_pair = seam - 1  # Pair p joins frames p and p + 1.
+        inner_pairs = np.concatenate([np.arange(start, seam_pair), np.arange(seam, stop - 1)])
+        if len(inner_pairs) == 0:  # Both chunks are single frames.
+            continue
+        for column, (name, signal) in enumerate(signals.items()):
+            floor = NOISE_FLOORS[name]
+            contrasts[row, column] = (signal[seam_pair] + floor) / (np.median(signal[inner_pairs]) + floor)
+    geometric_means = np.exp(np.log(contrasts).mean(axis=1))
+    return {
+        "seam": [float(seam) for seam in seams],
+        "contrast": to_json_list(geometric_means),
+        **{name: to_json_list(contrasts[:, column]) for column, name in enumerate(signals)},
+    }
+
+
+def _average_defined(values: Sequence[float | None]) -> float | None:
+    return mean_or_none([value for value in values if value is not None])
 
 
 def _summarize_contrasts(series: Mapping[str, Sequence[float | None]]) -> dict[str, Part]:
@@ -237,8 +250,8 @@ def _summarize_contrasts(series: Mapping[str, Sequence[float | None]]) -> dict[s
     parts: dict[str, Part] = {"seams": len(series["seam"]), "boundaries": "declared"}
     for name in series:
         if name not in ("seam", "contrast"):
-            parts[f"{name}_contrast"] = mean_or_none([c for c in series[name] if c is not None])
-    defined = [(c, i) for i, c in enumerate(series["contrast"]) if c is not None]
+            parts[f"{name}_contrast"] = _average_defined(series[name])
+    defined = [(contrast, index) for index, contrast in enumerate(series["contrast"]) if contrast is not None]
     if defined:
         contrast, index = max(defined)
         frame = series["seam"][index]

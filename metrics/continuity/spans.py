@@ -34,12 +34,18 @@ def find_spans(evidence: NDArray[np.float64], threshold: float, max_gap: float, 
     frames = np.flatnonzero(evidence > 0)
     if not len(frames):
         return []
+    # Split the frames with evidence into runs, wherever a gap is too long.
+    is_before_long_gap = np.diff(frames) > max_gap + 1
+    runs = np.split(frames, np.flatnonzero(is_before_long_gap) + 1)
+
     spans: list[Span] = []
-    for run in np.split(frames, 1 + np.flatnonzero(np.diff(frames) > max_gap + 1)):
-        totals = np.cumsum(evidence[run])
-        start, stop, total = int(run[0]), int(run[-1]) + 1, float(totals[-1])
-        if spans and start - spans[-1].stop <= merge_gap:
+    for run in runs:
+        running_totals = np.cumsum(evidence[run])
+        start, stop, total = int(run[0]), int(run[-1]) + 1, float(running_totals[-1])
+        continues_last_span = bool(spans) and start - spans[-1].stop <= merge_gap
+        if continues_last_span:
             spans[-1] = spans[-1]._replace(stop=stop, evidence=spans[-1].evidence + total)
         elif total >= threshold:
-            spans.append(Span(start, int(run[np.searchsorted(totals, threshold)]), stop, total))
+            confirmed = int(run[np.searchsorted(running_totals, threshold)])
+            spans.append(Span(start, confirmed, stop, total))
     return spans

@@ -90,6 +90,7 @@ def cut_boundaries(probabilities: Sequence[float], threshold: float = 0.5) -> li
     A run of frames above the threshold is one cut, placed after the run's first frame. A run at the very start or end
     of the video does not separate two shots and is ignored.
     """
-    high = np.asarray(probabilities) > threshold
-    rises = np.flatnonzero(high[1:] & ~high[:-1]) + 1
-    return [int(i) + 1 for i in rises if not high[i:].all()]
+    is_high = np.asarray(probabilities) > threshold
+    run_starts = np.flatnonzero(is_high[1:] & ~is_high[:-1]) + 1  # never frame 0
+    inner_starts = [int(start) for start in run_starts if not is_high[start:].all()]  # These runs end before the video.
+    return [start + 1 for start in inner_starts]

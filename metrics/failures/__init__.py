@@ -3,4 +3,6 @@
 `rules.find_failures` is the entry point, and `time_to_failure` turns its result into a score. The rules build on
 `events`, which combines `jumps`, `resets`, `freezes` and `motion`. `encoding` tells the traces of a file from its
 content.
+
+A series has one value per frame, or one per frame pair. Pair i joins frames i and i + 1.
 """

@@ -26,7 +26,10 @@ ACCURACY_BY_LENGTH: Mapping[tuple[str, str], Mapping[LengthBand, DetectorAccurac
         (DINOV2, "4"): {SHORT: DetectorAccuracy(7, 25, 6, 89), LONG: DetectorAccuracy(1, 15, 6, 29)},
     }
 )
-"""By the variant and version of `degradation`, from `python -m bench.studies.repeats`."""
+"""By the variant and version of `degradation`, from `python -m bench.studies.repeats`.
+
+The four counts are the missed failures, all failures, the false alarms and all clean videos.
+"""
 
 
 def find_accuracy(variant: str, version: str, seconds: float) -> tuple[LengthBand, DetectorAccuracy] | None:

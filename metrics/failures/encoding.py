@@ -10,10 +10,10 @@ Example: 8 images per second, stored at 24 fps.
 from __future__ import annotations
 
 import numpy as np
-from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
 from metrics.failures.findings import Array
+from metrics.failures.windows import average_around, stack_windows
 from metrics.packed_series import SeriesLike, has_values, to_array
 
 SAME_LAYOUT_CORRELATION = 0.98
@@ -47,16 +47,23 @@ def mark_repeated_frames(
     if not has_values(stillness, "difference"):
         return np.zeros(0, bool)
     difference = to_array(stillness, "difference")
-    hold = max(1, round(hold_seconds * fps))
-    padded = np.pad(difference, hold, mode="reflect")
-    largest = sliding_window_view(padded, len(padded) - hold + 1).max(axis=0)  # the maximum of `hold` adjacent pairs
-    step = np.minimum(largest[: len(difference)], largest[hold + 1 :])  # the largest before, and the largest after
-    is_repeat = (difference < REPEAT_RATIO * step) & (difference <= MAX_REPEAT_DIFFERENCE)
-    is_regular = _average_around(is_repeat.astype(float), round(CADENCE_SECONDS * fps)) >= MIN_REPEATED_FRACTION
-    repeated: NDArray[np.bool_] = is_repeat & is_regular
-    return repeated
+
+    # A repeat is a tiny difference with a real step shortly before it, and another one shortly after it.
+    largest_before, largest_after = _find_largest_around(difference, reach=max(1, round(hold_seconds * fps)))
+    is_between_steps = difference < REPEAT_RATIO * np.minimum(largest_before, largest_after)
+    is_tiny = difference <= MAX_REPEAT_DIFFERENCE
+    looks_repeated = is_between_steps & is_tiny
+
+    # A conversion of the frame rate repeats frames regularly. A single pause belongs to the content.
+    repeated_fraction = average_around(looks_repeated.astype(float), radius=round(CADENCE_SECONDS * fps))
+    is_repeated: NDArray[np.bool_] = looks_repeated & (repeated_fraction >= MIN_REPEATED_FRACTION)
+    return is_repeated
 
 
-def _average_around(values: Array, radius: int) -> Array:
-    width = 2 * radius + 1
-    return np.convolve(np.pad(values, radius, mode="reflect"), np.ones(width) / width, mode="valid")
+def _find_largest_around(values: Array, reach: int) -> tuple[Array, Array]:
+    """Return, for each value, the largest of the `reach` values before it, and the largest of those after it."""
+    padded = np.pad(values, reach, mode="reflect")  # Value i is now at i + reach.
+    window_maxima = stack_windows(padded, width=reach).max(axis=0)
+    before = window_maxima[: len(values)]  # the window that starts at i, and so ends just before the value
+    after = window_maxima[reach + 1 :]  # the window that starts at i + reach + 1, just after the value
+    return before, after

@@ -19,8 +19,9 @@ def find_events(series: SeriesByMetric, fps: float, seams: Sequence[int], switch
     fps = fps or ASSUMED_FPS
     jumps = find_jumps_and_resets(series, fps, seams)
     repeats = list(find_repeats(series, fps, [jump.frame for jump in jumps]))
-    requested = switches.select_requested([jump.frame for jump in jumps if jump.kind != RESET], fps)
-    requested |= switches.select_returns([jump.frame for jump in jumps if jump.kind == RESET], fps)
+    cut_frames = [jump.frame for jump in jumps if jump.kind != RESET]
+    reset_frames = [jump.frame for jump in jumps if jump.kind == RESET]
+    requested = switches.select_requested(cut_frames, fps) | switches.select_returns(reset_frames, fps)
     return [
         *(jump for jump in jumps if jump.frame not in requested),
         *repeats,
@@ -33,8 +34,9 @@ def find_jumps_and_resets(series: SeriesByMetric, fps: float, seams: Sequence[in
     """Return the resets, and the jumps that are not part of a reset."""
     resets = list(find_resets(series, fps))
     radius = round(RETURN_SECONDS * fps)
-    during_resets = {reset.frame + offset for reset in resets for offset in range(-radius, radius + 1)}
-    return [*resets, *(jump for jump in find_jumps(series, fps, seams) if jump.frame not in during_resets)]
+    frames_of_resets = {reset.frame + offset for reset in resets for offset in range(-radius, radius + 1)}
+    other_jumps = [jump for jump in find_jumps(series, fps, seams) if jump.frame not in frames_of_resets]
+    return [*resets, *other_jumps]
 
 
 def list_checkable_events(series: SeriesByMetric) -> frozenset[Kind]:

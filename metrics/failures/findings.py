@@ -34,7 +34,10 @@ Kind = Literal[
 
 RESET: Final = "loop"
 LOOP: Final = "repeat"
-"""The kinds of a return to the opening, and of a replay of earlier frames. Releases have offered these two values."""
+"""The kinds of a return to the opening (`RESET`), and of a replay of earlier frames (`LOOP`).
+
+The strings do not match the names, but they cannot change: releases have offered them in the table of breaks.
+"""
 
 SeriesByMetric = Mapping[str, Mapping[str, Sequence[float | None]]]
 """The stored series of a video, by metric and series name."""
@@ -70,4 +73,6 @@ class Finding(NamedTuple):
 
 def read_series(series: SeriesByMetric, metric: str, name: str) -> Array | None:
     """Return a stored series as an array with NaN for undefined values, or None if it is missing or empty."""
-    return to_array(series[metric], name) if has_values(series.get(metric, {}), name) else None
+    if not has_values(series.get(metric, {}), name):
+        return None
+    return to_array(series[metric], name)

@@ -8,6 +8,7 @@ may then keep running. Results of releases up to 0.7.0 lack that series, and are
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
@@ -34,6 +35,9 @@ VISIBLE_CHANGE = 5
 ROUNDING_CHANGE = 1
 """The largest `local_change` between two copies of one picture."""
 
+MIN_FREEZE_PAIRS = 3
+"""The fewest frozen frame pairs that count as a break, at any frame rate."""
+
 MIN_MOVING_FRACTION = 0.25
 """Motion stops abruptly if this fraction of the last second's frame pairs were not frozen. Others may be repeats."""
 
@@ -43,41 +47,27 @@ STANDSTILL_RATIO = 25.0
 
 def find_freezes(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
     """Yield the start of every freeze that follows motion."""
-    frozen = read_series(series, "stillness", "frozen")
-    if frozen is None:
+    motion = _read_motion(series, fps)
+    if motion is None:
         return
-    is_frozen = frozen == 1
-    difference = read_series(series, "stillness", "difference")
-    local_change = read_series(series, "stillness", LOCAL_CHANGE)
-    min_frames = max(3, round(FROZEN_SECONDS * fps))
-    edges = np.flatnonzero(np.diff(np.concatenate([[0.0], frozen, [0.0]])))
-    for start, stop in zip(edges[::2].tolist(), edges[1::2].tolist(), strict=True):
+    min_length = max(MIN_FREEZE_PAIRS, round(FROZEN_SECONDS * fps))
+    for start, stop in motion.list_frozen_runs():
         length = stop - start
-        if start == 0 or length < min_frames:
+        if length < min_length or not motion.follows_motion(start):
             continue
-        was_mostly_frozen = frozen[max(0, start - NEIGHBORHOOD) : start].mean() > 0.5
-        changes = np.zeros(0) if local_change is None else local_change[start + count_lag_frames(fps) : stop + 1]
-        keeps_moving = len(changes) > 0 and np.median(changes) >= VISIBLE_CHANGE
-        if not was_mostly_frozen and (not keeps_moving or _comes_to_standstill(start, is_frozen, difference, fps)):
-            yield Finding(start + 1, "freeze", length / min_frames, "stillness", float(length), "frames")
+        is_quiet_scene = motion.keeps_moving_locally(start, stop) and not motion.comes_to_standstill(start)
+        if not is_quiet_scene:
+            yield Finding(start + 1, "freeze", length / min_length, "stillness", float(length), "frames")
 
 
 def find_lasting_freeze(series: SeriesByMetric, fps: float, first_pair: int = 0) -> int | None:
     """Return the first frozen frame pair of the first lasting freeze. Pairs before `first_pair` do not count."""
-    frozen = read_series(series, "stillness", "frozen")
-    window = max(2, round(FREEZE_SECONDS * fps))
-    if frozen is None or len(frozen) < window:
+    motion = _read_motion(series, fps)
+    if motion is None:
         return None
-    is_frozen = frozen == 1
-    fractions = sliding_window_view(is_frozen, window).mean(axis=1)
-    starts = np.flatnonzero((fractions >= MIN_FROZEN_FRACTION) & is_frozen[: len(fractions)])
-    difference = read_series(series, "stillness", "difference")
-    local_change = read_series(series, "stillness", LOCAL_CHANGE)
-    for start in starts[starts >= first_pair].tolist():
-        if local_change is None or _comes_to_standstill(start, is_frozen, difference, fps):
-            return int(start)
-        if _nothing_moves(start, is_frozen, local_change, fps, first_pair):
-            return int(start)
+    for start in motion.list_lasting_starts(first_pair):
+        if motion.comes_to_standstill(start) or motion.stops_everywhere(start, is_opening=start == first_pair):
+            return start
     return None
 
 
@@ -92,35 +82,101 @@ def can_rule_out_freeze(series: SeriesByMetric, seconds: float) -> bool:
     return local_change is not None and bool(np.median(local_change) > ROUNDING_CHANGE)
 
 
-def _comes_to_standstill(start: int, is_frozen: NDArray[np.bool_], difference: Array | None, fps: float) -> bool:
-    """Return whether the video moves in the second before a frozen pair, and loses nearly all of its motion there."""
-    if difference is None or not _was_moving(start, is_frozen, fps):
-        return False
-    lag = count_lag_frames(fps)
-    motion_before = difference[max(0, start - lag) : start].sum() / lag
-    motion_after = difference[start : start + max(2, round(FREEZE_SECONDS * fps))].mean()
-    return bool(motion_before >= STANDSTILL_RATIO * motion_after)
+def _read_motion(series: SeriesByMetric, fps: float) -> _Motion | None:
+    frozen = read_series(series, "stillness", "frozen")
+    if frozen is None:
+        return None
+    difference = read_series(series, "stillness", "difference")
+    local_change = read_series(series, "stillness", LOCAL_CHANGE)
+    return _Motion(frozen == 1, difference, local_change, fps)
 
 
-def _was_moving(start: int, is_frozen: NDArray[np.bool_], fps: float) -> bool:
-    lag = count_lag_frames(fps)
-    return bool(np.count_nonzero(~is_frozen[max(0, start - lag) : start]) / lag >= MIN_MOVING_FRACTION)
+@dataclass(frozen=True)
+class _Motion:
+    """The series of `stillness` for one video. In the methods, `start` and `stop` are indices of frame pairs.
 
+    Attributes:
+        is_frozen: [pairs] Whether the two frames are nearly the same.
+        difference: [pairs] Their mean absolute difference, in gray levels.
+        local_change: [frames] The largest change of any small area since one second earlier, in gray levels.
+        fps: The frame rate.
+    """
 
-def _nothing_moves(start: int, is_frozen: NDArray[np.bool_], local_change: Array, fps: float, first_pair: int) -> bool:
-    """Return whether the frozen pairs from `start` on are a freeze, and not a pause in a quiet scene."""
-    lag = count_lag_frames(fps)
+    is_frozen: NDArray[np.bool_]
+    difference: Array | None
+    local_change: Array | None
+    fps: float
 
-    def read_changes(seconds: float) -> Array:
-        return local_change[start + lag : start + max(lag, round(seconds * fps)) + 1]
+    @property
+    def lag(self) -> int:
+        """The number of frames in one second. `local_change` describes a freeze only this long after its start."""
+        return count_lag_frames(self.fps)
 
-    changes = read_changes(FREEZE_SECONDS)
-    if changes[0] >= VISIBLE_CHANGE or np.median(changes) >= VISIBLE_CHANGE:
-        return False
-    is_opening = start == first_pair
-    if is_opening and changes.max() <= ROUNDING_CHANGE:
-        return True
-    if _was_moving(start, is_frozen, fps) and local_change[start] >= VISIBLE_CHANGE:
-        return True
-    is_long_enough = is_opening or start + QUIET_FREEZE_SECONDS * fps <= len(is_frozen)
-    return bool(is_long_enough and read_changes(QUIET_FREEZE_SECONDS).max() < VISIBLE_CHANGE)
+    @property
+    def lasting_pairs(self) -> int:
+        """The length of the shortest lasting freeze."""
+        return max(2, round(FREEZE_SECONDS * self.fps))
+
+    def list_frozen_runs(self) -> list[tuple[int, int]]:
+        """Return the (start, stop) of every run of frozen pairs."""
+        changes_state = np.diff(self.is_frozen, prepend=False, append=False)
+        edges = np.flatnonzero(changes_state).tolist()  # Starts and stops alternate.
+        return list(zip(edges[::2], edges[1::2], strict=True))
+
+    def list_lasting_starts(self, first_pair: int) -> list[int]:
+        """Return the frozen pairs from `first_pair` on that begin `FREEZE_SECONDS` of nearly all frozen pairs."""
+        if len(self.is_frozen) < self.lasting_pairs:
+            return []
+        frozen_fractions = sliding_window_view(self.is_frozen, self.lasting_pairs).mean(axis=1)
+        stays_frozen = frozen_fractions >= MIN_FROZEN_FRACTION
+        starts = np.flatnonzero(stays_frozen & self.is_frozen[: len(stays_frozen)])
+        return list(starts[starts >= first_pair].tolist())
+
+    def follows_motion(self, start: int) -> bool:
+        """Return whether at most half of the pairs just before `start` are frozen."""
+        before = self.is_frozen[max(0, start - NEIGHBORHOOD) : start]
+        return len(before) > 0 and bool(before.mean() <= 0.5)
+
+    def keeps_moving_locally(self, start: int, stop: int) -> bool:
+        """Return whether some small area visibly moves during most of a run of frozen pairs."""
+        if self.local_change is None:
+            return False
+        changes = self.local_change[start + self.lag : stop + 1]
+        return len(changes) > 0 and bool(np.median(changes) >= VISIBLE_CHANGE)
+
+    def comes_to_standstill(self, start: int) -> bool:
+        """Return whether the video moves in the second before `start`, and loses nearly all of its motion there."""
+        if self.difference is None or not self._was_moving(start):
+            return False
+        motion_before = self.difference[max(0, start - self.lag) : start].sum() / self.lag
+        motion_after = self.difference[start : start + self.lasting_pairs].mean()
+        return bool(motion_before >= STANDSTILL_RATIO * motion_after)
+
+    def stops_everywhere(self, start: int, *, is_opening: bool) -> bool:
+        """Return whether the frozen pairs from `start` on are a freeze, and not a pause in a quiet scene."""
+        if self.local_change is None:  # Older results are judged by their frozen pairs alone.
+            return True
+        later_changes = self.local_change[start + self.lag :]
+        changes = later_changes[: self._count_local_changes(FREEZE_SECONDS)]
+        something_moves = changes[0] >= VISIBLE_CHANGE or np.median(changes) >= VISIBLE_CHANGE
+        if something_moves:
+            return False
+
+        opens_with_still_image = is_opening and changes.max() <= ROUNDING_CHANGE
+        stops_abruptly = self._was_moving(start) and self.local_change[start] >= VISIBLE_CHANGE
+        if opens_with_still_image or stops_abruptly:
+            return True
+
+        # Motion that dies down gradually must stay away for longer, or for the whole of a shorter video.
+        is_long_enough = is_opening or start + QUIET_FREEZE_SECONDS * self.fps <= len(self.is_frozen)
+        quiet_changes = later_changes[: self._count_local_changes(QUIET_FREEZE_SECONDS)]
+        return bool(is_long_enough and quiet_changes.max() < VISIBLE_CHANGE)
+
+    def _was_moving(self, start: int) -> bool:
+        """Return whether enough pairs in the second before `start` are not frozen."""
+        num_moving = np.count_nonzero(~self.is_frozen[max(0, start - self.lag) : start])
+        return bool(num_moving / self.lag >= MIN_MOVING_FRACTION)
+
+    def _count_local_changes(self, seconds: float) -> int:
+        """Return how many values of `local_change` compare two frames within a freeze of this duration, at least 1."""
+        return max(1, round(seconds * self.fps) - self.lag + 1)

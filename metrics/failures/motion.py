@@ -20,8 +20,8 @@ SEAM_TOLERANCE_SECONDS = 0.75
 def find_repeats(series: SeriesByMetric, fps: float, jumps: Collection[int]) -> Iterator[Finding]:
     """Yield the start of every loop and reversal. `jumps` holds the first frame after each jump or reset."""
     for replay in find_replays(series.get("stillness", {}), fps):
-        nearby = [jump for jump in jumps if abs(jump - replay.start) <= SEAM_TOLERANCE_SECONDS * fps]
-        start = min(nearby, default=replay.start)
+        nearby_jumps = [jump for jump in jumps if abs(jump - replay.start) <= SEAM_TOLERANCE_SECONDS * fps]
+        start = min(nearby_jumps, default=replay.start)
         if replay.is_reversed:
             yield Finding(start, "reversal", replay.evidence, "stillness", float(replay.stop - start), "frames")
         else:

@@ -7,17 +7,17 @@ around it. The thresholds were chosen on resets of LongLive and HunyuanVideo, wi
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
-from numpy.lib.stride_tricks import sliding_window_view
 
 from metrics.continuity.replays import TRAVEL_SPEED
 from metrics.failures.encoding import mark_repeated_frames
 from metrics.failures.findings import RESET, Array, Finding, SeriesByMetric, read_series
 from metrics.failures.jumps import ISOLATED_JUMP_RATIO, NOISE_FLOOR, read_differences
+from metrics.failures.windows import stack_windows
 from metrics.packed_series import has_values
 
 
@@ -73,9 +73,13 @@ MIN_PEAK_RATIO = 1.15
 
 def select_scale(series: SeriesByMetric) -> DistanceScale | None:
     """Return the best stored distance to the opening, or None if the series cannot show resets."""
-    if not any(has_values(series.get(metric, {}), "difference") for metric in ("stillness", "flickering")):
+    has_differences = any(has_values(series.get(metric, {}), "difference") for metric in ("stillness", "flickering"))
+    if not has_differences:
         return None
-    return next((scale for scale in SCALES if has_values(series.get("collapse", {}), scale.name)), None)
+    for scale in SCALES:
+        if has_values(series.get("collapse", {}), scale.name):
+            return scale
+    return None
 
 
 def find_resets(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
@@ -95,31 +99,57 @@ def find_resets(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
         speed=_measure_speed(difference, fps),
         thumbnail_difference=read_series(series, "stillness", "thumbnail_difference"),
         fps=fps,
-        changed=read_series(series, "collapse", "changed_fraction"),
+        changed_fraction=read_series(series, "collapse", "changed_fraction"),
         return_frames=max(1, round(RETURN_SECONDS * fps)),
         away_frames=max(2, round(AWAY_SECONDS * fps)),
     )
-    drops: dict[int, float] = {}
-    start = None
-    for frame, drop in sorted([*search.find_returns(), *search.find_jumps_back()]):
-        if start is None or frame - start > 2 * search.return_frames:
-            start = frame
-        drops[start] = max(drop, drops.get(start, 0.0))
-    for frame, drop in drops.items():
+    returns = sorted([*search.find_returns(), *search.find_jumps_back()])
+    for frame, drop in _merge_returns(returns, max_frames=2 * search.return_frames):
         yield Finding(frame, RESET, drop / scale.min_drop, "collapse", 100 * drop, "% of the way back", "reset")
+
+
+class _Return(NamedTuple):
+    """A return to the opening: the frame with its largest change, and the fraction of the distance that it undoes."""
+
+    frame: int
+    drop: float
+
+
+def _merge_returns(returns: Sequence[_Return], max_frames: int) -> list[_Return]:
+    """Merge each return with those that follow within `max_frames`. Keep the first frame and the largest drop."""
+    merged: list[_Return] = []
+    for frame, drop in returns:
+        if merged and frame - merged[-1].frame <= max_frames:
+            merged[-1] = _Return(merged[-1].frame, max(drop, merged[-1].drop))
+        else:
+            merged.append(_Return(frame, drop))
+    return merged
 
 
 def _measure_speed(difference: Array, fps: float) -> Array:
     """Return each frame's difference from the previous picture. A repeated frame keeps the value of its picture."""
     pairs = np.arange(len(difference))
     is_repeated = mark_repeated_frames({"difference": difference}, fps)
-    last_new_pairs = np.maximum.accumulate(np.where(is_repeated, 0, pairs))
-    return np.concatenate([difference[:1], difference[last_new_pairs]]) + NOISE_FLOOR
+    latest_new_pair = np.maximum.accumulate(np.where(is_repeated, 0, pairs))  # for each pair, the latest non-repeat
+    by_frame = np.concatenate([difference[:1], difference[latest_new_pair]])  # Frame 0 borrows the first pair's value.
+    return by_frame + NOISE_FLOOR
 
 
 @dataclass(frozen=True)
 class _ResetSearch:
-    """The per-frame series of one video."""
+    """The search for resets in the series of one video.
+
+    Attributes:
+        scale: The thresholds for `distance`.
+        distance: [frames] The distance to the opening, on that scale.
+        pixel_distance: [frames] The distance to the opening, in gray levels.
+        speed: [frames] See `_measure_speed`.
+        thumbnail_difference: [pairs] The difference between adjacent thumbnails, or None in older results.
+        fps: The frame rate.
+        changed_fraction: [frames] The fraction of the opening's patches that have changed, or None in older results.
+        return_frames: `RETURN_SECONDS` in frames.
+        away_frames: `AWAY_SECONDS` in frames.
+    """
 
     scale: DistanceScale
     distance: Array
@@ -127,34 +157,43 @@ class _ResetSearch:
     speed: Array
     thumbnail_difference: Array | None
     fps: float
-    changed: Array | None
+    changed_fraction: Array | None
     return_frames: int
     away_frames: int
 
-    def find_returns(self) -> Iterator[tuple[int, float]]:
-        """Yield (frame, drop) for the returns after a long absence. A return may be yielded several times."""
-        padded = np.pad(self.distance, (self.away_frames + self.return_frames - 1, 0))
-        drops = self._measure_drops(sliding_window_view(padded, len(self.distance))[: self.away_frames].min(axis=0))
-        for frame in np.flatnonzero(drops >= self.scale.min_drop).tolist():
-            start = frame - self.return_frames + 1
-            peak = start + int(self.speed[start : frame + 1].argmax())
-            is_return = drops[frame] >= FULL_DROP or self._is_partial_return(start, frame)
+    def find_returns(self) -> Iterator[_Return]:
+        """Yield the returns after a long absence. A return may be yielded several times."""
+        drops = self._measure_drops(self._measure_absence())
+        for end in np.flatnonzero(drops >= self.scale.min_drop).tolist():
+            start = end - self.return_frames + 1
+            peak = start + int(self.speed[start : end + 1].argmax())  # the fastest frame of the return
+            is_return = drops[end] >= FULL_DROP or self._is_partial_return(start, end)
             if is_return and self._is_visible(start, peak) and self._is_sudden(start, peak):
-                yield peak, float(drops[frame])
+                yield _Return(peak, float(drops[end]))
 
-    def find_jumps_back(self) -> Iterator[tuple[int, float]]:
-        """Yield (frame, drop) for complete returns within one frame, which need no long absence.
+    def find_jumps_back(self) -> Iterator[_Return]:
+        """Yield the complete returns within one frame, which need no long absence.
 
         The jump must exceed all motion since the video left. Otherwise it is the end of a flash or an occlusion.
         """
-        drops = self._measure_drops(np.pad(self.distance[:-1], (1, 0)))
+        previous_distance = np.pad(self.distance[:-1], (1, 0))
+        drops = self._measure_drops(previous_distance)
         for frame in np.flatnonzero(drops >= FULL_DROP).tolist():
-            close_frames = np.flatnonzero(self.distance[:frame] <= self.distance[frame - 1] / 2)
+            # The video left when it was last at half of its distance, but at most `AWAY_SECONDS` ago.
+            close_frames = np.flatnonzero(self.distance[:frame] <= previous_distance[frame] / 2)
             departure = max(frame - self.away_frames, close_frames.max(initial=0))
             if self.speed[frame] >= ISOLATED_JUMP_RATIO * self.speed[departure:frame].max():
-                yield frame, float(drops[frame])
+                yield _Return(frame, float(drops[frame]))
+
+    def _measure_absence(self) -> Array:
+        """Return, for each frame, the smallest distance in the `AWAY_SECONDS` before a return that would end there."""
+        frames_back = self.away_frames + self.return_frames - 1
+        delayed = np.pad(self.distance, (frames_back, 0))  # Before its first frame, the video is at distance 0.
+        smallest: Array = stack_windows(delayed, width=self.away_frames).min(axis=0)
+        return smallest[: len(self.distance)]
 
     def _measure_drops(self, before: Array) -> Array:
+        """Return, for each frame, the fraction by which the distance has dropped from an earlier distance."""
         drops: Array = (before - self.distance) / np.maximum(before, self.scale.min_departure)
         return drops
 
@@ -168,28 +207,36 @@ class _ResetSearch:
     def _is_visible(self, start: int, peak: int) -> bool:
         """Return whether a return that begins at `start` and is fastest at `peak` is a jump or a fade, not a twitch."""
         fade = self.pixel_distance[start - 1] - self.pixel_distance[peak : peak + self.return_frames].min()
-        return bool(self.speed[peak] - NOISE_FLOOR >= MIN_VISIBLE_STEP or fade >= MIN_VISIBLE_FADE)
+        largest_step = self.speed[peak] - NOISE_FLOOR
+        return bool(largest_step >= MIN_VISIBLE_STEP or fade >= MIN_VISIBLE_FADE)
 
     def _is_sudden(self, start: int, peak: int) -> bool:
         """Return whether a return that begins at `start` and is fastest at `peak` is too fast for natural motion."""
         before = slice(start - self.away_frames, start)
-        if self.speed[peak] < MIN_SPEEDUP * np.median(self.speed[before]):
+        after = slice(peak + self.return_frames, peak + 3 * self.return_frames)
+        peak_speed = self.speed[peak]
+
+        keeps_usual_speed = peak_speed < MIN_SPEEDUP * np.median(self.speed[before])
+        if keeps_usual_speed:
             return False
-        peak_ratio = float(self.speed[peak] / self.speed[before].max())
+        peak_ratio = float(peak_speed / self.speed[before].max())
         if peak_ratio >= ISOLATED_JUMP_RATIO:
             return True
-        after = slice(peak + self.return_frames, peak + 3 * self.return_frames)
+
+        # The return is fast, but no isolated jump. It counts only if a moving camera or subject cannot explain it.
         if self._travels(before) and self._travels(after):
             return False
-        later = self.speed[after]
-        if len(later) and self.speed[peak] < MIN_SLOWDOWN * np.quantile(later, 0.75):
+        later_speeds = self.speed[after]
+        stays_fast = len(later_speeds) > 0 and peak_speed < MIN_SLOWDOWN * np.quantile(later_speeds, 0.75)
+        if stays_fast:
             return False
-        if self.changed is None:
+        if self.changed_fraction is None:
             return peak_ratio >= MIN_PEAK_RATIO
-        return float(np.median(self.changed[before])) >= NEW_VIEW_FRACTION
+        return float(np.median(self.changed_fraction[before])) >= NEW_VIEW_FRACTION
 
     def _travels(self, frames: slice) -> bool:
         """Return whether the view changes as fast as that of a driving camera, which may pass its starting point."""
         if self.thumbnail_difference is None or not len(self.thumbnail_difference[frames]):
             return False
-        return bool(self.thumbnail_difference[frames].mean() * self.fps >= TRAVEL_SPEED)
+        change_per_second = self.thumbnail_difference[frames].mean() * self.fps
+        return bool(change_per_second >= TRAVEL_SPEED)

@@ -168,7 +168,10 @@ def _find_degradation(video: ScoredVideo) -> int | None:
     for start, stop in _join_relapses(find_degraded_spans(score, video.num_frames)):
         degraded_frames, later_frames = stop - start, video.num_frames - stop
         has_recovered = later_frames > 0 and degraded_frames - later_frames <= MAX_EXCUSED_SECONDS * video.fps
-        if not has_recovered or (summarize_severity(score.series, start, stop) or 0.0) >= MILD_SEVERITY:
+        if not has_recovered:
+            return start
+        severity = summarize_severity(score.series, start, stop) or 0.0
+        if severity >= MILD_SEVERITY:
             return start
     return None
 
@@ -178,7 +181,8 @@ def _join_relapses(spans: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:
     joined = list(spans[:1])
     for start, stop in spans[1:]:
         onset, recovery = joined[-1]
-        if start - recovery < recovery - onset:
+        degraded_frames, recovered_frames = recovery - onset, start - recovery
+        if recovered_frames < degraded_frames:
             joined[-1] = onset, stop
         else:
             joined.append((start, stop))
@@ -186,6 +190,7 @@ def _join_relapses(spans: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:
 
 
 def _find_first_event(kind: Kind, video: ScoredVideo) -> int | None:
+    """Return the frame of the first event of a kind. An event in the shared first chunk is dated to its end."""
     for event in video.events:
         if event.kind == kind:
             return max(event.frame, video.shared_frames)
@@ -211,25 +216,35 @@ def _find_recurring_jumps(kind: Kind, video: ScoredVideo) -> int | None:
     """
     if not _has_frame_differences(video):
         return None
+    jumps = _list_separate_jumps(video)
+    for first in range(len(jumps) - RECURRING_JUMPS + 1):
+        group = jumps[first : first + RECURRING_JUMPS]
+        is_recurring = group[-1].frame - group[0].frame <= RECURRENCE_SECONDS * video.fps
+        if is_recurring:
+            is_main_kind = sum(jump.kind == kind for jump in group) > RECURRING_JUMPS / 2
+            return group[-1].frame if is_main_kind else None
+    return None
+
+
+def _list_separate_jumps(video: ScoredVideo) -> list[Finding]:
+    """Return the cuts and flashes after the shared first chunk. Of several that form one event, keep the first."""
     jumps: list[Finding] = []
     for event in video.events:
         if event.kind not in ("cut", "flash") or event.frame < video.shared_frames:
             continue
-        if jumps and event.frame - jumps[-1].frame < SAME_EVENT_SECONDS * video.fps:
-            continue
-        jumps.append(event)
-        recent = jumps[-RECURRING_JUMPS:]
-        if len(recent) == RECURRING_JUMPS and event.frame - recent[0].frame <= RECURRENCE_SECONDS * video.fps:
-            is_main_kind = sum(jump.kind == kind for jump in recent) > RECURRING_JUMPS / 2
-            return event.frame if is_main_kind else None
-    return None
+        is_same_event = bool(jumps) and event.frame - jumps[-1].frame < SAME_EVENT_SECONDS * video.fps
+        if not is_same_event:
+            jumps.append(event)
+    return jumps
 
 
 def _fail_at_first(kind: Kind, noun: str, verb: str) -> FailureKind:
+    """Return a kind of failure for which a single event suffices."""
     return FailureKind(noun, verb, partial(_can_find_event, kind), partial(_find_first_event, kind))
 
 
 def _fail_if_recurring(kind: Kind, noun: str, verb: str) -> FailureKind:
+    """Return a kind of failure that needs `RECURRING_JUMPS` events."""
     return FailureKind(noun, verb, _has_frame_differences, partial(_find_recurring_jumps, kind))
 
 
@@ -255,6 +270,9 @@ def find_failures(video: ScoredVideo) -> Failures:
     optional_series = frozenset(
         (metric, name) for metric, name in OPTIONAL_SERIES if name in video.series.get(metric, {})
     )
-    frames = {BROKEN: 0} if video.is_broken else {name: kind.find(video) for name, kind in FAILURE_KINDS.items()}
-    first_frames = {name: frame for name, frame in frames.items() if frame is not None}
+    if video.is_broken:
+        first_frames = {BROKEN: 0}
+    else:
+        results = {name: kind.find(video) for name, kind in FAILURE_KINDS.items()}
+        first_frames = {name: frame for name, frame in results.items() if frame is not None}
     return Failures(first_frames, checked, video.num_frames, video.fps, optional_series)

@@ -69,12 +69,14 @@ class Switches:
         """Return the switches within the frames of a video that were scored."""
         schedule = video.prompt
         frames = tuple(frame for frame in schedule.switch_frames if 0 < frame < video.num_frames)
-        texts = [text.casefold().split() for text in schedule.texts]
+        cuts = tuple(frame for frame in frames if frame in schedule.cuts)
+        texts = [text.casefold().split() for text in schedule.texts]  # Case and spacing do not make a new prompt.
         returns = []
         for frame, (previous, text) in zip(schedule.switch_frames, pairwise(texts), strict=False):
-            if frame in frames and text == texts[0] and text != previous:
+            returns_to_first_prompt = text == texts[0] and text != previous
+            if frame in frames and returns_to_first_prompt:
                 returns.append(frame)
-        return cls(frames, tuple(frame for frame in frames if frame in schedule.cuts), tuple(returns))
+        return cls(frames, cuts, tuple(returns))
 
     def match_cuts(self, jumps: Collection[int], fps: float) -> dict[int, int]:
         """Return the nearest jump for each requested cut that has one. A jump answers at most one request."""
@@ -82,7 +84,8 @@ class Switches:
         matches: dict[int, int] = {}
         nearest_first = sorted((abs(jump - cut), cut, jump) for cut, jump in product(self.cuts, jumps))
         for distance, cut, jump in nearest_first:
-            if distance <= tolerance and cut not in matches and jump not in matches.values():
+            are_both_unmatched = cut not in matches and jump not in matches.values()
+            if distance <= tolerance and are_both_unmatched:
                 matches[cut] = jump
         return matches
 

@@ -17,12 +17,12 @@ from metrics.stability import DEGRADATION
 from metrics.stability.variants import ScoreLike
 
 TIME_TO_FAILURE = MetricInfo(
-    "time_to_failure",
-    "Time to failure",
-    "s",
-    "higher",
-    "2",
-    "Seconds until a video first fails in any way, such as degradation, a reset or a loop, or its duration.",
+    name="time_to_failure",
+    title="Time to failure",
+    unit="s",
+    better="higher",
+    version="2",
+    definition="Seconds until a video first fails in any way, such as degradation, a reset or a loop, or its duration.",
     position=50,
     resolution=0.5,
 )
@@ -65,7 +65,9 @@ def score_failures(failures: Failures, checks: Collection[str] | None = None) ->
     cause = ""
     if onset is not None:
         seconds = onset / failures.fps
-        cause = next(name for name, frame in counted.items() if frame - onset < SAME_EVENT_SECONDS * failures.fps)
+        # Several kinds may describe the first event. The one that `FAILURE_KINDS` lists first is its cause.
+        at_onset = [name for name, frame in counted.items() if frame - onset < SAME_EVENT_SECONDS * failures.fps]
+        cause = at_onset[0]
     parts: dict[str, Part] = {
         "onset_frame": onset,
         "onset_seconds": None if onset is None else seconds,
@@ -85,4 +87,6 @@ def read_checks(score: ScoreLike | None) -> tuple[str, ...]:
 def read_uncounted_failures(score: ScoreLike) -> tuple[str, ...]:
     """Return the kinds of failure that a video shows, but that are not among the checks behind its score."""
     checks = read_checks(score)
-    return tuple(name for name in FAILURE_KINDS if checks and name in score.parts and name not in checks)
+    if not checks:
+        return ()
+    return tuple(name for name in FAILURE_KINDS if name in score.parts and name not in checks)
