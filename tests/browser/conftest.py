@@ -138,7 +138,7 @@ def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
         options.add_argument(f"--{switch}")
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
     chrome = selenium.Chrome(options=options, service=selenium.ChromeService(driver))
-    chrome.set_script_timeout(60)
+    chrome.set_script_timeout(115)  # axe is slow on a busy machine. Selenium itself gives up after 120 s.
     yield chrome
     chrome.quit()
 

@@ -57,6 +57,28 @@ compareClock.synchronize = (video) => { counts.synchronizations += 1; synchroniz
 """
 
 
+SIMULATED_PLAYERS = """
+const createPlayer = () => ({
+  currentTime: 0, duration: 6, playbackRate: 1, readyState: 4, paused: true, seeking: false, ended: false,
+  async play() { this.paused = false; },
+  pause() { this.paused = true; },
+});
+const players = [createPlayer(), createPlayer(), createPlayer()];
+const clock = new Clock(() => {});
+clock.show(players.map((element) => ({ element, video: { fps: 8, frames: 48 } })));
+clock.seek(8);
+clock.play();
+const states = arguments[0].map((changes) => {
+  changes.forEach((change, index) => Object.assign(players[index], change));
+  clock.tick();
+  return { frame: clock.frame, times: players.map((p) => p.currentTime), paused: players.map((p) => p.paused) };
+});
+clock.pause();
+return states;
+"""
+"""A script that plays three simulated videos of 6 s from frame 8. It changes their properties before each tick."""
+
+
 def wait_for_script(page: Chrome, script: str, seconds: float = 240.0) -> Any:
     """Poll a script until it returns a truthy value, and return that value."""
     end = time.monotonic() + seconds
@@ -118,6 +140,22 @@ def test_videos_play_within_one_frame_of_each_other_and_rarely_change_their_spee
     before = page.execute_script("return compareClock.frame")
     page.execute_script("document.getElementById('forth').click()")
     assert page.execute_script("return compareClock.frame") == min(before + 1, FRAMES - 1)
+
+
+def test_videos_wait_for_the_slowest_and_for_one_that_seeks(page: Chrome) -> None:
+    def at(*times: float) -> list[dict[str, float]]:
+        return [{"currentTime": seconds} for seconds in times]
+
+    ticks = [at(2, 2, 2), at(2.1, 2.2, 2.3), [{"seeking": True}], [{"seeking": False}]]
+    late_tick, apart, seeking, resumed = page.execute_script(SIMULATED_PLAYERS, ticks)
+    assert late_tick == {"frame": 16, "times": [2, 2, 2], "paused": [False] * 3}
+    assert apart["times"] == [2.1, 2.2, 2.1]  # Only the video that is more than a frame ahead goes back.
+    assert seeking["paused"] == [True] * 3
+    assert resumed["paused"] == [False] * 3
+
+    has_ended = {"currentTime": 2, "duration": 2, "ended": True, "paused": True}
+    [beyond_shortest] = page.execute_script(SIMULATED_PLAYERS, [[has_ended, *at(3, 3)]])
+    assert beyond_shortest == {"frame": 24, "times": [2, 3, 3], "paused": [True, False, False]}
 
 
 def test_a_click_on_a_curve_seeks_all_players(page: Chrome) -> None:
@@ -371,11 +409,13 @@ def test_answers_from_two_tabs_are_merged(browser: Chrome, report: Path) -> None
     try:
         open_page(browser, report).execute_script(f"{begin}; document.querySelector('#judge [data-answer=b]').click()")
         switch.window(first)
+        wait_for_script(page, "return localStorage.length === 1")  # Another tab's writes arrive after a delay.
         page.execute_script("document.querySelector('#judge [data-answer=a]').click()")
         assert page.execute_script(kept) == ["b", "a"]
         page.execute_script("document.getElementById('judge-undo').click()")
         assert page.execute_script(kept) == ["b"]
         switch.window(browser.window_handles[1])
+        wait_for_script(page, "return localStorage.length === 2")  # The list of undone answers is written last.
         page.execute_script("document.querySelector('#judge [data-answer=tie]').click()")
         assert page.execute_script(kept) == ["b", "tie"]  # the undone one stays undone
     finally:

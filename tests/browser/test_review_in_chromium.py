@@ -23,6 +23,8 @@ pytestmark = pytest.mark.slow
 
 ENTER, HOME, PAGE_UP, PAGE_DOWN, RIGHT = "\ue007", "\ue011", "\ue00e", "\ue00f", "\ue014"
 
+SPEED = "return document.querySelector('#review video').playbackRate"
+
 EXPORT = """
 let file = null;
 const create = URL.createObjectURL;
@@ -59,9 +61,12 @@ def test_a_review_by_keyboard_is_blind_and_survives_undo_and_a_reload(browser, i
         assert not any(word in seen.lower() for word in ("blurry", "steady", "synthetic", "onset_"))
 
         assert press(page, ENTER, PAGE_DOWN).endswith("video 1 of 2")  # No video can be skipped.
+        read_settled_times(page, "#review video")  # Loading a video resets its speed.
         press(page, "4")
-        wait_for_script(page, "return document.querySelector('#review video').playbackRate === 4")
-        press(page, HOME, RIGHT, RIGHT, RIGHT, "s")
+        assert page.execute_script(SPEED) == 4
+        press(page, HOME, "2")  # A video that is paused, or has ended on a busy machine, takes a new speed too.
+        assert page.execute_script(SPEED) == 2
+        press(page, RIGHT, RIGHT, RIGHT, "s")
         assert read_settled_times(page, "#review video") == [3.5 / FPS]
         press(page, "c")
         assert press(page, "a new dog", ENTER).endswith("video 2 of 2")

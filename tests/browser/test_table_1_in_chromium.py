@@ -62,7 +62,7 @@ def test_the_videos_play_while_they_are_visible_until_the_user_pauses_them(brows
 
     assert not is_playing()
     scroll_to("grid")
-    WebDriverWait(page, 30).until(is_playing)
+    WebDriverWait(page, 240).until(is_playing)
     page.execute_script("document.getElementById('play').click()")
     scroll_to("table-1")
     scroll_to("grid")

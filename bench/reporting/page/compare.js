@@ -302,7 +302,7 @@ if (pageData) {
     clock.seek(Number($("scrub").value));
     saveToUrl();
   });
-  onControl("speed", "change", () => { clock.rate = Number($("speed").value); });
+  onControl("speed", "change", () => clock.setRate(Number($("speed").value)));
   onControl("loop", "change", () => { clock.loop = $("loop").checked; });
   $("grid").addEventListener("pointerdown", () => (userInteracted = true), true);
   addEventListener("keydown", (event) => {

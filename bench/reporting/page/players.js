@@ -105,17 +105,19 @@ class Clock {
     this.pause();
     this.seek(this.frame + frames);
   }
+  setRate(rate) {
+    this.rate = rate;
+    for (const { element } of this.items) setSpeed(element, rate);
+  }
   // Start playback. On the last frame, restart from the beginning.
   play() {
     if (this.frame >= this.frames - 1) this.seek(0);
     this.playing = true;
     this.lastTick = performance.now();
-    for (const { element } of this.items) {
-      setSpeed(element, this.rate);
-      element.play().catch(() => {});
-    }
+    this.setRate(this.rate);
+    for (const element of this.unfinishedVideos) element.play().catch(() => {});
     cancelAnimationFrame(this.request);
-    this.request = requestAnimationFrame((now) => this.tick(now));
+    this.request = requestAnimationFrame(() => this.tick());
   }
   // Loop from `seconds` before the current frame to `seconds` after it, until paused.
   playAround(seconds) {
@@ -131,10 +133,11 @@ class Clock {
     for (const { element } of this.items) element.pause();
     this.onFrame(this.frame);
   }
-  tick(now) {
+  tick() {
     if (!this.playing) return;
-    const ready = this.items.every(({ element }) => element.readyState >= 3 || element.ended || element.error);
-    if (ready) this.time = this.readTime(now);
+    const now = performance.now();
+    this.playOrWait();
+    if (this.isReady) this.time = this.readTime(now);
     this.lastTick = now;
     if (this.time >= (this.loopRange ? this.loopRange.until : this.length)) {
       if (!this.loop) {
@@ -142,21 +145,41 @@ class Clock {
         return;
       }
       this.seek(this.loopRange ? this.loopRange.from : 0);
-      for (const { element } of this.items) element.play().catch(() => {});
     }
     for (const { element } of this.items) this.synchronize(element);
+    this.playOrWait(); // If a video has just begun to seek, the others must not run on until the next tick.
     this.onFrame(this.frame);
-    this.request = requestAnimationFrame((then) => this.tick(then));
+    this.request = requestAnimationFrame(() => this.tick());
   }
-  // Return the time of an animation frame. A single video sets the pace itself, so that it is never corrected.
+  // The videos that have something left to play.
+  get unfinishedVideos() {
+    const elements = this.items.map((item) => item.element);
+    return elements.filter((element) => !element.error && !element.ended && !this.isPastEnd(element));
+  }
+  get isReady() {
+    return this.unfinishedVideos.every((element) => !element.seeking && !isLoading(element));
+  }
+  isPastEnd(element) {
+    return this.time >= element.duration;
+  }
+  // Play all videos, or pause them while one seeks or loads. Some browsers load a video only while it plays.
+  playOrWait() {
+    const { isReady } = this;
+    for (const element of this.unfinishedVideos) {
+      const shouldPlay = isReady || isLoading(element);
+      if (shouldPlay && element.paused) element.play().catch(() => {});
+      if (!shouldPlay && !element.paused) element.pause();
+    }
+  }
+  // The slowest video sets the pace, so a delay that all share needs no correction. If none plays, real time does.
   readTime(now) {
-    const element = this.items.length === 1 ? this.items[0].element : null;
-    if (element && !element.ended && !element.error) return element.currentTime;
-    return this.time + (Math.max(0, now - this.lastTick) / 1000) * this.rate;
+    const times = this.unfinishedVideos.filter((element) => !element.paused).map((element) => element.currentTime);
+    if (times.length) return Math.max(this.time, Math.min(...times));
+    return this.time + ((now - this.lastTick) / 1000) * this.rate;
   }
   // Correct a video's offset from the clock: seek if it is about a frame off, otherwise adjust its speed.
   synchronize(element) {
-    if (element.seeking || element.ended || element.readyState < 2) return;
+    if (element.seeking || element.readyState < 2 || this.isPastEnd(element)) return;
     const framesAhead = ((element.currentTime - this.time) * this.fps) / Math.max(1, this.rate);
     const isCatchingUp = framesAhead * (element.playbackRate - this.rate) < 0;
     if (Math.abs(framesAhead) > SEEK_FRAMES) {
@@ -166,9 +189,10 @@ class Clock {
     } else {
       setSpeed(element, this.rate);
     }
-    if (element.paused) element.play().catch(() => {});
   }
 }
+
+const isLoading = (element) => !element.seeking && element.readyState < HTMLMediaElement.HAVE_FUTURE_DATA;
 
 // Safari stutters whenever `playbackRate` is written (WebKit bug 208142), so it is written only to change it.
 function setSpeed(element, speed) {

@@ -146,7 +146,7 @@ if (document.getElementById("review-data")) {
     clock.seek(frame);
   }
   function chooseSpeed(speed) {
-    clock.rate = speed;
+    clock.setRate(speed);
     for (const button of findAll("[data-speed]")) button.setAttribute("aria-pressed", Number(button.dataset.speed) === speed);
   }
   function setMark(kind) {
