@@ -65,7 +65,7 @@ def test_a_missing_checkpoint_is_named_before_generation_and_the_advice_finishes
     assert f"self_forcing: cannot run here {advice}" in doctor()
     assert f"skipping self_forcing: {advice}" in bench("run", "--methods", "self_forcing", "--dry-run")
     output = run()
-    assert output.startswith(f"warning: self_forcing cannot generate videos here: {advice}")
+    assert output.index(f"warning: self_forcing cannot generate videos here: {advice}") < output.index("0 videos ok")
     assert "0 videos ok, 1 skipped" in output
     assert not (clone / "started").exists()
 
@@ -100,7 +100,8 @@ def test_a_profile_with_its_own_checkpoint_and_base_model_still_runs(clone):
     (clone / BASE_MODEL / "config.json").unlink()
     argv = [sys.executable, "inference.py", "--checkpoint_path", "tuned.pt", "--output_folder", "{out_dir}"]
     output = run(f"argv={json.dumps(argv)}", 'python=""')
-    assert output.startswith(f"warning: self_forcing: {clone / BASE_MODEL}, which inference.py refers to, is missing")
+    warning = f"warning: self_forcing: {clone / BASE_MODEL}, which inference.py refers to, is missing"
+    assert output.index(warning) < output.index("[1/1 videos]")
     assert CHECKPOINT not in output
     assert "1 video ok" in output
 

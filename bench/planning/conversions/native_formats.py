@@ -17,6 +17,7 @@ from bench.planning.grid import Grid
 from bench.store.records import Record
 from bench.store.store import Store
 from generators.native_format import NativeFormat, find_native_format
+from metrics.cards import load_cards
 
 
 def with_native_formats(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid, list[str]]:
@@ -109,8 +110,10 @@ def _describe_lossy_models(grid: Grid, catalog: Catalog, videos: Mapping[str, Re
         elif settings["lossy_output"]:
             lossy.append(grid.titles[name])
     flow_metrics = [catalog.metrics[name].info for name, settings in grid.metrics.items() if settings.get("flow")]
-    affected = [metric.title for metric in flow_metrics if metric.better != "neither"]
-    if lossy and has_lossless and affected:
+    ranked = [metric for metric in flow_metrics if metric.better != "neither"]
+    if lossy and has_lossless and ranked:
+        cards = load_cards()
+        affected = [cards[metric.name].display_title if metric.is_built_in else metric.title for metric in ranked]
         yield (
             f"The videos of {join_words(lossy, most=MAX_NAMED_MODELS, rest='more models')} have lossy compression, "
             f"and will not be compared with lossless videos on {join_words(affected)}"
