@@ -10,11 +10,10 @@ from bench._compat.corrected_settings import CORRECTIONS, NORM_CORRECTIONS, SAME
 from bench._compat.earlier_videos import default_folder, earlier_cell
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
-from bench.planning.grid import empty_record, plan, run_info
+from bench.planning.grid import plan
 from bench.planning.reuse.stored_videos import adopt_stored_videos
-from bench.store.records import write_record
-from bench.store.run_info import write_info
 from bench.store.store import Store
+from tests.support.releases import write_run
 
 # What release 0.2.0 planned for `run --profile modern --prompts 1` with the corrected methods.
 RELEASED = json.loads((Path(__file__).parent / "3d66d7f/modern_run.json").read_text())
@@ -27,16 +26,6 @@ LAUNCH_KEYS = {
     "magi1": "af4dd68b20c940ae",
     "opensora": "8261eca44319b2e4",
 }
-
-
-def write_run(folder, grid, catalog, release):
-    for cell in grid.cells:
-        record = empty_record(grid, cell, "ok", "")
-        record = replace(record, num_frames=2, height=8, width=8, fps=8.0, video_bytes=1, video_sha256="0" * 64)
-        (folder / "cells" / cell.method).mkdir(parents=True)
-        (folder / "cells" / cell.method / f"{record.key}.mkv").write_bytes(b"0")
-        write_record(folder / "cells" / cell.method / f"{record.key}.json", record)
-    write_info(folder / "run.json", replace(run_info(grid, catalog, folder.name), release=release))
 
 
 @pytest.fixture

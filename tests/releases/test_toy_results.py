@@ -13,7 +13,7 @@ from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
 from bench.store.store import Store
 from bench.studies import ablations, paper_curves
-from tests.releases.test_corrected_settings import write_run
+from tests.support.releases import write_run
 from tests.support.tiny_grid import call
 
 # The default folders and the keys that release 0.8.0 planned for the first prompt.

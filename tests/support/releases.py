@@ -2,6 +2,21 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
+from bench.planning.grid import empty_record, run_info
+from bench.store.records import write_record
+from bench.store.run_info import write_info
 from tests.conftest import REPOSITORY
 
 SAMPLES_FOLDER = REPOSITORY / "tests" / "releases"
+
+
+def write_run(folder, grid, catalog, release):
+    for cell in grid.cells:
+        record = empty_record(grid, cell, "ok", "")
+        record = replace(record, num_frames=2, height=8, width=8, fps=8.0, video_bytes=1, video_sha256="0" * 64)
+        (folder / "cells" / cell.method).mkdir(parents=True)
+        (folder / "cells" / cell.method / f"{record.key}.mkv").write_bytes(b"0")
+        write_record(folder / "cells" / cell.method / f"{record.key}.json", record)
+    write_info(folder / "run.json", replace(run_info(grid, catalog, folder.name), release=release))
