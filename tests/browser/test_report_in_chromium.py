@@ -8,7 +8,7 @@ import time
 import zipfile
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import pytest
 
@@ -16,15 +16,11 @@ from bench.analysis.leaderboard.report import ReportOptions
 from bench.reporting import write_report
 from bench.store.store import Store
 from tests.browser.conftest import AXE, FPS, FRAMES, METHODS, PROMPTS, open_page, serve, skip_or_fail
+from tests.support.browser import find_dead_links, read_settled_times, wait_for_script, wait_for_videos
 
 if TYPE_CHECKING:
     from selenium.webdriver import Chrome
 
-LINKS = """
-const links = [...document.querySelectorAll("a[href]")].map((a) => a.getAttribute("href"));
-const pictures = [...document.querySelectorAll("img, source")];
-return [links, pictures.map((i) => i.getAttribute("src") || i.getAttribute("srcset"))];
-"""
 MORE_COLUMNS = """
     const cell = '<td>1234.5<span class="sign">≈</span></td>';
     document.querySelector("#table-1 tbody tr").insertAdjacentHTML("beforeend", cell.repeat(20));
@@ -77,28 +73,6 @@ clock.pause();
 return states;
 """
 """A script that plays three simulated videos of 6 s from frame 8. It changes their properties before each tick."""
-
-
-def wait_for_script(page: Chrome, script: str, seconds: float = 240.0) -> Any:
-    """Poll a script until it returns a truthy value, and return that value."""
-    end = time.monotonic() + seconds
-    while not (found := page.execute_script(script)):
-        assert time.monotonic() < end, f"still not true: {script}"
-        time.sleep(0.1)
-    return found
-
-
-def wait_for_videos(page: Chrome) -> None:
-    wait_for_script(page, "const v = [...document.querySelectorAll('#grid video')];"
-               "return v.length > 0 && v.every((e) => e.readyState === 4)")  # fmt: skip
-
-
-def find_dead_links(page: Chrome, report: Path) -> list[str]:
-    links, images = page.execute_script(LINKS)
-    anchors = [link[1:] for link in links if link.startswith("#") and "?" not in link]
-    dead = [a for a in anchors if not page.execute_script("return !!document.getElementById(arguments[0])", a)]
-    files = [link.partition("#")[0] for link in [*links, *images] if not link.startswith("#")]
-    return dead + [link for link in files if not (report.parent / link).is_file()]
 
 
 def test_the_page_opens_and_all_links_and_images_exist(page: Chrome, report: Path) -> None:
@@ -169,15 +143,6 @@ def test_a_click_on_a_curve_seeks_all_players(page: Chrome) -> None:
     times = page.execute_script("return [...document.querySelectorAll('#grid video')].map((v) => v.currentTime)")
     assert times == pytest.approx([(FRAMES // 2 + 0.5) / FPS] * len(METHODS), abs=0.6 / FPS)
     assert f"f={FRAMES // 2}" in page.current_url
-
-
-def read_settled_times(page: Chrome, selector: str) -> list[float]:
-    """Return the time of some players, once they have loaded their videos and finished seeking."""
-    script = f"""
-        const videos = [...document.querySelectorAll("{selector}")];
-        return videos.every((video) => video.readyState >= 2 && !video.seeking) && videos.map((v) => v.currentTime);
-    """
-    return wait_for_script(page, script)
 
 
 def test_a_shared_url_restores_the_view_from_a_server_without_range_requests(browser: Chrome, report: Path) -> None:

@@ -11,10 +11,9 @@ from bench.reporting import write_report
 from bench.store.store import Store
 from generators.api import TextChange
 from tests.browser.conftest import open_page
-from tests.browser.test_report_in_chromium import wait_for_videos
 from tests.report.sample import FPS, write_video
 from tests.report.stable_runs import stability_run, stability_scores
-from tests.support.browser import center, texts
+from tests.support.browser import center, texts, wait_for_videos
 
 pytestmark = pytest.mark.slow
 
