@@ -28,8 +28,8 @@ from generators.weights import resolve_weights
 from metrics import Score, TrackReader, score_frames
 from metrics._compat.table import NameTable
 from tests.conftest import REPOSITORY
+from tests.support.command_lines import unknown_words
 from tests.support.releases import SAMPLES_FOLDER
-from tests.unit.repository.test_documents import unknown_words
 
 pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated; use :DeprecationWarning")
 

@@ -1,19 +1,17 @@
 """The documentation is accurate: links resolve, and the files, commands and options that it mentions exist."""
 
 import ast
-import importlib.util
 import re
 import shlex
 import tomllib
 from pathlib import Path
 
-import click
 import pytest
 
-from bench.cli import cli
 from bench.studies.references import render_references
 from metrics.cards import QUESTIONS, load_cards, metrics_for_question
 from tests.conftest import REPOSITORY
+from tests.support.command_lines import unknown_words
 
 PAGES = [
     REPOSITORY / "README.md",
@@ -42,29 +40,6 @@ def anchors(page: Path) -> set[str]:
     """Return the anchors that GitHub generates for the headings of a page."""
     headings = re.findall(r"^#+ (.+)$", CODE.sub("", page.read_text(encoding="utf-8")), re.MULTILINE)
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
-
-
-def unknown_words(module: str, words: list[str]) -> list[str]:
-    """Return the words of a command line that the command does not recognize."""
-    if module == "bench" and words:
-        command = cli.commands.get(words[0])
-        if command is None:
-            return words[:1]
-        try:
-            command.make_parser(click.Context(command)).parse_args(words[1:])
-        except click.UsageError as error:
-            return [str(error)]
-        return []
-    found = importlib.util.find_spec(module)
-    if found is None or found.origin is None:
-        return [module]
-    source = Path(found.origin).read_text(encoding="utf-8")
-    entry_point = Path(found.origin).with_name("__main__.py")
-    if found.submodule_search_locations and entry_point.is_file():
-        source += entry_point.read_text(encoding="utf-8")
-    if "from generators.mini.train import" in source:
-        source += (REPOSITORY / "generators/mini/train.py").read_text(encoding="utf-8")
-    return [word for word in words if word.startswith("--") and f'"{word}"' not in source]
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(REPOSITORY)))

@@ -1,4 +1,4 @@
-"""Import rules that import-linter cannot check: no cycles, and no imports hidden in strings."""
+"""Import rules that import-linter cannot check: cycles, imports hidden in strings and imports of test files."""
 
 from __future__ import annotations
 
@@ -33,3 +33,14 @@ def test_only_conftest_references_paths_outside_the_repository() -> None:
     outside = re.compile(r"parents\[[3-9]\]|\.\./shared")
     tests = [path for path in (REPOSITORY / "tests").rglob("*.py") if path.name != "conftest.py"]
     assert [path for path in tests if outside.search(path.read_text("utf-8"))] == []
+
+
+def test_no_test_file_is_imported() -> None:
+    import_statement = re.compile(r"^ *(?:from (?:tests\b|\.)\S* import (?:\([^)]*|.*)|import tests\b.*)", re.MULTILINE)
+    found = [
+        f"{path.relative_to(REPOSITORY)}: {statement}"
+        for path in sorted((REPOSITORY / "tests").rglob("*.py"))
+        for statement in import_statement.findall(path.read_text("utf-8"))
+        if re.search(r"\btest_", statement)
+    ]
+    assert found == [], "Move the shared code to tests/support, or a shared fixture to the nearest conftest.py."
