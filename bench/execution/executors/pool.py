@@ -349,7 +349,9 @@ class Pool:
 def _describe_loss(task: Task, lost: WorkerLost) -> Failure:
     """Return the failure of a task whose worker was lost."""
     reason = str(lost) if isinstance(lost, WorkerTimeout) else f"its worker was lost: {lost}"
-    return Failure(task.stage, lost.cause, f"first chunk: {reason}" if task.kind == "start" else reason)
+    # A worker may die of a fault that it usually survives, such as a lack of memory. Then the machine has killed it.
+    cause = lost.cause if decide("scoring", lost.cause).process == "replaced" else "killed"
+    return Failure(task.stage, cause, f"first chunk: {reason}" if task.kind == "start" else reason)
 
 
 def _task_label(task: Task) -> str:

@@ -102,6 +102,17 @@ def test_a_locked_video_is_retried_last(grid: Grid) -> None:
     assert [(outcome.task.cell.key, outcome.status) for outcome in outcomes] == [("a1", "ok"), ("locked", "ok")]
 
 
+def test_a_worker_that_aborts_for_lack_of_memory_is_retried_like_a_killed_one(grid: Grid, monkeypatch) -> None:
+    def abort(self: Mortal, future: Future[Any]) -> None:
+        if future.result() is not None:
+            raise WorkerLost("killed by SIGABRT; std::bad_alloc", "out of memory")
+
+    monkeypatch.setattr(Mortal, "result", abort)
+    with Fake(grid, 1, {}) as pool:
+        (outcome,) = pool.run([task("a")], print)
+    assert (outcome.failure.cause, len(outcome.task.lost)) == ("killed", 3)
+
+
 def with_time_limit(grid: Grid) -> Grid:
     return replace(grid, profile=load_profile("mini", ["run.timeout=0.01"]))
 
