@@ -131,6 +131,9 @@ def test_videos_wait_for_the_slowest_and_for_one_that_seeks(page: Chrome) -> Non
     [beyond_shortest] = page.execute_script(SIMULATED_PLAYERS, [[has_ended, *at(3, 3)]])
     assert beyond_shortest == {"frame": 24, "times": [2, 3, 3], "paused": [True, False, False]}
 
+    [after_sudden_end] = page.execute_script(SIMULATED_PLAYERS, [[{"currentTime": 6, "ended": True}] * 3])
+    assert after_sudden_end["frame"] == 0  # The loop starts again, and the videos do not repeat their end.
+
 
 def test_a_click_on_a_curve_seeks_all_players(page: Chrome) -> None:
     wait_for_videos(page)

@@ -137,7 +137,7 @@ class Clock {
     if (!this.playing) return;
     const now = performance.now();
     this.playOrWait();
-    if (this.isReady) this.time = this.readTime(now);
+    this.time = this.readTime(now);
     this.lastTick = now;
     if (this.time >= (this.loopRange ? this.loopRange.until : this.length)) {
       if (!this.loop) {
@@ -173,9 +173,13 @@ class Clock {
   }
   // The slowest video sets the pace, so a delay that all share needs no correction. If none plays, real time does.
   readTime(now) {
-    const times = this.unfinishedVideos.filter((element) => !element.paused).map((element) => element.currentTime);
+    const { isReady } = this;
+    const isBlocked = (element) => isReady && element.paused; // The browser refuses to play it.
+    const times = this.unfinishedVideos.filter((element) => !isBlocked(element)).map((element) => element.currentTime);
     if (times.length) return Math.max(this.time, Math.min(...times));
-    return this.time + ((now - this.lastTick) / 1000) * this.rate;
+    // A video may jump to its end between two ticks. The clock follows, or it would send the video back.
+    const ends = this.items.filter(({ element }) => element.ended).map(({ element }) => element.duration);
+    return Math.max(this.time + ((now - this.lastTick) / 1000) * this.rate, ...ends);
   }
   // Correct a video's offset from the clock: seek if it is about a frame off, otherwise adjust its speed.
   synchronize(element) {
