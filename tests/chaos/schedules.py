@@ -1,96 +1,49 @@
-"""Plant random faults in a run, follow the printed advice until the work ends, and check the promises on the way.
+"""Plant random faults in `run` or `score`, follow the printed advice until the work ends, and check the promises.
 
 1. The exit code is 0 only if every score exists.
 2. The advice finishes the work, and never repeats a finished video.
 3. The videos and scores equal those of a run without faults.
 4. The machine's faults are never the model's, and one prompt's failure does not keep a model from the others.
 5. The user sees the first error, and where its traceback is.
+6. No process that a model has started survives the command.
 
 To repeat a schedule that has failed, run `python -m tests.chaos.schedules EMPTY_FOLDER fork SEED SEED+1`.
 """
 
 import contextlib
 import os
-import random
 import re
 import shlex
 import shutil
 import signal
 import subprocess
 import sys
+import time
 from collections import Counter
+from itertools import product
 from pathlib import Path
-from typing import NamedTuple
+
+import psutil
 
 from bench.store.files import file_digest
 from bench.store.store import Store
 from tests.chaos.forking import fork_command, warm_up
+from tests.chaos.random_faults import (
+    EXTERNAL,
+    MACHINE_FAULTS,
+    MODELS,
+    SLOW_FACTOR,
+    TIMEOUT_SECONDS,
+    draw_schedule,
+)
 from tests.chaos.stand_ins import PROMPTS, write_project
 
-MODELS = ("mine", "still", "program")
+WITH_MESSAGE = ("error", "assert", "no_memory", "broken_gpu", "full_disk", "outage")
 
-STOPS = ("interrupt_command", "terminate_command", "kill_command")
-MACHINE_FAULTS = ("kill", "terminate", "kill_worker", "no_memory", "broken_gpu", "full_disk", "outage", *STOPS)
-OWN_FAULTS = ("error", "error", "crash")
-WITH_MESSAGE = ("error", "no_memory", "broken_gpu", "full_disk", "outage")
+TIMED_OUT = "(?<!Connection )timed out"
 
-TIMEOUT_SECONDS = {"fork": 2, "spawn": 20, "ray": 20}
-"""On a busy machine, an intact video may take longer. That counts as one more fault, which the advice must repair."""
-
-
-class Fault(NamedTuple):
-    subject: str
-    prompt: str
-    stage: str
-    kind: str
-
-
-class Schedule(NamedTuple):
-    """A command and its faults. With `is_redo`, the folder has the videos of an earlier version of every model."""
-
-    models: list[str]
-    prompts: tuple[str, ...]
-    options: list[str]
-    is_redo: bool
-    faults: list[Fault]
-
-    def list_impossible_videos(self):
-        return {(fault.subject, fault.prompt) for fault in self.faults if fault.kind == "always"}
-
-
-def draw_schedule(seed, launcher):
-    rng = random.Random(seed)
-    has_bad_prompts = rng.random() < 0.1
-    models = rng.sample(MODELS, 1 if has_bad_prompts else rng.choice([1, 1, 2]))
-    prompts = PROMPTS if has_bad_prompts else PROMPTS[: rng.choice([1, 2, 2])]
-    options = ["--profile", rng.choice(["small.toml", "large.toml", "large.toml"])]
-    options += ["--set", f"run.max_retries={rng.choice([0, 1, 2])}"]
-    executors = [["--executor", "serial"], ["--workers", "1"], ["--workers", "2"]]
-    options += ["--workers", "1"] if launcher == "ray" else rng.choice(executors)
-    kinds = MACHINE_FAULTS if rng.random() < 0.5 else (*MACHINE_FAULTS, *OWN_FAULTS, *OWN_FAULTS)
-
-    faults = []
-    if has_bad_prompts:
-        faults += [Fault(models[0], prompt, "generating", "always") for prompt in prompts[: rng.choice([1, 3, 4])]]
-    if rng.random() < 0.05:
-        options += ["--set", f"run.timeout={TIMEOUT_SECONDS[launcher]}"]
-        faults.append(draw_fault(rng, models, prompts, ("hang",)))
-    for _ in range(rng.randint(1, 3)):
-        faults += rng.choice([1, 1, 1, 3]) * [draw_fault(rng, models, prompts, kinds)]
-    return Schedule(models, prompts, options, rng.random() < 0.3, faults)
-
-
-def draw_fault(rng, models, prompts, kinds):
-    model, prompt = rng.choice(models), rng.choice(prompts)
-    places = [(model, "generating"), (model, "generating"), ("level", "scoring"), (model, "saving")]
-    places += {"mine": [("mine", "loading")], "still": [("first_chunk", "first_chunk")], "program": []}[model]
-    subject, stage = rng.choice(places)
-    impossible = ()
-    if stage == "saving":
-        impossible = ("error", "crash", "no_memory", "broken_gpu")
-    elif subject == "program":
-        impossible = ("crash", "broken_gpu", "outage")
-    return Fault(subject, prompt, stage, rng.choice([kind for kind in kinds if kind not in impossible]))
+MAX_COMMANDS = 30
+"""More than any schedule needs, with one command per fault and a few to raise a time limit."""
 
 
 class Project:
@@ -102,22 +55,26 @@ class Project:
         self.launcher = launcher
         self.extra_options = []  # The runs without faults need no cluster.
         self.counts = Counter()
-        self.expected = {}
+        self.expected = {1: {}, 2: {}}
+        Path("slow_seconds").symlink_to(str(SLOW_FACTOR * TIMEOUT_SECONDS[launcher]))
         if launcher == "fork":
             warm_up(self.build_command(MODELS, PROMPTS, ["--profile", "small.toml", "--dry-run"]))
-        for version in (1, 2):
-            self.reset(version, [])
-            words = self.build_command(MODELS, PROMPTS, ["--profile", "small.toml"])
+        for version, models in product((1, 2), (MODELS, [EXTERNAL])):
+            self.reset(version, PROMPTS, [])
+            words = self.build_command(models, PROMPTS, ["--profile", "small.toml"])
             code, output = self.run(words)
             assert code == 0, output
-            self.expected[version] = self.read_results()
-            Path("out").rename(f"version-{version}")
+            self.expected[version] |= self.read_results()
+            Path("out").rename(f"{words[0]}-{version}")
         self.extra_options = list(extra_options)
         assert not set(self.expected[1].values()) & set(self.expected[2].values())
 
-    def reset(self, version, faults):
-        for name in ("out", "faults"):
+    def reset(self, version, prompts, faults):
+        for name in ("out", "faults", "drive"):
             shutil.rmtree(name, ignore_errors=True)
+        Path("drive", EXTERNAL).mkdir(parents=True)
+        for prompt in prompts:
+            shutil.copy(f"{prompt}.mkv", Path("drive", EXTERNAL))
         Path("faults").mkdir()
         for number, fault in enumerate(faults):
             Path("faults", f"{fault.subject}.{fault.prompt}.{fault.stage}.{number:02}.{fault.kind}").touch()
@@ -126,8 +83,11 @@ class Project:
 
     def build_command(self, models, prompts, options):
         plugins = ["--plugin", "level.py", *(["--plugin", "mine.py"] if "mine" in models else [])]
-        selection = ["--methods", ",".join(models), "--prompts", str(len(prompts))]
-        return ["run", *selection, *plugins, *options, *self.extra_options, "--out", "out", "--quiet"]
+        if models == [EXTERNAL]:
+            selection = ["score", f"drive/{EXTERNAL}", "--prompts", "prompts.txt", "--metrics", "level", "--no-cache"]
+        else:
+            selection = ["run", "--methods", ",".join(models), "--prompts", str(len(prompts)), "--quiet"]
+        return [*selection, *plugins, *options, *self.extra_options, "--out", "out"]
 
     def run(self, words):
         """Run a command until it ends, kill what is left of it, and return its exit code and its output."""
@@ -145,15 +105,20 @@ class Project:
         finally:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(command.pid, signal.SIGKILL)
+            if Path("drive-away").exists():
+                Path("drive-away").rename("drive")
 
     def read_results(self):
         """Return the hash and the score of each video that has both, by model and prompt."""
         store = Store("out")
-        return {
-            (record.method, record.prompt.text): (file_digest(store.video_path(record)), record.scores["level"].value)
-            for record in store.records()
-            if record.status == "ok" and "level" in record.scores and record.scores["level"].status == "ok"
-        }
+        results = {}
+        for record in store.records():
+            assert record.source or record.method != EXTERNAL, "promise 5: an external video has lost its name"
+            score = record.scores.get("level")
+            if record.status == "ok" and score is not None and score.status == "ok":
+                digest = record.key if record.source else file_digest(store.video_path(record))
+                results[record.method, record.prompt.text] = digest, score.value
+        return results
 
     def check(self, seed):
         """Return whether a schedule keeps the promises. Otherwise print everything that happened."""
@@ -167,10 +132,10 @@ class Project:
         return True
 
     def follow_advice(self, schedule, transcript):
-        self.reset(2, schedule.faults)
+        self.reset(2, schedule.prompts, schedule.faults)
         words = self.build_command(schedule.models, schedule.prompts, schedule.options)
         if schedule.is_redo:
-            shutil.copytree("version-1", "out")
+            shutil.copytree(f"{words[0]}-1", "out")
             words += ["--redo", "all"]
         videos = {(model, prompt) for model in schedule.models for prompt in schedule.prompts}
         impossible = schedule.list_impossible_videos()
@@ -178,22 +143,23 @@ class Project:
         finished = set()
         is_machine_alone = True  # No model or metric has been at fault so far.
         calm_commands = 0
+        work = "measure" if words[0] == "score" else "generate"
 
-        while True:
+        for _ in range(MAX_COMMANDS):
             code, output = self.run(words)
             events = [line.split() for line in Path("events").read_text().splitlines()]
             faults = [event[1:] for event in events if event[0] == "fault"]
             transcript += [f"$ {shlex.join(words)}", output, *map(" ".join, events), f"exit code {code}"]
-            self.counts.update(["commands", *(fault[3] for fault in faults)])
-            has_timed_out = "timed out" in output
+            self.counts.update([words[0], *(fault[3] for fault in faults)])
+            has_timed_out = bool(re.search(TIMED_OUT, output))
             is_machine_alone &= all(fault[3] in MACHINE_FAULTS for fault in faults) and not has_timed_out
 
-            # Python prints and ignores the exception of a signal that arrives in a finalizer.
-            assert output.count("Traceback (most") <= output.count("Exception ignored in"), "the command has crashed"
-            for kind, model, prompt, *_ in events:
+            check_servers([int(event[1]) for event in events if event[0] == "server"])
+            check_no_crash(output)
+            for kind, *video in events:
                 if kind == "stored":
-                    finished.add((model, prompt))
-                assert kind != "generate" or (model, prompt) not in finished, "promise 2: a finished video is repeated"
+                    finished.add(tuple(video))
+                assert kind != work or tuple(video) not in finished, "promise 2: a finished video is repeated"
             results = self.read_results()
             is_complete = expected.items() <= results.items()
             assert code != 0 or (is_complete and not impossible), "promises 1 and 3: exit code 0 without all results"
@@ -203,19 +169,44 @@ class Project:
                 assert any(fault[2] == "saving" for fault in faults), "promise 5: an error is blamed on the storage"
             if code == 1:
                 check_first_errors(faults, finished, output)
-            if code == 0 or (is_complete and impossible and code == 1):
+            if code == 0 or (is_complete and impossible and code in (1, -signal.SIGKILL)):
                 return
 
-            is_calm = all(fault[3] == "always" for fault in faults) and not has_timed_out
+            # A fatal prompt can take another worker's video with it, so only `MAX_COMMANDS` limits its restarts.
+            is_calm = all(fault[3] in ("always", "always_assert") for fault in faults) and not has_timed_out
             calm_commands = calm_commands + 1 if is_calm else 0
             # Bad prompts may have the model set aside once, and a resumed command retries no error of a model.
             assert calm_commands < (1 if is_machine_alone else 3), "promises 2 and 4: the work does not end"
             words = read_advice(words, output, is_machine_alone)
+        raise AssertionError("promise 2: the advice does not finish the work")
+
+
+def check_no_crash(output):
+    """Check that the command prints no traceback of its own."""
+    # Python prints and ignores the exception of a signal that arrives in a finalizer.
+    tracebacks = len(re.findall(r"^Traceback \(most", output, re.MULTILINE))
+    assert tracebacks <= output.count("Exception ignored in"), "the command has crashed"
+
+
+def check_servers(pids):
+    """Check promise 6, and end the servers that break it. After SIGKILL, ending them may take a moment."""
+    deadline = time.monotonic() + 30
+    while (running := [pid for pid in pids if is_running(pid)]) and time.monotonic() < deadline:
+        time.sleep(0.01)
+    for pid in running:
+        os.kill(pid, signal.SIGKILL)
+    assert not running, "promise 6: a model's server has survived"
+
+
+def is_running(server):
+    with contextlib.suppress(psutil.NoSuchProcess):
+        return psutil.Process(server).cmdline() == ["sleep", "601"]
+    return False
 
 
 def check_first_errors(faults, finished, output):
     """Check promise 5 for each video that a command has left unfinished after exceptions."""
-    if re.search("worker was lost|retrying on another worker|timed out", output):
+    if re.search(f"worker was lost|retrying in a new process|{TIMED_OUT}", output):
         return  # The worker took along the errors that it had already overcome.
     by_video = {}
     for subject, prompt, stage, kind, token in faults:
@@ -237,6 +228,10 @@ def read_advice(words, output, is_machine_alone):
             del words[words.index("--redo") : words.index("--redo") + 2]
     elif "pass --redo failed" in output and not is_machine_alone:
         words = [*words, "--redo", "failed"]
+    without_commands = re.sub("python -m bench .*", "", output)  # They repeat the earlier limits.
+    higher_limits = re.findall(r"--set ([\w.]+\.timeout)=([\d.]*\d)", without_commands)
+    for setting, seconds in sorted(set(higher_limits), key=lambda limit: float(limit[1])):
+        words = [*words, "--set", f"{setting}={seconds}"]
     return words
 
 

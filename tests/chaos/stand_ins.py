@@ -1,7 +1,8 @@
 """The project of the fault schedules: stand-ins for every kind of model and for a metric, which meet planted faults.
 
 A planted fault is an empty file `faults/SUBJECT.PROMPT.STAGE.NUMBER.KIND`. Whoever reaches that place removes the file
-and suffers the fault, in whichever process it runs. Everything that happens is appended to `events`.
+and suffers the fault, in whichever process it runs. The files of `LASTING` faults stay. Everything that happens is
+appended to `events`.
 """
 
 from pathlib import Path
@@ -15,9 +16,14 @@ PROMPTS = ("ant", "bee", "cat", "dog", "eel")
 VERSIONS = (1, 2)
 """The values of the link `version`, which changes the videos like a new checkpoint, but without anyone noticing."""
 
+LASTING = ("always", "always_assert", "always_fatal", "slow")
+"""A prompt that always raises an error, triggers a CUDA assert, has the whole job killed, or needs more time."""
+
 FAULTS = """
 import errno, os, signal, time
 import psutil
+
+ASSERT_MESSAGE = "CUDA error: device-side assert triggered"
 
 def log(*words):
     descriptor = os.open(f"{FOLDER}/events", os.O_WRONLY | os.O_APPEND | os.O_CREAT)
@@ -27,15 +33,33 @@ def log(*words):
 def read_version():
     return int(os.readlink(f"{FOLDER}/version"))
 
+def start_server(own_session):
+    silence = [(os.POSIX_SPAWN_OPEN, stream, os.devnull, os.O_RDWR, 0) for stream in range(3)]
+    log("server", os.posix_spawnp("sleep", ["sleep", "601"], os.environ, file_actions=silence, setsid=own_session))
+
 def strike(subject, prompt, stage, worker=os.getpid):
+    if subject == "mine" and hasattr(os, "has_lost_gpu"):
+        raise RuntimeError(ASSERT_MESSAGE)
     names = sorted(name for name in os.listdir(f"{FOLDER}/faults") if name.startswith(f"{subject}.{prompt}.{stage}."))
     if not names:
         return
     number, kind = names[0].split(".")[3:]
-    if kind != "always":
+    if kind not in LASTING:
         os.unlink(f"{FOLDER}/faults/{names[0]}")
     token = "token_" + "".join(chr(ord("a") + int(digit)) for digit in number)
     log("fault", subject, prompt, stage, kind, token)
+    if subject == "mine":
+        start_server(own_session=int(number) % 2 == 1)
+    if kind == "slow":
+        time.sleep(float(os.readlink(f"{FOLDER}/slow_seconds")))
+        return
+    if kind == "drive_away":
+        if os.path.exists(f"{FOLDER}/drive"):
+            os.rename(f"{FOLDER}/drive", f"{FOLDER}/drive-away")
+        return
+    if kind in ("assert", "always_assert"):
+        os.has_lost_gpu = True  # Only a new process can use the GPU again.
+        raise RuntimeError(ASSERT_MESSAGE if kind == "always_assert" else f"{ASSERT_MESSAGE} {token}")
     if kind in ("error", "always"):
         raise ValueError("the same error" if kind == "always" else token)
     if kind == "no_memory":
@@ -49,8 +73,8 @@ def strike(subject, prompt, stage, worker=os.getpid):
         os._exit(3)
     if kind in ("kill", "terminate", "kill_worker"):
         os.kill(worker() if kind == "kill_worker" else os.getpid(), 15 if kind == "terminate" else 9)
-    if kind in ("interrupt_command", "terminate_command", "kill_command"):
-        number = {"i": signal.SIGINT, "t": signal.SIGTERM, "k": signal.SIGKILL}[kind[0]]
+    if kind in ("interrupt_command", "terminate_command", "kill_command", "always_fatal"):
+        number = {"interrupt_command": signal.SIGINT, "terminate_command": signal.SIGTERM}.get(kind, signal.SIGKILL)
         os.killpg(int(os.readlink(f"{FOLDER}/command")), number)
     time.sleep(600)  # It hangs, or waits for the signal.
 """
@@ -105,8 +129,9 @@ class Sum:
         self.total += int(frames.sum())
 
     def compute(self, seams=()):
+        log("measure", "theirs", self.prompt)
         strike("level", self.prompt, "scoring")
-        return Score(float(self.total))
+        return Score(float(self.total + read_version()))
 
 # Workers import this file for its metric, so it also plants the faults in the built-in models and in the store.
 def draw(self, request):
@@ -127,37 +152,87 @@ def write_record(path, record):
         except OSError as cause:
             raise bench.store.files.storage_error(f"{path}: cannot be written ({cause.strerror})", cause) from cause
     bench.store.records.write_record(path, record)
-    if record.status == "ok" and record.failure is None:
+    score = record.latest_scores.get("level")
+    is_scored = score is not None and score.status == "ok" and score.value % 8 == read_version()
+    if record.status == "ok" and record.failure is None and (is_scored or not record.source):
         log("stored", record.method, record.prompt.text)
 
 FirstChunk.draw, Still.generate, bench.store.store.write_record = draw, generate, write_record
 """
 
+SHELL_FAULTS = """
+# Suffer the next fault. An error ends this function with its text in `message`.
+strike() {
+    message=
+    for file in faults/$1.$2.$3.*; do
+        [ -e "$file" ] || return 0
+        kind=${file##*.}
+        number=${file%.*}
+        token=token_$(echo "${number##*.}" | tr 0-9 a-j)
+        case $kind in always* | slow) ;; *) rm "$file" ;; esac
+        echo "fault $1 $2 $3 $kind $token" >> events
+        case $number in *[13579]) session=setsid ;; *) session= ;; esac
+        $session sleep 601 < /dev/null > /dev/null 2>&1 &
+        echo "server $!" >> events
+        case $kind in
+            slow) sleep "$(readlink slow_seconds)"; return 0 ;;
+            always) message="ValueError: the same error" ;;
+            error) message="ValueError: $token" ;;
+            always_assert) message="RuntimeError: CUDA error: device-side assert triggered" ;;
+            assert) message="RuntimeError: CUDA error: device-side assert triggered $token" ;;
+            no_memory) message="torch.OutOfMemoryError: $token" ;;
+            broken_gpu) message="RuntimeError: CUDA error: uncorrectable ECC error encountered $token" ;;
+            full_disk) message="OSError: [Errno 28] No space left on device: $token" ;;
+            outage) message="OSError: [Errno 110] Connection timed out: $token" ;;
+            crash) kill -SEGV $$ ;;
+            kill) kill -KILL $$ ;;
+            terminate) exit 143 ;;
+            kill_worker) kill -KILL $PPID ;;
+            interrupt_command) kill -s INT -- "-$(readlink command)" ;;
+            terminate_command) kill -s TERM -- "-$(readlink command)" ;;
+            kill_command | always_fatal) kill -s KILL -- "-$(readlink command)" ;;
+        esac
+        [ -z "$message" ] || return 1
+        exec sleep 600
+    done
+}
+
+# Print the error as a program under torchrun does: a long summary follows it.
+fail() {
+    printf 'Traceback (most recent call last):\\n  File "inference.py", line 1, in <module>\\n%s\\n' "$message"
+    seq -f "  summary of rank %g" 20
+    exit 1
+} >&2
+"""
+
 PROGRAM = """
-prompt=$1
-echo "generate program $prompt" >> events
-for file in faults/program.$prompt.generating.*; do
-    [ -e "$file" ] || break
-    kind=${file##*.}
-    number=${file%.*}
-    token=token_$(echo "${number##*.}" | tr 0-9 a-j)
-    [ "$kind" = always ] || rm "$file"
-    echo "fault program $prompt generating $kind $token" >> events
-    case $kind in
-        always) exit 1 ;;
-        error) echo "$token"; exit 1 ;;
-        no_memory) echo "torch.OutOfMemoryError: $token"; exit 1 ;;
-        full_disk) echo "$token: No space left on device"; exit 1 ;;
-        kill) kill -KILL $$ ;;
-        terminate) exit 143 ;;
-        kill_worker) kill -KILL $PPID ;;
-        interrupt_command) kill -s INT -- "-$(readlink command)" ;;
-        terminate_command) kill -s TERM -- "-$(readlink command)" ;;
-        kill_command) kill -s KILL -- "-$(readlink command)" ;;
-    esac
-    exec sleep 600
-done
+echo "generate program $1" >> events
+strike program "$1" generating || fail
 cp "clip-$(readlink version).mkv" "$2"
+"""
+
+SERVED_PROGRAM = """
+is_loaded=
+lasting_error=
+while read -r request; do
+    prompt=${request#*'"prompt": "'}
+    prompt=${prompt%%'"'*}
+    work=${request#*'"work": "'}
+    echo "generate served $prompt" >> events
+    if [ -z "$is_loaded" ]; then
+        strike served "$prompt" loading || fail
+        is_loaded=yes
+        echo '{"ready": true}'
+    fi
+    message=$lasting_error
+    if [ -z "$message" ] && strike served "$prompt" generating; then
+        cp "clip-$(readlink version).mkv" "${work%%'"'*}/out.mkv"
+        echo '{"done": true}'
+    else
+        case $message in *"CUDA error"*) lasting_error=$message ;; esac
+        printf '{"error": "%s"}\\n' "$message"
+    fi
+done
 """
 
 PROFILE = """
@@ -186,18 +261,28 @@ class = "command"
 cwd = "{folder}"
 argv = ["sh", "program.sh", "{{prompt}}", "{{work}}/out.mkv"]
 result = "out.mkv"
+[methods.served]
+class = "command"
+cwd = "{folder}"
+argv = ["sh", "served.sh"]
+result = "out.mkv"
+serve = true
 """
 
 
 def write_project(folder: Path) -> None:
-    """Write the plugins, the program with its clips, the prompts, and a profile each for small and large models."""
-    faults = f"FOLDER = {str(folder)!r}\n{FAULTS}"
+    """Write the plugins, the programs with their clips, the prompts, the external videos and two profiles."""
+    faults = f"FOLDER = {str(folder)!r}\nLASTING = {LASTING!r}\n{FAULTS}"
     (folder / "mine.py").write_text(faults + METHOD)
     (folder / "level.py").write_text(faults + METRIC)
-    (folder / "program.sh").write_text(PROGRAM)
+    (folder / "program.sh").write_text(SHELL_FAULTS + PROGRAM)
+    (folder / "served.sh").write_text(SHELL_FAULTS + SERVED_PROGRAM)
     (folder / "prompts.txt").write_text("\n".join(PROMPTS))
     for name, together in (("small", "true"), ("large", "false")):
         (folder / f"{name}.toml").write_text(PROFILE.format(together=together, folder=folder))
     for version in VERSIONS:
         with VideoWriter(folder / f"clip-{version}.mkv", 8.0) as video:
             video.write(np.full((4, 16, 16, 3), 100 + version, np.uint8))
+    for prompt in PROMPTS:
+        with VideoWriter(folder / f"{prompt}.mkv", 8.0) as video:
+            video.write(np.full((4, 16, 16, 3), ord(prompt[0]), np.uint8))

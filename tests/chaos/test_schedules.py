@@ -1,4 +1,4 @@
-"""A run converges under random faults; see `schedules.py`. `tests/e2e/test_ray.py` runs more schedules on a cluster."""
+"""`run` and `score` converge under random faults; see `schedules.py`. `tests/e2e/test_ray.py` has more on a cluster."""
 
 import pytest
 
@@ -17,4 +17,4 @@ def test_a_run_converges_under_random_faults(batch, extent, tmp_path):
 
 
 def test_it_also_converges_with_newly_started_processes(extent, tmp_path):
-    run_schedules(tmp_path, "spawn", range(10_000, 10_000 + extent.spawned_schedules))
+    run_schedules(tmp_path, "spawn", range(10_003, 10_003 + extent.spawned_schedules))

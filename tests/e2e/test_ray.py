@@ -281,7 +281,7 @@ def test_video_that_kills_its_worker_three_times_is_reported(here: Path, cluster
 def test_a_run_converges_under_random_faults(tmp_path, cluster, monkeypatch):
     monkeypatch.setenv("RAY_AUTH_MODE", "disabled")
     count = 10 if os.environ.get("CHAOS") == "long" else 1
-    run_schedules(tmp_path, "ray", range(20_000, 20_000 + count), "--executor", "ray", "--address", cluster.address)
+    run_schedules(tmp_path, "ray", range(20_001, 20_001 + count), "--executor", "ray", "--address", cluster.address)
 
 
 def test_a_worker_that_cannot_start_reports_the_cause(here, cluster, monkeypatch):
