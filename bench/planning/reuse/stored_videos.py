@@ -14,6 +14,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from pathlib import PurePath
 
 import msgspec
 
@@ -166,7 +167,30 @@ def _has_same_videos(grid: Grid, catalog: Catalog, store: Store) -> bool:
         return False
     adopted, _, _ = adopt_stored_videos(replace(grid, redo=""), catalog, store)
     is_same = all(_has_same_keys(adopted, method, info) or _has_same_settings(grid, method, info) for method in methods)
-    return is_same and has_moved_with_project(adopted, methods, info)
+    return is_same and has_moved_with_project(adopted, methods, info) and not _may_load_other_weights(grid, store)
+
+
+def _may_load_other_weights(grid: Grid, store: Store) -> bool:
+    """Return whether another `weights_dir` may give a folder's finished videos other weights, such as fine-tuned ones.
+
+    If weights were missing, the user has set it on our advice instead.
+    """
+    records = list(store.records_without_series())
+    failures = [record.find_failure() for record in records]
+    failures += [score.find_failure() for record in records for score in record.latest_scores.values()]
+    if any(failure is not None and failure.cause == "missing weights" for failure in failures):
+        return False
+    stored = store.info().settings
+    finished = {record.method for record in records if record.status == "ok"} & grid.methods.keys()
+    sections = [(grid.methods[name], stored.get("methods", {}).get(name, {})) for name in finished]
+    if any(cell.start_key for cell in grid.cells if cell.method in finished):
+        sections.append((grid.first_chunk, stored.get("first_chunk", {})))
+    for current, earlier in sections:
+        folders = {str(section.get("weights_dir", "")) for section in (current, earlier)}
+        # `has_moved_with_project` compares absolute paths.
+        if len(folders) > 1 and not all(PurePath(folder).is_absolute() for folder in folders):
+            return True
+    return False
 
 
 def _describe_samples(run: Grid | RunInfo) -> tuple[object, Sequence[int]]:
