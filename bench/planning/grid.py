@@ -197,7 +197,9 @@ def with_keys(grid: Grid, method: str, start: Settings, made_by: Settings) -> Gr
 
 def pin_settings(cls: type[Any], settings: Settings) -> Settings:
     """Return a method's settings with the values that its keys hold. See `bench.planning.reuse.stored_videos`."""
-    return {**settings, **KEY_VALUES} if issubclass(cls, Command) else settings
+    if not issubclass(cls, Command):
+        return settings
+    return {name: KEY_VALUES.get(name, value) for name, value in settings.items()}
 
 
 def identify_generator(method: Plugin[MethodInfo], settings: Settings) -> Settings:

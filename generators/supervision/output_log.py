@@ -44,17 +44,21 @@ class OutputLog:
 
     Args:
         secrets: The values to redact, by name.
+        copy_secrets: The values to redact in `unbounded_copy`, if they differ.
 
     Attributes:
         errors: The errors in the output so far. An unfinished last line counts once the log is closed.
         unbounded_copy: Another file, which gets all further output without a limit, and no notes.
     """
 
-    def __init__(self, *paths: Path, secrets: Mapping[str, str] | None = None) -> None:
+    def __init__(
+        self, *paths: Path, secrets: Mapping[str, str] | None = None, copy_secrets: Mapping[str, str] | None = None
+    ) -> None:
         self.errors = ErrorFinder()
         self.unbounded_copy: Path | None = None
         self._paths = paths
         self._secrets = secrets or {}
+        self._copy_secrets = self._secrets if copy_secrets is None else copy_secrets
         self._files: dict[Path, IO[bytes]] = {}
         self._unfinished_line = b""  # It may end in the middle of a secret or of a character.
         self._lock = threading.Lock()
@@ -87,12 +91,13 @@ class OutputLog:
 
     def _add_output(self, output: bytes) -> None:
         if output:
-            text = redact(output.decode("utf-8", "replace"), self._secrets)
+            decoded = output.decode("utf-8", "replace")
+            text = redact(decoded, self._secrets)
             self.errors.read(text)
             self._append(text)
             if self.unbounded_copy is not None:
                 with suppress(OSError):
-                    self._open(self.unbounded_copy).write(text.encode())
+                    self._open(self.unbounded_copy).write(redact(decoded, self._copy_secrets).encode())
 
     def _open(self, path: Path) -> IO[bytes]:
         if path not in self._files:

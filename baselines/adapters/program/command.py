@@ -150,7 +150,8 @@ class Command:
         timeout: Time limit per call in seconds. With `serve`, it also applies to loading.
         timeout_per_frame: Seconds that are added to `timeout` for each frame of a call.
         logs: Folder for a copy of the program's console output, with one file per call (with `serve`, per start).
-            Unlike the logs in the results folder, it has no size limit.
+            Unlike the logs in the results folder, it has no size limit, and redacts only those values of `env` whose
+            names suggest a secret.
         serve: Start the program once and send it one request per call on its standard input.
         follows_prompts: The program reads the prompt changes in a request and generates the whole video in one call.
         pad: When to set the padding to black: "once" or "every_chunk".
@@ -187,7 +188,7 @@ class Command:
     native_fps: float = field(default=0.0, metadata={"affects_frames": False})
     lossy_output: bool | None = field(default=None, metadata={"affects_frames": False})
     color_conversion: str = field(default="", metadata={"affects_frames": False})
-    _output: ProgramOutput | None = field(default=None, init=False, repr=False, compare=False)
+    _output_format: NativeFormat | None = field(default=None, init=False, repr=False, compare=False)
     _program: ServedProgram | None = field(default=None, init=False, repr=False, compare=False)
     _served_log: Path | None = field(default=None, init=False, repr=False, compare=False)
     _initial_problems: list[Problem] | None = field(default=None, init=False, repr=False, compare=False)
@@ -276,12 +277,12 @@ class Command:
 
     def get_native_format(self, height: int, width: int) -> NativeFormat:
         """Return the program's own format in a video of this resolution. Its latest output overrides its settings."""
-        output = self._output
+        output = self._output_format
         fps = self.native_fps or (output.fps if output else 0.0) or self.fps
         if self.needs_start and (self.height or self.width):
             return NativeFormat(fps=fps)
         stated_size = self.height or height, self.width or width
-        size = output.size if output else stated_size
+        size = (output.height, output.width) if output else stated_size
         if self.needs_start:
             return NativeFormat(*size, fps)
         is_cropped = self.unpad and size != (height, width)
@@ -304,10 +305,12 @@ class Command:
     ) -> Iterator[Frames]:
         """Call the program once and yield its new frames at native resolution; append each timing to `part_infos`."""
         drop = self.repeated(len(context))
-        log_path = get_video_context().log_path
+        log_paths = filter(None, [get_video_context().log_path])
+        named_secrets = find_secrets(build_environment(self.env), self.argv)
+        log = OutputLog(*log_paths, secrets=self._secrets, copy_secrets=named_secrets)
         with (
             WorkFolder() as work,
-            contextlib.closing(OutputLog(*filter(None, [log_path]), secrets=self._secrets)) as log,
+            contextlib.closing(log),
             redact_errors(self._secrets),
             explain_errors(work, log, parse_requirements(self.requires), self._list_lost_parts),
         ):
@@ -317,10 +320,11 @@ class Command:
             changes = [{"at": later.first - segments[0].first + drop, "text": later.text} for later in segments[1:]]
             timing = self._call(values, changes, seed, log)
             path = find_newest_match(work, fill_placeholders(self.result, values))
-            output = self._output = ProgramOutput(path, self._color_conversion)
+            output = ProgramOutput(path, self._color_conversion)
             reader = ChunkReader(output.frames(), timing)
             for frames, chunk_timing in reader.new_frames(drop, num_requested):
                 part_infos.append((chunk_timing, output.lossy))
+                self._output_format = NativeFormat(*output.size, output.fps)
                 is_final = not self.needs_start and output.size == (request.height, request.width)
                 yield frames if is_final else resize(frames, *context.shape[1:3])
             if reader.length - drop < (1 if self.num_frames else num_requested):

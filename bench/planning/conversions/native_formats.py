@@ -77,7 +77,8 @@ def _with_color_conversions(grid: Grid, catalog: Catalog, videos: Mapping[str, R
     methods = dict(grid.methods)
     titles_by_kept_conversion: dict[str, list[str]] = {}
     for name, settings in grid.methods.items():
-        if not issubclass(catalog.methods[name].cls, Command) or settings["takes"] != "nothing":
+        cls = catalog.methods[name].cls
+        if not issubclass(cls, Command) or construct(cls, settings, name).needs_start:
             continue
         conversion = wanted = settings["color_conversion"] or requested
         if name in videos:
