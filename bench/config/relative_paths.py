@@ -17,7 +17,7 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
-from bench.config.importing.directory_changes import FolderParts, trace_directory_changes
+from bench.config.importing.directory_changes import FolderParts, find_path_attributes, trace_directory_changes
 from bench.config.importing.local_imports import find_local_imports, list_imports
 from bench.config.importing.modules import RESERVED_PACKAGES, get_file
 from bench.config.importing.scopes import ImportScope, get_scope
@@ -30,7 +30,25 @@ PATH_SETTING = re.compile(
 )
 """The end of a setting's name that says that its value is a path."""
 
-MODEL_FILES = ("model_index.json", "config.json", "*.safetensors", "*.pt", "*.pth", "*.ckpt", "*.bin")
+MODEL_CONFIGS = ("model_index.json", "config.json")
+"""The files at the top of a model from the Hugging Face Hub, which may also bring its own Python code."""
+
+WEIGHTS_EXTENSIONS = (
+    "safetensors",
+    "pt",
+    "pth",
+    "ckpt",
+    "bin",
+    "npz",
+    "pkl",
+    "onnx",
+    "gguf",
+    "msgpack",
+    "h5",
+    "distcp",
+)
+
+MODEL_FILES = (*MODEL_CONFIGS, *(f"*.{extension}" for extension in WEIGHTS_EXTENSIONS))
 """Patterns of the files in a folder of weights."""
 
 MAX_DEPTH = 3
@@ -88,7 +106,8 @@ class _PathResolver:
         if copies and value.strip("./"):  # Every folder has "." and "..".
             self.notes.append(f"{name} stays {value!r}, because {copies[0]} exists too. To use {path}, set that path")
             return value
-        if self._is_found_by_plugin(name, value) or not _is_path(name, value, path):
+        is_path = name in self._path_attributes or _is_path(name, value, path)
+        if self._is_found_by_plugin(name, value) or not is_path:
             self.notes.append(f"{name} stays {value!r}. If the plugin needs {path}, set that path")
             return value
         self.notes.append(f"{name} becomes {path}, because the plugin changes the directory")
@@ -114,6 +133,10 @@ class _PathResolver:
     @cached_property
     def _changes_directory(self) -> bool:
         return any(name in CHANGE_DIRECTORY for file in self._source_files for name, _ in list_imports(file))
+
+    @cached_property
+    def _path_attributes(self) -> set[str]:
+        return find_path_attributes(self._source_files)
 
     @cached_property
     def _folder_parts(self) -> FolderParts:
@@ -148,7 +171,7 @@ def _is_path(name: str, value: str, path: str) -> bool:
         return os.path.splitext(value)[1] != ""
     folder = Path(path)
     has_weights = any(any(folder.glob(f"{level}{pattern}")) for level in ("", "*/") for pattern in MODEL_FILES)
-    is_repository = any(folder.glob("*.py"))
+    is_repository = any(folder.glob("*.py")) and not any((folder / config).exists() for config in MODEL_CONFIGS)
     return has_weights and not is_repository
 
 

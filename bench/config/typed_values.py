@@ -64,7 +64,8 @@ class TypedSection:
 
     Attributes:
         errors: The values that cannot be used.
-        warnings: The values that are passed on as they are, because the method or metric may accept them.
+        warnings: The values that are passed on as they are, because the method or metric may accept them. Also those
+            of a profile that are converted, although earlier releases passed them on.
     """
 
     values: dict[str, Any]
@@ -143,8 +144,14 @@ class _SectionReader:
 
     def _convert(self, path: tuple[str, ...], given: Override, value_type: ValueType, *, is_strict: bool) -> object:
         for candidate in _list_candidates(given, is_strict=is_strict):
-            if value_type.accepts(candidate):
-                return candidate
+            if not value_type.accepts(candidate):
+                continue
+            if given.text is None and not is_strict and type(candidate) is not type(given.value):
+                self.result.warnings.append(
+                    f"{_format_path(path)}: {given.value!r} is read as {candidate!r}, in the type of its setting. "
+                    "Up to 0.11.0, it was passed on as it is"
+                )
+            return candidate
         value, text = given.value, given.text
         if bool in value_type.kinds and value in (0, 1):
             return value
@@ -152,7 +159,7 @@ class _SectionReader:
         expected = [name for kind, name in KIND_NAMES.items() if kind in value_type.kinds]
         actual = KIND_NAMES.get(type(value), type(value).__name__)
         problem = (
-            f"{'.'.join(path).replace('.[', '[')}: Expected '{' | '.join(expected)}', got '{actual}' "
+            f"{_format_path(path)}: Expected '{' | '.join(expected)}', got '{actual}' "
             f"({text or json.dumps(value, default=str)}). {advise_spelling(expected)}"
         )
         # An unreadable word would count as true, or fail once the model is loaded. Any other value may be meant.
@@ -164,6 +171,10 @@ class _SectionReader:
         else:
             self.result.warnings.append(f"{problem}. The value is passed on as it is")
         return value
+
+
+def _format_path(path: Sequence[str]) -> str:
+    return ".".join(path).replace(".[", "[")
 
 
 def _as_override(entry: object) -> Override:

@@ -55,6 +55,7 @@ def test_a_word_that_matches_an_unrelated_folder_stays():
         ("source", "runs/last.pt", "runs/last.pt"),
         ("source", "tuned.pt", "tuned.pt"),
         ("source", "tuned", "tuned/unet/model.safetensors"),
+        ("source", "tuned", "tuned/weights.npz"),
         ("source", "./tuned", "tuned/anything"),
         ("checkpoint", "tuned", "tuned/anything"),
     ],
@@ -64,6 +65,18 @@ def test_a_path_that_only_the_commands_folder_has_is_found(setting, value, file)
     received = Path(receive(**{setting: value}, config="backup")[setting])
     assert received.is_absolute()
     assert received.samefile(value)
+
+
+def test_a_model_that_brings_its_own_code_is_found():
+    write({"tuned/config.json": "{}", "tuned/modeling.py": ""})
+    assert receive(source="tuned")["source"] == str(Path("tuned").absolute())
+
+
+@pytest.mark.parametrize("use", ["Path(self.source)", "os.path.join(self.source, 'a')", "f'{self.source}/a'"])
+def test_a_word_that_the_plugin_uses_as_a_path_is_found(use):
+    write({"faces/ada.png": ""})
+    received = receive(("", f"os.chdir(HERE / self.model); {use}"), source="faces")
+    assert received == {"model": "fork", "source": str(Path("faces").absolute())}
 
 
 def test_the_method_reads_the_clones_file_and_each_decision_gets_a_note(capsys):

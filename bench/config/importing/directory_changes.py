@@ -1,14 +1,18 @@
-"""Find out from a plugin's source code which folders it may enter with `chdir`."""
+"""Find out from a plugin's source code which folders it may enter with `chdir`, and which settings are paths."""
 
 from __future__ import annotations
 
 import ast
+import re
 from collections import defaultdict
 from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from bench.config.importing.local_imports import parse_file
+
+PATH_FUNCTION = re.compile(r"(\w+\.)*(Path|open|listdir|scandir|walk|load|load_file|from_pretrained|path\.\w+)")
+"""The functions whose first argument is a path."""
 
 
 class FolderParts(NamedTuple):
@@ -42,6 +46,19 @@ def trace_directory_changes(files: Sequence[Path], setting_names: Collection[str
                 parts.variables.add(name)
                 pending += sources.pop(name, [])
     return parts
+
+
+def find_path_attributes(files: Sequence[Path]) -> set[str]:
+    """Return the attributes with which a path starts, such as "model" for `Path(self.model)` or `f"{self.model}/a"`."""
+    starts: list[ast.expr] = []
+    for node in (node for file in files for node in ast.walk(parse_file(file))):
+        match node:
+            case ast.Call(func=function, args=[first, *_]) if PATH_FUNCTION.fullmatch(ast.unparse(function)):
+                starts.append(first)
+            case ast.JoinedStr(values=[ast.FormattedValue(value=first), ast.Constant(value=str(rest)), *_]):
+                if rest.startswith("/"):
+                    starts.append(first)
+    return {start.attr for start in starts if isinstance(start, ast.Attribute)}
 
 
 def _list_arguments(nodes: Sequence[ast.AST]) -> defaultdict[str, list[ast.expr]]:
