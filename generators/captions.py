@@ -4,7 +4,8 @@ In a folder, a video's caption comes from the first of these that has one:
 
 1. the CSV or JSON Lines file directly in the folder;
 2. the text file of the video's name;
-3. any other table in or below the folder. See `caption_tables` for the formats.
+3. any other table in or below the folder, unless the first one exists. Beside `train.csv`, `splits/test.csv` must not
+   add its videos. See `caption_tables` for the formats.
 
 The paths in a table select among the videos that were found in the folder. Only if a table is passed by itself and its
 own folder has no videos, its paths may lead elsewhere. Links are followed.
@@ -56,7 +57,7 @@ def _read_folder(folder: Path, skipped: SkippedInputs) -> dict[Path, str]:
     text_files = _find_text_files(index.videos, files)
     further: dict[Path, str] = {}
     uncaptioned = [video for video in index.videos if not listed.get(video) and video not in text_files]
-    if uncaptioned:
+    if uncaptioned and not listed:
         further_tables = [table for table in tables if table.parent != folder]
         further_tables += [file for file in files if file.suffix.lower() == ".json" or file.name.lower() in VIDEO_LISTS]
         further = _read_further_tables(further_tables, index, skipped, problems)
