@@ -97,8 +97,11 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
             a finished prompt has such a row, with its `cause`. Without one, this column is absent.
     """
 
-    _metadata: ClassVar[list[str]] = ["_stores", "_methods", "_all_runs"]
-    """The arguments of `gather`, which pandas copies to slices. The stores keep their local copies alive."""
+    _metadata: ClassVar[list[str]] = ["_stores", "_methods", "_all_runs", "_stored_titles"]
+    """What pandas copies to slices: the arguments of `gather`, and `Sources.stored_titles`.
+
+    The stores keep their local copies alive.
+    """
 
     @property
     def _constructor(self) -> type[Scores]:
@@ -173,9 +176,10 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         """
         methods = dict(zip(self["title"], self["method"], strict=True))
         methods |= {method: method for method in self["method"]}
+        earlier = {title: method for title, method in getattr(self, "_stored_titles", {}).items() if method in methods}
         chosen = []
         for name in names:
-            method = methods.get(name) or methods.get(make_method_name(name))
+            method = methods.get(name) or methods.get(make_method_name(name)) or earlier.get(name)
             if method is None:
                 raise ConfigError(f"unknown model {name!r}. Available: {', '.join(self['title'].unique())}")
             chosen.append(method)
@@ -271,6 +275,7 @@ def load_scores(
     table._stores = stores
     table._methods = methods
     table._all_runs = all_runs
+    table._stored_titles = sources.stored_titles
     return table
 
 
