@@ -30,7 +30,7 @@ def postpone_interrupted(
     Args:
         marks: The number of interruptions, by the key of a video or first chunk.
         working_methods: The methods that have a finished video. If another is interrupted twice, its loading may be
-            fatal, so all of its videos are postponed.
+            fatal, so all of its videos are postponed, and its untried ones run before the others.
     """
     tasks = [replace(task, interruptions=_count_interruptions(task, marks)) for task in tasks]
     by_model = Counter[str]()
@@ -39,17 +39,17 @@ def postpone_interrupted(
             by_model[task.cell.method] += task.interruptions
 
     regular, interrupted_once, alone = [], [], []
-    of_fatal_models: dict[str, list[Task]] = defaultdict(list)
+    of_fatal_models: dict[tuple[int, str, int], list[Task]] = defaultdict(list)
     for task in sorted(tasks, key=lambda task: task.interruptions):
         if task.interruptions > 1:
             alone.append([task])
         elif by_model[task.cell.method] > 1:
-            of_fatal_models[task.cell.method].append(task)
+            of_fatal_models[by_model[task.cell.method], task.cell.method, task.interruptions].append(task)
         elif task.interruptions:
             interrupted_once.append(task)
         else:
             regular.append(task)
-    model_groups = [of_fatal_models[name] for name in sorted(of_fatal_models, key=lambda name: by_model[name])]
+    model_groups = [of_fatal_models[rank] for rank in sorted(of_fatal_models)]
     return regular, [group for group in (interrupted_once, *model_groups, *alone) if group]
 
 

@@ -50,6 +50,14 @@ def test_all_videos_but_the_fatal_ones_are_finished(num_workers):
         assert finished == set(keys) - fatal, seed
 
 
+def test_an_untried_video_does_not_run_beside_an_interrupted_one():
+    tasks = create_tasks("a", 3)
+    marks, finished = Counter(), set()
+    for _ in range(2):
+        simulate_command(tasks, {"a00", "a01"}, marks, finished, num_workers=2)
+    assert finished == {"a02"}
+
+
 def test_a_model_whose_loading_is_fatal_costs_the_others_two_restarts():
     tasks = create_tasks("ab", 50)
     marks, finished = Counter(), set()
