@@ -41,6 +41,9 @@ MIN_DISTANCE = 1.0
 MIN_LAG = 16
 """Shortest lag that counts as repetition, in frames. Faster repetition is flicker."""
 
+_MIN_PAIRS = 8
+"""The fewest frame pairs over which the distance at a lag is averaged."""
+
 _FRAMES_PER_BLOCK = 512
 """Block size for computing pairwise distances, which bounds memory use."""
 
@@ -172,11 +175,13 @@ class Repetition(FeatureReader):
 def lag_distances(frames: NDArray[np.uint8]) -> NDArray[np.float64]:
     """Return the mean RMS difference between frames at each lag, in gray levels, starting at lag 0.
 
-    The longest lag still leaves an eighth of the video, and at least eight frames, to compare.
+    The longest lag still leaves an eighth of the video, and at least eight frames, to compare. For 80 frames, the lags
+    are 0 to 70, and the last of them has 10 pairs.
     """
     num_frames = len(frames)
-    min_pairs = max(8, num_frames // 8)
-    num_lags = max(0, num_frames - min_pairs + 1)
+    min_pairs = max(_MIN_PAIRS, num_frames // 8)
+    longest_lag = num_frames - min_pairs
+    num_lags = max(0, longest_lag + 1)
     flattened = frames.reshape(num_frames, -1)
 
     # Compare each block of frames with itself, and with the later blocks that are within the longest lag.
@@ -192,11 +197,19 @@ def lag_distances(frames: NDArray[np.uint8]) -> NDArray[np.float64]:
 
 
 def _add_by_lag(sums_by_lag: NDArray[np.float64], distances: NDArray[np.float64], block_lag: int) -> None:
-    """Add the distances between two blocks to the sums. Entry [row, column] has the lag `block_lag + column - row`."""
+    """Add the distances between the frames of two blocks to the sums of their lags.
+
+    Args:
+        sums_by_lag: The sums, which are updated in place.
+        distances: One row for each frame of the earlier block, and one column for each frame of the later block.
+        block_lag: The number of frames between the starts of the blocks. It is 0 if they are the same block.
+    """
     for row, row_distances in enumerate(distances):
-        first_column = max(0, row - block_lag)  # Skip negative lags, so that each pair counts once.
-        first_lag = block_lag + first_column - row
-        to_later_frames = row_distances[first_column:]
+        if block_lag == 0:  # Start at the frame itself, so that each pair within the block counts once.
+            first_lag, to_later_frames = 0, row_distances[row:]
+        else:
+            first_lag, to_later_frames = block_lag - row, row_distances
+        # Each further column is one frame later, so the lags are consecutive.
         sums_by_lag[first_lag : first_lag + len(to_later_frames)] += to_later_frames
 
 

@@ -49,6 +49,12 @@ MIN_TOTAL_EXCESS = 6.0
 Hundreds of patterns are tried on every video, so weak evidence would produce false positives.
 """
 
+_MIN_CHUNKS = 3
+"""A video is searched only if it has room for this many of the shortest chunks."""
+
+_MAX_PERIODS_BEFORE = 3
+"""A pattern must begin within this many periods. The first chunk can be longer, and early seams can be invisible."""
+
 _STD_PER_MAD = 1.4826
 """The standard deviation of a normal distribution, in median absolute deviations."""
 
@@ -78,36 +84,39 @@ def guess_boundaries(signals: Mapping[str, NDArray[np.float64]], floors: Mapping
         floors: The noise floor of each signal.
     """
     num_frames = 1 + min(len(signal) for signal in signals.values())
-    if num_frames < 3 * MIN_CHUNK_FRAMES:
+    if num_frames < _MIN_CHUNKS * MIN_CHUNK_FRAMES:
         return None
-    z_scores = _robust_z_scores(relative_jumps(signals, floors))
-    # A boundary is the first frame of a chunk, so pair b - 1 spans boundary b. It leaves a whole chunk on each side.
-    candidates = range(MIN_CHUNK_FRAMES, num_frames - MIN_CHUNK_FRAMES + 1)
-    z_by_frame = {frame: float(z_scores[frame - 1]) for frame in candidates}
-    jumps = {frame: z_score for frame, z_score in z_by_frame.items() if z_score > OUTLIER_THRESHOLD}
+    candidates = range(MIN_CHUNK_FRAMES, num_frames - MIN_CHUNK_FRAMES + 1)  # These leave a chunk on each side.
+    jumps = _find_jumps(signals, floors, candidates)
 
     def total_excess(pattern: range) -> float:
         return sum(jumps[frame] - OUTLIER_THRESHOLD for frame in pattern)
 
-    patterns = [
-        pattern
-        for pattern in _list_periodic_patterns(jumps, candidates.stop)
-        if total_excess(pattern) >= MIN_TOTAL_EXCESS
-    ]
+    # A pattern is a range of frames, with the period as its step.
+    periodic_patterns = _list_periodic_patterns(jumps, candidates.stop)
+    patterns = [pattern for pattern in periodic_patterns if total_excess(pattern) >= MIN_TOTAL_EXCESS]
     # One or two jumps are usually cuts. The exception is one jump exactly in the middle, which may join two chunks.
     middle = num_frames // 2
     if num_frames % 2 == 0 and middle in jumps:
-        patterns.append(range(middle, candidates.stop, middle))
+        only_the_middle = range(middle, num_frames, middle)
+        patterns.append(only_the_middle)
     if not patterns:
         return None
     best = max(patterns, key=lambda pattern: (total_excess(pattern), -pattern.step))  # The shorter period wins a tie.
     return BoundaryGuess(boundaries=tuple(best), period=best.step, strength=min(jumps[frame] for frame in best))
 
 
-def _list_periodic_patterns(jumps: Collection[int], stop: int) -> Iterator[range]:
-    """Yield every sequence of three or more evenly spaced jumps that continues until the frame `stop`.
+def _find_jumps(
+    signals: Mapping[str, NDArray[np.float64]], floors: Mapping[str, float], candidates: range
+) -> dict[int, float]:
+    """Return the z-score of each candidate frame that differs unusually much from the frame before it."""
+    z_by_pair = _robust_z_scores(relative_jumps(signals, floors))
+    z_by_frame = {frame: float(z_by_pair[frame - 1]) for frame in candidates}  # Pair i ends at frame i + 1.
+    return {frame: z_score for frame, z_score in z_by_frame.items() if z_score > OUTLIER_THRESHOLD}
 
-    It must begin within three periods: the first chunk can be longer than the others, and early seams can be invisible.
+
+def _list_periodic_patterns(jumps: Collection[int], stop: int) -> Iterator[range]:
+    """Yield every sequence of three or more evenly spaced jumps that begins early and continues until frame `stop`.
 
     Example: the jump at frame 10 does not fit the period.
         >>> [list(pattern) for pattern in _list_periodic_patterns([6, 10, 12, 18, 24], stop=27)]
@@ -115,7 +124,7 @@ def _list_periodic_patterns(jumps: Collection[int], stop: int) -> Iterator[range
     """
     for first, second in combinations(sorted(jumps), 2):
         period = second - first
-        begins_early = first <= 3 * period
+        begins_early = first <= _MAX_PERIODS_BEFORE * period
         has_third_jump = second + period in jumps
         if period >= MIN_CHUNK_FRAMES and begins_early and has_third_jump:
             pattern = range(first, stop, period)

@@ -18,7 +18,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
-from itertools import pairwise
 from types import MappingProxyType
 from typing import ClassVar
 
@@ -199,14 +198,16 @@ def pair_signals(pairs: Arrays, frame: Arrays, image: NDArray[np.float32] | None
     return signals
 
 
-def _min_neighbor_change(change: NDArray[np.float64]) -> NDArray[np.float64]:
+def _min_neighbor_change(change_from_previous: NDArray[np.float64]) -> NDArray[np.float64]:
     """Return the smaller of each flow field's differences from the previous and the next flow field.
 
-    A jump produces one anomalous flow field but two large differences. Only the anomalous field differs on both sides.
+    Example: a jump makes field 2 anomalous. That gives two large differences, but only field 2 has one on both sides.
+        >>> _min_neighbor_change(np.array([np.nan, 1.0, 9.0, 9.0, 1.0])).tolist()
+        [1.0, 1.0, 9.0, 1.0, 1.0]
     """
-    change_to_next = np.append(change[1:], np.nan)
-    smaller: NDArray[np.float64] = np.nan_to_num(np.fmin(change, change_to_next))  # `fmin` skips a missing neighbor.
-    return smaller
+    change_to_next = np.append(change_from_previous[1:], np.nan)
+    smaller = np.fmin(change_from_previous, change_to_next)  # `fmin` skips a missing neighbor.
+    return np.asarray(np.nan_to_num(smaller))
 
 
 def seam_contrasts(signals: Signals, seams: Sequence[int], num_frames: int) -> dict[str, list[float | None]]:
@@ -223,11 +224,12 @@ def seam_contrasts(signals: Signals, seams: Sequence[int], num_frames: int) -> d
         >>> series["seam"], round(series["contrast"][0], 6)
         ([3.0], 7.0)
     """
-    chunks = list(pairwise([0, *seams, num_frames]))  # the (start, stop) of each chunk
+    chunk_edges = [0, *seams, num_frames]
     contrasts = np.full((len(seams), len(signals)), np.nan)
-    for row, ((start, seam), (_, stop)) in enumerate(pairwise(chunks)):
-        seam_pair = seam - 1  # Pair p joins frames p and p + 1.
-        inner_pairs = np.concatenate([np.arange(start, seam_pair), np.arange(seam, stop - 1)])
+    for row in range(len(seams)):
+        start, seam, stop = chunk_edges[row : row + 3]  # The chunks are the frames start to seam, and seam to stop.
+        seam_pair = seam - 1  # the frame pair that ends at the seam
+        inner_pairs = np.concatenate([_list_pairs_within(start, seam), _list_pairs_within(seam, stop)])
         if len(inner_pairs) == 0:  # Both chunks are single frames.
             continue
         for column, (name, signal) in enumerate(signals.items()):
@@ -239,6 +241,17 @@ def seam_contrasts(signals: Signals, seams: Sequence[int], num_frames: int) -> d
         "contrast": to_json_list(geometric_means),
         **{name: to_json_list(contrasts[:, column]) for column, name in enumerate(signals)},
     }
+
+
+def _list_pairs_within(start: int, stop: int) -> NDArray[np.int_]:
+    """Return the frame pairs within frames start <= i < stop. Pair p joins frames p and p + 1.
+
+    Example: frames 3, 4 and 5 form two pairs.
+        >>> _list_pairs_within(3, 6).tolist()
+        [3, 4]
+    """
+    last_frame = stop - 1  # It starts no pair within the range.
+    return np.arange(start, last_frame)
 
 
 def _average_defined(values: Sequence[float | None]) -> float | None:

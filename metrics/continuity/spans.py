@@ -35,8 +35,9 @@ def find_spans(evidence: NDArray[np.float64], threshold: float, max_gap: float, 
     if not len(frames):
         return []
     # Split the frames with evidence into runs, wherever a gap is too long.
-    is_before_long_gap = np.diff(frames) > max_gap + 1
-    runs = np.split(frames, np.flatnonzero(is_before_long_gap) + 1)
+    max_distance = max_gap + 1  # Frames 5 and 7 are 2 apart, and have a gap of 1 frame.
+    starts_new_run = np.diff(frames, prepend=frames[0]) > max_distance
+    runs = np.split(frames, np.flatnonzero(starts_new_run))
 
     spans: list[Span] = []
     for run in runs:

@@ -91,6 +91,9 @@ def cut_boundaries(probabilities: Sequence[float], threshold: float = 0.5) -> li
     of the video does not separate two shots and is ignored.
     """
     is_high = np.asarray(probabilities) > threshold
-    run_starts = np.flatnonzero(is_high[1:] & ~is_high[:-1]) + 1  # never frame 0
-    inner_starts = [int(start) for start in run_starts if not is_high[start:].all()]  # These runs end before the video.
-    return [start + 1 for start in inner_starts]
+    cuts = []
+    for frame in np.flatnonzero(is_high).tolist():
+        starts_run = frame > 0 and not is_high[frame - 1]
+        if starts_run and not is_high[frame:].all():  # The run must end before the video does.
+            cuts.append(frame + 1)
+    return cuts

@@ -1,4 +1,4 @@
-"""Tell the traces that a file leaves in a video from its content: keyframes and repeated frames.
+"""Find keyframes and repeated frames. They come from the encoding of a video, and are not part of its content.
 
 Both functions read the series of `stillness`, and return one flag per frame pair. Pair i ends at frame i + 1.
 
@@ -28,9 +28,11 @@ REPEAT_RATIO = 0.25
 MAX_REPEAT_DIFFERENCE = 2.0
 """The mean absolute difference, in gray levels, that compression leaves between a frame and its repetition."""
 
-MIN_REPEATED_FRACTION = 0.15
 CADENCE_SECONDS = 2.0
-"""A conversion repeats at least this fraction of the frames, within this time on either side of a repeated frame."""
+"""The time on either side of a repeated frame in which other repeats are counted."""
+
+MIN_REPEATED_FRACTION = 0.15
+"""A conversion of the frame rate repeats at least this fraction of the frames in that time."""
 
 
 def mark_possible_keyframes(stillness: SeriesLike) -> NDArray[np.bool_]:
@@ -61,9 +63,14 @@ def mark_repeated_frames(
 
 
 def _find_largest_around(values: Array, reach: int) -> tuple[Array, Array]:
-    """Return, for each value, the largest of the `reach` values before it, and the largest of those after it."""
-    padded = np.pad(values, reach, mode="reflect")  # Value i is now at i + reach.
-    window_maxima = stack_windows(padded, width=reach).max(axis=0)
-    before = window_maxima[: len(values)]  # the window that starts at i, and so ends just before the value
-    after = window_maxima[reach + 1 :]  # the window that starts at i + reach + 1, just after the value
-    return before, after
+    """Return, for each value, the largest of the `reach` values before it, and the largest of those after it.
+
+    Example: the 0 in the middle has 5 and 1 before it, and 2 and 7 after it.
+        >>> before, after = _find_largest_around(np.array([5.0, 1.0, 0.0, 2.0, 7.0]), reach=2)
+        >>> float(before[2]), float(after[2])
+        (5.0, 7.0)
+    """
+    padded = np.pad(values, reach, mode="reflect")
+    windows = stack_windows(padded, width=2 * reach + 1)  # Each column is centered on one value.
+    rows_before, rows_after = windows[:reach], windows[-reach:]
+    return rows_before.max(axis=0), rows_after.max(axis=0)

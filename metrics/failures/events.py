@@ -21,9 +21,9 @@ def find_events(series: SeriesByMetric, fps: float, seams: Sequence[int], switch
     repeats = list(find_repeats(series, fps, [jump.frame for jump in jumps]))
     cut_frames = [jump.frame for jump in jumps if jump.kind != RESET]
     reset_frames = [jump.frame for jump in jumps if jump.kind == RESET]
-    requested = switches.select_requested(cut_frames, fps) | switches.select_returns(reset_frames, fps)
+    requested_frames = switches.select_requested(cut_frames, fps) | switches.select_returns(reset_frames, fps)
     return [
-        *(jump for jump in jumps if jump.frame not in requested),
+        *(jump for jump in jumps if jump.frame not in requested_frames),
         *repeats,
         *find_freezes(series, fps),
         *find_moving_stills(series, fps),

@@ -1,8 +1,12 @@
 """Find freezes: brief ones, which are breaks, and lasting ones, which are failures.
 
-Both start from the frozen frame pairs of `stillness`. A quiet scene has such pairs too, above all after compression.
-It is told from a freeze by the series `local_change`, unless a moving video stops almost completely: an on-screen timer
-may then keep running. Results of releases up to 0.7.0 lack that series, and are judged by their frozen pairs alone.
+Both start from the frame pairs that `stillness` marks as frozen. A quiet scene has such pairs too, above all after
+compression. So frozen pairs are a freeze only in one of two cases:
+
+- No small area keeps moving, according to the series `local_change`.
+- A moving video loses nearly all of its motion at once. A small area, such as an on-screen timer, may then keep moving.
+
+Results of releases up to 0.7.0 lack `local_change`, and are judged by their frozen pairs alone.
 """
 
 from __future__ import annotations
@@ -24,7 +28,7 @@ FREEZE_SECONDS = 4.0
 """The shortest freeze that is a failure. Generated videos of calm scenes pause for up to 3 s."""
 
 QUIET_FREEZE_SECONDS = 15.0
-"""The same if the motion does not stop abruptly. In footage of fixed cameras, nothing moves for up to 11 s."""
+"""The shortest failure if the motion dies down gradually. In footage of fixed cameras, nothing moves for up to 11 s."""
 
 MIN_FROZEN_FRACTION = 0.9
 """The fraction of frame pairs that are frozen during a freeze. A keyframe changes even a frozen picture slightly."""
@@ -57,7 +61,8 @@ def find_freezes(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
             continue
         is_quiet_scene = motion.keeps_moving_locally(start, stop) and not motion.comes_to_standstill(start)
         if not is_quiet_scene:
-            yield Finding(start + 1, "freeze", length / min_length, "stillness", float(length), "frames")
+            first_repeat = start + 1  # the second frame of the first frozen pair
+            yield Finding(first_repeat, "freeze", length / min_length, "stillness", float(length), "frames")
 
 
 def find_lasting_freeze(series: SeriesByMetric, fps: float, first_pair: int = 0) -> int | None:
@@ -72,9 +77,9 @@ def find_lasting_freeze(series: SeriesByMetric, fps: float, first_pair: int = 0)
 
 
 def can_rule_out_freeze(series: SeriesByMetric, seconds: float) -> bool:
-    """Return whether a video of this duration is known not to be frozen if it has no lasting freeze.
+    """Return whether finding no lasting freeze proves that a video of this duration is not frozen.
 
-    A short video can be frozen for half of its duration without a lasting freeze, so something must move in it.
+    In a video of 6 s, a freeze of 3 s is too short to be found. Such a short video must therefore also show motion.
     """
     if seconds >= 2 * FREEZE_SECONDS:
         return True
@@ -108,8 +113,8 @@ class _Motion:
     fps: float
 
     @property
-    def lag(self) -> int:
-        """The number of frames in one second. `local_change` describes a freeze only this long after its start."""
+    def one_second(self) -> int:
+        """The number of frames in one second, which is how far `local_change` looks back."""
         return count_lag_frames(self.fps)
 
     @property
@@ -128,9 +133,9 @@ class _Motion:
         if len(self.is_frozen) < self.lasting_pairs:
             return []
         frozen_fractions = sliding_window_view(self.is_frozen, self.lasting_pairs).mean(axis=1)
-        stays_frozen = frozen_fractions >= MIN_FROZEN_FRACTION
-        starts = np.flatnonzero(stays_frozen & self.is_frozen[: len(stays_frozen)])
-        return list(starts[starts >= first_pair].tolist())
+        starts = np.flatnonzero(frozen_fractions >= MIN_FROZEN_FRACTION)  # Window i starts at pair i.
+        starts = starts[self.is_frozen[starts] & (starts >= first_pair)]
+        return list(starts.tolist())
 
     def follows_motion(self, start: int) -> bool:
         """Return whether at most half of the pairs just before `start` are frozen."""
@@ -139,16 +144,14 @@ class _Motion:
 
     def keeps_moving_locally(self, start: int, stop: int) -> bool:
         """Return whether some small area visibly moves during most of a run of frozen pairs."""
-        if self.local_change is None:
-            return False
-        changes = self.local_change[start + self.lag : stop + 1]
+        changes = self._select_local_changes(first_frame=start, last_frame=stop)  # The last pair ends at frame `stop`.
         return len(changes) > 0 and bool(np.median(changes) >= VISIBLE_CHANGE)
 
     def comes_to_standstill(self, start: int) -> bool:
         """Return whether the video moves in the second before `start`, and loses nearly all of its motion there."""
         if self.difference is None or not self._was_moving(start):
             return False
-        motion_before = self.difference[max(0, start - self.lag) : start].sum() / self.lag
+        motion_before = self.difference[self._select_second_before(start)].sum() / self.one_second
         motion_after = self.difference[start : start + self.lasting_pairs].mean()
         return bool(motion_before >= STANDSTILL_RATIO * motion_after)
 
@@ -156,27 +159,52 @@ class _Motion:
         """Return whether the frozen pairs from `start` on are a freeze, and not a pause in a quiet scene."""
         if self.local_change is None:  # Older results are judged by their frozen pairs alone.
             return True
-        later_changes = self.local_change[start + self.lag :]
-        changes = later_changes[: self._count_local_changes(FREEZE_SECONDS)]
-        something_moves = changes[0] >= VISIBLE_CHANGE or np.median(changes) >= VISIBLE_CHANGE
-        if something_moves:
+        if self._still_moves_somewhere(start):
             return False
-
-        opens_with_still_image = is_opening and changes.max() <= ROUNDING_CHANGE
-        stops_abruptly = self._was_moving(start) and self.local_change[start] >= VISIBLE_CHANGE
-        if opens_with_still_image or stops_abruptly:
+        if is_opening and self._shows_one_picture(start):
             return True
+        return self._stops_abruptly(start) or self._stays_quiet(start, is_opening=is_opening)
 
-        # Motion that dies down gradually must stay away for longer, or for the whole of a shorter video.
-        is_long_enough = is_opening or start + QUIET_FREEZE_SECONDS * self.fps <= len(self.is_frozen)
-        quiet_changes = later_changes[: self._count_local_changes(QUIET_FREEZE_SECONDS)]
-        return bool(is_long_enough and quiet_changes.max() < VISIBLE_CHANGE)
+    def _still_moves_somewhere(self, start: int) -> bool:
+        """Return whether a small area moves in the first second from `start`, or in most of `FREEZE_SECONDS`."""
+        changes = self._select_changes_during(start, FREEZE_SECONDS)
+        return bool(changes[0] >= VISIBLE_CHANGE or np.median(changes) >= VISIBLE_CHANGE)
+
+    def _shows_one_picture(self, start: int) -> bool:
+        """Return whether the frames are copies of one picture for `FREEZE_SECONDS`."""
+        return bool(self._select_changes_during(start, FREEZE_SECONDS).max() <= ROUNDING_CHANGE)
+
+    def _stops_abruptly(self, start: int) -> bool:
+        """Return whether the video visibly moved in the second before `start`."""
+        if self.local_change is None:
+            return False
+        return self._was_moving(start) and bool(self.local_change[start] >= VISIBLE_CHANGE)
+
+    def _stays_quiet(self, start: int, *, is_opening: bool) -> bool:
+        """Return whether nothing moves for `QUIET_FREEZE_SECONDS`, or in the whole of a shorter video."""
+        has_enough_time_left = start + QUIET_FREEZE_SECONDS * self.fps <= len(self.is_frozen)
+        if not (has_enough_time_left or is_opening):
+            return False
+        return bool(self._select_changes_during(start, QUIET_FREEZE_SECONDS).max() < VISIBLE_CHANGE)
 
     def _was_moving(self, start: int) -> bool:
         """Return whether enough pairs in the second before `start` are not frozen."""
-        num_moving = np.count_nonzero(~self.is_frozen[max(0, start - self.lag) : start])
-        return bool(num_moving / self.lag >= MIN_MOVING_FRACTION)
+        num_moving = np.count_nonzero(~self.is_frozen[self._select_second_before(start)])
+        return bool(num_moving / self.one_second >= MIN_MOVING_FRACTION)
 
-    def _count_local_changes(self, seconds: float) -> int:
-        """Return how many values of `local_change` compare two frames within a freeze of this duration, at least 1."""
-        return max(1, round(seconds * self.fps) - self.lag + 1)
+    def _select_second_before(self, start: int) -> slice:
+        return slice(max(0, start - self.one_second), start)
+
+    def _select_changes_during(self, start: int, seconds: float) -> Array:
+        """Return the local changes within this many seconds from `start` on, and within at least one second."""
+        length = max(round(seconds * self.fps), self.one_second)
+        return self._select_local_changes(first_frame=start, last_frame=start + length)
+
+    def _select_local_changes(self, first_frame: int, last_frame: int) -> Array:
+        """Return the values of `local_change` that compare two frames within a range, including its last frame.
+
+        At 10 fps, the value of frame 30 compares frames 20 and 30. So the range 20 to 60 has the values 30 to 60.
+        """
+        if self.local_change is None:
+            return np.zeros(0)
+        return self.local_change[first_frame + self.one_second : last_frame + 1]

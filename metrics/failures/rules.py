@@ -37,11 +37,12 @@ MILD_SEVERITY = 2.0
 """A degradation that stays below this severity is mild. It is no failure if the video recovers from it."""
 
 MAX_EXCUSED_SECONDS = 20.0
-"""A mild degradation may last this much longer than the rest of the video after it. Clean videos need up to 19 s."""
+"""The seconds of degradation that a video need not make up for. Clean videos need up to 19 s. See `_has_recovered`."""
 
 RECURRING_JUMPS = 3
+"""Cuts and flashes count as recurring once there have been this many within `RECURRENCE_SECONDS`."""
+
 RECURRENCE_SECONDS = 30.0
-"""Jumps and flashes keep recurring once there have been this many within this time."""
 
 SAME_EVENT_SECONDS = 1.0
 """Findings that are closer than this describe one event, such as the start and the end of a flash."""
@@ -166,9 +167,7 @@ def _find_degradation(video: ScoredVideo) -> int | None:
         return None
     score = video.scores[metric]
     for start, stop in _join_relapses(find_degraded_spans(score, video.num_frames)):
-        degraded_frames, later_frames = stop - start, video.num_frames - stop
-        has_recovered = later_frames > 0 and degraded_frames - later_frames <= MAX_EXCUSED_SECONDS * video.fps
-        if not has_recovered:
+        if not _has_recovered(video, start, stop):
             return start
         severity = summarize_severity(score.series, start, stop) or 0.0
         if severity >= MILD_SEVERITY:
@@ -177,16 +176,35 @@ def _find_degradation(video: ScoredVideo) -> int | None:
 
 
 def _join_relapses(spans: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:
-    """Join degraded spans across every recovery that is shorter than the degradation before it."""
+    """Join degraded spans across every recovery that is shorter than the degradation before it.
+
+    Example: a recovery of 5 frames does not end a degradation of 10 frames, but one of 70 frames does.
+        >>> _join_relapses([(0, 10), (15, 30), (100, 110)])
+        [(0, 30), (100, 110)]
+    """
     joined = list(spans[:1])
     for start, stop in spans[1:]:
-        onset, recovery = joined[-1]
-        degraded_frames, recovered_frames = recovery - onset, start - recovery
+        previous_start, previous_stop = joined[-1]
+        degraded_frames = previous_stop - previous_start
+        recovered_frames = start - previous_stop
         if recovered_frames < degraded_frames:
-            joined[-1] = onset, stop
+            joined[-1] = previous_start, stop
         else:
             joined.append((start, stop))
     return joined
+
+
+def _has_recovered(video: ScoredVideo, start: int, stop: int) -> bool:
+    """Return whether a video goes on for long enough after it was degraded in frames start <= i < stop.
+
+    It must go on for as long as the degradation lasted, less `MAX_EXCUSED_SECONDS`. So 30 s of degradation require
+    10 s of video afterwards, and 20 s or less require only a single frame.
+    """
+    degraded_frames = stop - start
+    excused_frames = int(MAX_EXCUSED_SECONDS * video.fps)
+    required_frames = max(1, degraded_frames - excused_frames)
+    remaining_frames = video.num_frames - stop
+    return remaining_frames >= required_frames
 
 
 def _find_first_event(kind: Kind, video: ScoredVideo) -> int | None:
@@ -201,7 +219,8 @@ def _find_lasting_freeze(video: ScoredVideo) -> int | None:
     """Return the first repeated frame of the first lasting freeze, or 0 if the video never moves before it."""
     if not _has_frame_differences(video):
         return None
-    pair = find_lasting_freeze(video.series, video.fps, first_pair=max(0, video.shared_frames - 1))
+    last_shared_frame = max(0, video.shared_frames - 1)  # The model's first frame pair starts here.
+    pair = find_lasting_freeze(video.series, video.fps, first_pair=last_shared_frame)
     if pair is None:
         return None
     if pair == 0:  # The video is frozen from its start.
@@ -210,9 +229,10 @@ def _find_lasting_freeze(video: ScoredVideo) -> int | None:
 
 
 def _find_recurring_jumps(kind: Kind, video: ScoredVideo) -> int | None:
-    """Return the jump with which cuts and flashes have become recurring, if most of them are of this kind.
+    """Return the frame at which cuts and flashes first become recurring, if most of them are of this kind.
 
-    The failure is dated to the last of these jumps, so that it does not depend on where the video ends.
+    The failure is dated to the last jump of the group, so that it does not depend on where the video ends. For example,
+    cuts at 5 s and 12 s and a flash at 20 s are recurring cuts from 20 s on.
     """
     if not _has_frame_differences(video):
         return None

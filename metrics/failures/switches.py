@@ -72,8 +72,8 @@ class Switches:
         cuts = tuple(frame for frame in frames if frame in schedule.cuts)
         texts = [text.casefold().split() for text in schedule.texts]  # Case and spacing do not make a new prompt.
         returns = []
-        for frame, (previous, text) in zip(schedule.switch_frames, pairwise(texts), strict=False):
-            returns_to_first_prompt = text == texts[0] and text != previous
+        for frame, (old_text, new_text) in zip(schedule.switch_frames, pairwise(texts), strict=False):
+            returns_to_first_prompt = new_text == texts[0] and old_text != texts[0]
             if frame in frames and returns_to_first_prompt:
                 returns.append(frame)
         return cls(frames, cuts, tuple(returns))
@@ -92,8 +92,8 @@ class Switches:
     def select_requested(self, jumps: Collection[int], fps: float) -> set[int]:
         """Return the jumps that are part of a requested cut."""
         requested: set[int] = set()
-        for cut in self.match_cuts(jumps, fps).values():
-            requested.update(jump for jump in jumps if abs(jump - cut) <= TRANSITION_FRAMES)
+        for matched_jump in self.match_cuts(jumps, fps).values():
+            requested.update(jump for jump in jumps if abs(jump - matched_jump) <= TRANSITION_FRAMES)
         return requested
 
     def select_returns(self, resets: Collection[int], fps: float) -> set[int]:

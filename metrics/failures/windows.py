@@ -12,6 +12,9 @@ from numpy.lib.stride_tricks import sliding_window_view
 
 from metrics.failures.findings import NEIGHBORHOOD, Array
 
+OWN_COLUMN = NEIGHBORHOOD
+"""The middle column of `gather_neighbors`. The earlier neighbors are to its left, and the later ones to its right."""
+
 
 def stack_windows(values: Array, width: int) -> Array:
     """Return a view [width, windows] whose column i is `values[i : i + width]`.
@@ -19,7 +22,7 @@ def stack_windows(values: Array, width: int) -> Array:
     NumPy reduces a few long rows much faster than many short ones, so the windows are columns.
     """
     num_windows = len(values) - width + 1
-    return sliding_window_view(values, num_windows)
+    return sliding_window_view(values, num_windows)  # Row k holds the k-th value of every window.
 
 
 def average_around(values: Array, radius: int) -> Array:
@@ -37,7 +40,7 @@ def gather_neighbors(values: Array) -> Array:
     padded = np.pad(values, NEIGHBORHOOD, constant_values=np.nan)
     windows = sliding_window_view(padded, 2 * NEIGHBORHOOD + 1)
     neighbors = windows.copy(order="F")  # Reductions over such short rows are faster in this order.
-    neighbors[:, NEIGHBORHOOD] = np.nan
+    neighbors[:, OWN_COLUMN] = np.nan
     return neighbors
 
 
@@ -45,6 +48,7 @@ def compute_row_medians(rows: Array) -> Array:
     """Return the median of each row without its NaNs, about ten times faster than `np.nanmedian`."""
     ordered = np.sort(rows, axis=1)  # NaN sorts last.
     counts = np.count_nonzero(~np.isnan(rows), axis=1)
-    middle_columns = np.stack([(counts - 1) // 2, counts // 2], axis=1)  # the same column twice for an odd count
+    # The median is the mean of the two middle values: columns 1 and 2 of four values, or column 2 twice of five.
+    middle_columns = np.stack([(counts - 1) // 2, counts // 2], axis=1)
     medians: Array = np.take_along_axis(ordered, middle_columns, axis=1).mean(axis=1)
     return medians

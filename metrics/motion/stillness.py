@@ -19,7 +19,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Part, Prefix, Score, Series, metric
-from metrics.continuity.replays import find_replays, has_replay_series, match_earlier_frames
+from metrics.continuity.replay_matching import match_earlier_frames
+from metrics.continuity.replays import find_replays, has_replay_series
 from metrics.failures.encoding import mark_repeated_frames
 from metrics.features.base import SERIES_REVISION, Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.flow_statistics import FlowSettings

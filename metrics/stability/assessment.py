@@ -131,7 +131,8 @@ class VideoChanges:
     def _apply_pixel_floor(self, mean_distance: Curve, pixel_distance: Curve) -> Curve:
         """Raise the mean distance to a fraction of the pixel distance.
 
-        The networks ignore the exposure, so they would otherwise dilute the distance of a video that only gets darker.
+        The networks ignore the exposure. In a video that only gets darker, the mean would be a third of the pixel
+        distance. The floor raises it to between 1 / 1.9 and 1 / 1.4 of the pixel distance.
         """
         divisor = np.interp(self.pixel_changes.layout_change, (0, 1), PIXEL_FLOOR_DIVISORS)
         floor = pixel_distance / divisor

@@ -3,10 +3,13 @@
 Only steps that a shift and a change of scale explain almost completely count. A scene that melts or deforms has none.
 The content that stays in view from one sample to the next shows whether the colors drift during the move.
 
-Example: a pan by one pixel of 28 per sample.
+Shifts and positions are in frame sides: 1 is the width or the height of the frame, and position 0 is its center.
+
+Example: the camera pans right by one pixel of 28 per sample, so the content moves left by 1 / 28.
     >>> import cv2
     >>> scene = cv2.GaussianBlur(np.random.default_rng(0).uniform(0, 100, (28, 40)).astype(np.float32), (0, 0), 1)
-    >>> estimate_camera_steps(np.array([scene[:, left : left + 28] for left in range(3)]))[:, 0].round(3).tolist()
+    >>> views = np.array([scene[:, left : left + 28] for left in range(3)])
+    >>> estimate_camera_steps(views)[:, 0].round(3).tolist()
     [0.0, -0.036, -0.036]
 """
 
@@ -97,12 +100,22 @@ def _measure_shared_colors(tiles: NDArray[np.float32], motion: NDArray[np.float6
 
 def _list_shared_positions(shift: float, zoom: float) -> NDArray[np.float32]:
     """Return evenly spaced positions along one axis, in tiles, that cover the content which both views show."""
-    # Until the last step, positions are in frame sides, measured from the center of the frame.
-    outermost_tile = 0.5 - 0.5 / TILES_PER_SIDE
-    reach = outermost_tile - abs(shift) - abs(zoom) / 2
-    moved = np.linspace(-reach, reach, 2 * TILES_PER_SIDE) * (1 + zoom) + shift
-    in_tiles = (moved + 0.5) * TILES_PER_SIDE - 0.5
-    return in_tiles.astype(np.float32)
+    half_tile = 0.5 / TILES_PER_SIDE
+    outermost_tile = 0.5 - half_tile  # the position of its center
+    shared_radius = outermost_tile - abs(shift) - abs(zoom) / 2  # Content within it stays in view during the move.
+    positions = np.linspace(-shared_radius, shared_radius, 2 * TILES_PER_SIDE)  # two for each tile
+    moved_positions = positions * (1 + zoom) + shift
+    return _to_indices(moved_positions, TILES_PER_SIDE).astype(np.float32)
+
+
+def _to_frame_sides(indices: NDArray[np.int_], size: int) -> NDArray[np.float64]:
+    """Return the positions of the centers of pixels or tiles. Of two pixels, they are -0.25 and 0.25."""
+    return (indices + 0.5) / size - 0.5
+
+
+def _to_indices(positions: NDArray[np.float64], size: int) -> NDArray[np.float64]:
+    """Return the fractional indices of positions. This is the inverse of `_to_frame_sides`."""
+    return (positions + 0.5) * size - 0.5
 
 
 def estimate_camera_steps(thumbnails: NDArray[np.float32]) -> NDArray[np.float64]:
@@ -121,15 +134,15 @@ def _estimate_step(before: Thumbnail, after: Thumbnail) -> NDArray[np.float64]:
     # First align the views by whole pixels, and keep the part that both show.
     side = len(before)
     right, down = _find_pixel_shift(before, after)
-    rows = np.arange(BORDER + max(0, -down), side - BORDER - max(0, down))
-    columns = np.arange(BORDER + max(0, -right), side - BORDER - max(0, right))
+    rows = _list_remaining_pixels(down, side)
+    columns = _list_remaining_pixels(right, side)
     overlap_before = before[np.ix_(rows, columns)]
     overlap_after = after[np.ix_(rows + down, columns + right)]
 
-    # The rest of the motion is small, so the difference is linear in it (Lucas and Kanade, 1981).
+    # The rest of the motion is small, so a linear least-squares fit finds it (Lucas and Kanade, 1981).
+    x, y = np.meshgrid(_to_frame_sides(columns, side), _to_frame_sides(rows, side))
     gradient_y, gradient_x = np.gradient((overlap_before + overlap_after) / 2, 1 / side)
-    x, y = np.meshgrid((columns + 0.5) / side - 0.5, (rows + 0.5) / side - 0.5)  # in frame sides from the center
-    gradient_zoom = gradient_x * x + gradient_y * y
+    gradient_zoom = gradient_x * x + gradient_y * y  # A zoom moves each pixel in proportion to its position.
     gradients = np.stack([gradient_x, gradient_y, gradient_zoom], axis=-1).reshape(-1, 3)  # [pixels, 3]
     difference = (overlap_before - overlap_after).ravel()  # [pixels]
     fine_motion = np.linalg.lstsq(gradients, difference)[0]
@@ -142,11 +155,24 @@ def _estimate_step(before: Thumbnail, after: Thumbnail) -> NDArray[np.float64]:
     return np.asarray(fine_motion + coarse_motion)
 
 
+def _list_remaining_pixels(shift: int, side: int) -> NDArray[np.int_]:
+    """Return the rows or columns that lie outside the `BORDER` both before and after a shift.
+
+    Example: of the inner pixels 2 to 7, the last two would be shifted into the border.
+        >>> _list_remaining_pixels(shift=2, side=10).tolist()
+        [2, 3, 4, 5]
+    """
+    start, stop = BORDER, side - BORDER
+    if shift > 0:
+        return np.arange(start, stop - shift)
+    return np.arange(start + abs(shift), stop)
+
+
 def _find_pixel_shift(before: Thumbnail, after: Thumbnail) -> tuple[int, int]:
     """Return the whole pixels by which the center of a view has moved to the right and down."""
     import cv2
 
     center = before[MAX_SHIFT:-MAX_SHIFT, MAX_SHIFT:-MAX_SHIFT]
     errors = cv2.matchTemplate(after, center, cv2.TM_SQDIFF)
-    row, column = np.unravel_index(errors.argmin(), errors.shape)
+    row, column = np.unravel_index(errors.argmin(), errors.shape)  # Without a shift, both are `MAX_SHIFT`.
     return int(column) - MAX_SHIFT, int(row) - MAX_SHIFT

@@ -43,10 +43,12 @@ class SampleFeatures:
     samples: NDArray[np.intp]
 
     def select_reference(self, pixels: PixelChanges) -> slice:
-        """Return the rows within the reference, or the first row after it if there is none."""
-        first, stop = np.searchsorted(self.samples, [pixels.reference.start, pixels.reference.stop])
-        first = min(first, len(self.samples) - 1)
-        return slice(first, max(stop, first + 1))
+        """Return the rows of the samples that represent the beginning, or else the next row, or else the last one."""
+        start, stop = np.searchsorted(self.samples, [pixels.reference.start, pixels.reference.stop])
+        if start < stop:
+            return slice(start, stop)
+        row = min(start, len(self.samples) - 1)
+        return slice(row, row + 1)
 
 
 @dataclass(frozen=True)
@@ -65,19 +67,40 @@ class DamageModel:
         """Return the increase in damage since the beginning, for every sample. It is the larger of two estimates."""
         damage = np.sum(features.values * np.array(self.weights), axis=1) + self.bias  # [N]; clean frames are below 0
         reference = features.select_reference(pixels)
-        initial = float(np.median(damage[reference]))
-        damage[: reference.start] = initial  # A skipped opening is not damage.
+        initial_damage = float(np.median(damage[reference]))
+        damage[: reference.start] = initial_damage  # A skipped opening is not damage.
 
-        # The first estimate leaves out the steps at cuts and at new prompts. After an unusually clean beginning, any
-        # new view would look worse, so the increase is then measured from halfway between the beginning and 0.
-        scenes = pixels.number_scenes(features.samples)
-        starts_scene = np.diff(scenes, prepend=0) > 0
-        clean_start_offset = min(initial, 0) / 2
-        within_scenes = remove_scene_changes(damage - initial, starts_scene) + clean_start_offset
-
-        # The second estimate also counts across cuts: half of the damage beyond both the beginning and clean videos.
-        excess = (damage - max(initial, 0)) / 2
-
-        increase = np.maximum(np.maximum(within_scenes, excess), 0)
-        curve = hold_values(increase, features.samples, len(pixels.cuts))  # [samples]
+        within_scenes = _estimate_within_scenes(damage, initial_damage, pixels.mark_scene_starts(features.samples))
+        across_cuts = _estimate_across_cuts(damage, initial_damage)
+        increase = np.maximum(np.maximum(within_scenes, across_cuts), 0)
+        curve = hold_values(increase, features.samples, pixels.num_samples)
         return running_median(pixels.discount_new_light(curve))
+
+
+def _estimate_within_scenes(damage: Curve, initial_damage: float, starts_scene: NDArray[np.bool_]) -> Curve:
+    """Return how far the damage has risen above a baseline, without its steps at cuts and at new prompts.
+
+    The baseline is the initial damage. If that is negative, the beginning is unusually clean, and any new view would
+    look worse. The baseline is then half of the initial damage.
+
+    Example: the video begins at -4, so the baseline is -2. A damage of 1 is 3 above it.
+        >>> _estimate_within_scenes(np.array([-4.0, -2.0, 1.0]), -4.0, starts_scene=np.zeros(3, bool)).tolist()
+        [-2.0, 0.0, 3.0]
+    """
+    baseline = initial_damage / 2 if initial_damage < 0 else initial_damage
+    tolerated_rise = baseline - initial_damage
+    rise = remove_scene_changes(damage - initial_damage, starts_scene)
+    return rise - tolerated_rise
+
+
+def _estimate_across_cuts(damage: Curve, initial_damage: float) -> Curve:
+    """Return half of the damage above a baseline, including its steps at cuts.
+
+    The baseline is the initial damage, but at least 0, which is the limit of clean frames.
+
+    Example: the video begins at -4, so the baseline is 0. A damage of 6 counts as 3.
+        >>> _estimate_across_cuts(np.array([6.0]), -4.0).tolist()
+        [3.0]
+    """
+    baseline = max(initial_damage, 0)
+    return (damage - baseline) / 2

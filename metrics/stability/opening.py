@@ -27,11 +27,16 @@ MIN_SETTLING_RATIO = 2.0
 """Factor by which that difference exceeds the change in the following second."""
 
 MAX_ADDED_DAMAGE = 0.1
+"""A jump to an image with this much more damage than the first frame is a failure, and not the end of an opening."""
+
 MAX_ADDED_GRAIN = 0.4
-"""A jump to an image with this much more damage or grain than the first frame is a failure, not an opening's end."""
+"""A jump to an image with this much more grain than the first frame is a failure too."""
 
 MIN_FADE_CONTRAST = 0.5
-"""Log ratio by which the contrast grows during a fade-in. Under a caption, the lightness doubles instead."""
+"""Log ratio by which the contrast grows during a fade-in."""
+
+MIN_FADE_LIGHTNESS = 2
+"""Factor by which the lightness grows during a fade-in. This reveals one whose contrast a caption keeps constant."""
 
 FADE_STEP = 0.08
 """Relative gain in lightness or contrast from one sample to the next at which a fade-in is still going on."""
@@ -54,6 +59,7 @@ def _skip_unusual_opening(statistics: Arrays) -> int:
 
     last_candidate = len(scaled) - REFERENCE_SAMPLES
     for sample in range(1, last_candidate + 1):
+        # The video has settled at this sample if both of the next two steps are small.
         later_step = max(distance(sample, sample + 1), distance(sample + 1, sample + 2))
 
         # A fade-in is gradual, so its whole change is compared with a whole second of the later change.
@@ -83,13 +89,16 @@ def _settles(change: float, later_change: float) -> bool:
 
 
 def _is_fade_in(statistics: Arrays, sample: int) -> bool:
-    """Return whether the first sample looks like a faded version of a later one, and that one is not a white-out."""
+    """Return whether the first sample looks like a faded version of a later one.
+
+    A white-out gains lightness too, but it loses its contrast.
+    """
     lightness, contrast = statistics["lightness"], statistics["contrast"]
     contrast_gain = contrast[sample] - contrast[0]
     gains_contrast = contrast_gain > MIN_FADE_CONTRAST
     keeps_contrast = contrast_gain > -MIN_FADE_CONTRAST
-    doubles_lightness = lightness[sample] > 2 * lightness[0]
-    return bool(gains_contrast or (doubles_lightness and keeps_contrast))
+    gains_lightness = lightness[sample] > MIN_FADE_LIGHTNESS * lightness[0]
+    return bool(gains_contrast or (gains_lightness and keeps_contrast))
 
 
 def _follow_fade_in(statistics: Arrays, start: int, last_candidate: int) -> int:

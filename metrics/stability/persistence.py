@@ -1,8 +1,8 @@
 """Tell from a stored series whether a video stays degraded, recovers, or degrades only in its last seconds.
 
-Example: a video of 20 s that is degraded from 5 s to 11 s, and its first 10, 8.5 and 5 s.
+Example: a video of 20 s at 8 fps that is degraded from 5 s to 11 s. The verdict depends on how much of it is seen.
     >>> series = build_series(list(range(0, 160, 4)), np.repeat([0.0, 3.0, 0.0], [10, 12, 18]), fps=8.0)
-    >>> [classify_persistence(series, stop) for stop in (160, 80, 68, 40)]
+    >>> [classify_persistence(series, num_frames=int(8 * seconds)) for seconds in (20, 10, 8.5, 5)]
     ['recovered', 'lasting', 'only_at_end', None]
 """
 

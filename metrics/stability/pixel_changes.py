@@ -57,14 +57,25 @@ class PixelChanges:
     is_relit: NDArray[np.bool_] | bool = False
     new_view: Curve | float = 0.0
 
+    @property
+    def num_samples(self) -> int:
+        return len(self.cuts)
+
     def discount_new_light(self, damage: Curve) -> Curve:
-        """Discount a network's curve where a new prompt may have changed the light, which networks take for damage."""
+        """Reduce a network's estimate of damage where a new prompt may have changed the light.
+
+        The networks mistake a change of light, such as nightfall, for damage.
+        """
         discounted = discount_requested_change(damage, self.switches)
         return np.asarray(np.where(self.is_relit, discounted, damage))
 
     def number_scenes(self, samples: NDArray[np.intp]) -> NDArray[np.intp]:
         """Return a number for the scene of each of these samples. It starts at 0, and rises at every cut."""
         return np.cumsum(self.cuts, dtype=np.intp)[samples]
+
+    def mark_scene_starts(self, samples: NDArray[np.intp]) -> NDArray[np.bool_]:
+        """Return, for each of these samples, whether a cut separates it from the previous one of them."""
+        return np.diff(self.number_scenes(samples), prepend=0) > 0
 
 
 def measure_changes(statistics: Arrays, switch_frames: Sequence[int] = ()) -> PixelChanges:

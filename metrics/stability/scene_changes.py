@@ -8,6 +8,7 @@ from __future__ import annotations
 from types import MappingProxyType
 
 import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
 from metrics.features.base import Arrays
@@ -85,9 +86,12 @@ def find_scene_changes(statistics: Arrays, layouts: NDArray[np.float64], referen
 
 
 def _find_largest_neighbors(steps: NDArray[np.float64]) -> NDArray[np.float64]:
-    """Return, for each step, the largest of the two steps before it and the one after it. This limits the lookahead."""
-    padded = np.pad(steps, 2)
-    two_before, one_before, one_after = padded[:-4], padded[1:-3], padded[3:-1]
+    """Return, for each step, the largest of the two steps before it and the one after it.
+
+    Only one later step counts, because a verdict may not look further ahead.
+    """
+    padded = np.pad(steps, (2, 1))  # Steps outside the video are 0.
+    two_before, one_before, _, one_after = sliding_window_view(padded, 4).T
     return np.asarray(np.max([two_before, one_before, one_after], axis=0))
 
 
@@ -96,7 +100,7 @@ def remove_scene_changes(change: NDArray[np.float64], cuts: NDArray[np.bool_]) -
 
     The result never exceeds the original change, so a cut back to the opening image undoes the change before it.
 
-    Example:
+    Example: the first cut adds 8, which is removed. The second cut returns to the opening image.
         >>> remove_scene_changes(np.array([0.0, 1.0, 9.0, 10.0, 0.0]), np.array([0, 0, 1, 0, 1], bool)).tolist()
         [0.0, 1.0, 1.0, 2.0, 0.0]
     """

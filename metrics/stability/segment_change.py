@@ -1,7 +1,7 @@
 """Measure how much the image changes within each segment of a video, for `stagnation`.
 
-A segment is a window of `horizon + 1` consecutive samples. One starts at every sample that leaves room for it, so the
-results have `horizon` fewer entries than there are samples.
+Segment s consists of the samples s to s + horizon. With 12 samples and a horizon of 10, there are two segments: the
+samples 0 to 10, and the samples 1 to 11.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ def _measure_layout_change(layouts: NDArray[np.float64], horizon: int) -> NDArra
 
 
 def _measure_local_trend(layouts: NDArray[np.float64], horizon: int) -> NDArray[np.float64]:
-    """Return, for each segment, how far the least-squares lines of the most steadily changing pixels rise or fall."""
+    """Fit a straight line to each pixel over each segment, and return the mean of the steepest absolute slopes."""
     pixels = layouts[:, :-1]  # The last component of a layout vector is not a pixel.
     segments = sliding_window_view(pixels, horizon + 1, axis=0)  # [segments, pixels, samples]
     times = np.linspace(-0.5, 0.5, horizon + 1)
@@ -73,18 +73,29 @@ def _measure_local_color_change(colors: NDArray[np.float16], horizon: int) -> ND
 def _average_squared_distances(vectors: NDArray[np.float64], horizon: int) -> NDArray[np.float64]:
     """Return, for each segment, the mean squared distance between samples that are at least half the horizon apart.
 
+    With a horizon of 3, segment 0 compares the samples (0, 2), (1, 3) and (0, 3).
     `vectors` has the shape [samples, ..., components], and the result has the shape [segments, ...].
     """
-    total = np.zeros((len(vectors) - horizon, *vectors.shape[1:-1]))
-    num_pairs = 0
-    for lag in range(math.ceil(horizon / 2), horizon + 1):
-        # Pair i joins samples i and i + lag. The segment that starts at sample i contains it and the next few pairs.
-        squared_distances = np.sum((vectors[:-lag] - vectors[lag:]) ** 2, axis=-1)  # [pairs, ...]
-        pairs_per_segment = horizon - lag + 1
-        by_segment = sliding_window_view(squared_distances, pairs_per_segment, axis=0)  # [segments, ..., pairs]
-        total += by_segment.sum(axis=-1)
-        num_pairs += pairs_per_segment
-    return total / num_pairs
+    lags = range(math.ceil(horizon / 2), horizon + 1)
+    total = sum(_sum_squared_distances(vectors, horizon, lag) for lag in lags)
+    num_pairs = sum(_count_pairs(horizon, lag) for lag in lags)
+    return np.asarray(total / num_pairs)
+
+
+def _sum_squared_distances(vectors: NDArray[np.float64], horizon: int, lag: int) -> NDArray[np.float64]:
+    """Return, for each segment, the sum of the squared distances between its samples that are `lag` apart."""
+    # Pair i joins samples i and i + lag.
+    earlier, later = vectors[:-lag], vectors[lag:]
+    squared_distances = np.sum((earlier - later) ** 2, axis=-1)  # [pairs, ...]
+    # Segment s contains consecutive pairs, starting with pair s.
+    by_segment = sliding_window_view(squared_distances, _count_pairs(horizon, lag), axis=0)  # [segments, ..., pairs]
+    return np.asarray(by_segment.sum(axis=-1))
+
+
+def _count_pairs(horizon: int, lag: int) -> int:
+    """Return how many pairs of samples in a segment are `lag` apart. Of four samples, two pairs are 2 apart."""
+    num_samples = horizon + 1
+    return num_samples - lag
 
 
 def _average_largest(rows: NDArray[np.float64], count: int) -> NDArray[np.float64]:

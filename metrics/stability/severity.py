@@ -1,7 +1,7 @@
 """Summarize a severity curve: its value over a range of frames, and the times at which the video is degraded.
 
-Only damage that lasts counts. A verdict on a moment depends on the next four seconds and on nothing later. The last
-three seconds count by their mean. These functions read only stored series, so reports can call them without the video.
+Only damage that lasts counts. So the verdicts use each sample's lasting level: the minimum severity over the next four
+seconds. These functions read only stored series, so reports can call them without the video.
 
 Example: a disturbance of one second, and a failure from 5 s on.
     >>> severity = [0, 3, 3, 0, 0, 0, 0, 0, 0.5, 1] + [2] * 10
@@ -20,7 +20,13 @@ from metrics._compat import severity_version_1
 from metrics.api import Series
 from metrics.features.base import to_json_list
 from metrics.per_frame import Columns
-from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve, share_samples, window_values
+from metrics.stability.features.sampling import (
+    SAMPLES_PER_SECOND,
+    Curve,
+    fill_missing_fps,
+    share_samples,
+    window_values,
+)
 
 CLEAR = 1.5
 """Minimum severity of clear degradation: halfway between the labels 1 (slight) and 2 (clear)."""
@@ -53,43 +59,58 @@ def is_borderline(value: float) -> bool:
 
 
 def measure_severity_level(severity: Curve, fps: float) -> Curve:
-    """Return, for each sample, the severity that lasts from that sample on.
+    """Return, for each sample, the minimum severity over the next `LASTING_SECONDS`. See `measure_lasting_level`.
 
-    In the last `LASTING_SECONDS`, it is unknown whether damage would last. A sample there counts up to the mean of
-    the last `FINAL_MEAN_SECONDS`. One sample more or less therefore moves the highest level by at most a seventh of the
-    curve's range. `severity` has the shape [samples] or [videos, samples].
+    In the last `LASTING_SECONDS`, it is unknown whether damage would last. A sample there keeps its own severity,
+    capped at the mean of the last `FINAL_MEAN_SECONDS`. So if only the last of those seven samples has a severity of 3,
+    its level is 3 / 7. `severity` has the shape [samples] or [videos, samples].
     """
-    sample_rate = min(fps, SAMPLES_PER_SECOND)
-    num_averaged = int(FINAL_MEAN_SECONDS * sample_rate) + 1
-    final_mean = severity[..., -num_averaged:].mean(axis=-1, keepdims=True)
-    first_undecided = max(0, severity.shape[-1] - int(LASTING_SECONDS * sample_rate))
-
     level = measure_lasting_level(severity, fps, LASTING_SECONDS, final_seconds=0)
+
+    num_averaged = _count_steps(FINAL_MEAN_SECONDS, fps) + 1  # the samples at both ends count
+    final_mean = severity[..., -num_averaged:].mean(axis=-1, keepdims=True)
+    first_undecided = max(0, severity.shape[-1] - _count_steps(LASTING_SECONDS, fps))
     level[..., first_undecided:] = np.minimum(severity[..., first_undecided:], final_mean)
     return level
 
 
 def measure_lasting_level(values: Curve, fps: float, seconds: float, final_seconds: float) -> Curve:
-    """Return, for each sample, the level that the values keep from that sample on for `seconds`.
+    """Return, for each sample, the minimum of the values over the next `seconds`, ignoring a single dip.
 
-    One lower sample is tolerated. Near the end, the level must be kept to the end, and the samples of the last
-    `final_seconds` (at most half of all samples) have no level of their own: they get negative infinity.
-    `values` has the shape [samples] or [videos, samples].
+    Args:
+        values: [samples] or [videos, samples].
+        fps: The frame rate of the video.
+        seconds: The time for which a value must last. Near the end, it must last until the end.
+        final_seconds: The shortest time that counts at the end. Later samples get negative infinity.
+
+    Example: with two samples per second, the 2s last for 1.5 s despite one dip. The single 3 does not last.
+        >>> values = np.array([3.0, 0.0, 0.0, 2.0, 2.0, 1.0, 2.0, 0.0, 0.0])
+        >>> measure_lasting_level(values, fps=8.0, seconds=1.5, final_seconds=0).tolist()
+        [0.0, 0.0, 0.0, 2.0, 1.0, 0.0, 0.0, 0.0, 0.0]
     """
-    sample_rate = min(fps, SAMPLES_PER_SECOND)
-    windows = _sort_windows_ahead(values, num_ahead=int(seconds * sample_rate))  # [..., samples, window]
+    windows = _sort_windows_ahead(values, num_ahead=_count_steps(seconds, fps))  # [..., samples, window]
     lowest = windows[..., 0]
-    if sample_rate == SAMPLES_PER_SECOND:  # At a lower rate, one sample covers too much time to be tolerated.
+    if fps >= SAMPLES_PER_SECOND:  # At a lower rate, one sample covers too much time to be ignored.
         second_lowest = windows[..., 1]
-        is_complete = np.isfinite(windows[..., -1])
-        lowest = np.where(is_complete, second_lowest, lowest)
-    level = np.minimum(values, lowest)  # The tolerated sample cannot be the first one.
+        ends_within_video = np.isfinite(windows[..., -1])
+        lowest = np.where(ends_within_video, second_lowest, lowest)
+    level = np.minimum(values, lowest)  # The ignored dip cannot be the sample itself.
 
     num_samples = values.shape[-1]
-    num_final = max(int(final_seconds * sample_rate) - 1, 0)
-    num_undecided = min(num_final, num_samples // 2)
-    level[..., num_samples - num_undecided :] = -np.inf
+    first_too_late = num_samples - _count_late_samples(num_samples, _count_steps(final_seconds, fps))
+    level[..., first_too_late:] = -np.inf
     return np.asarray(level)
+
+
+def _count_steps(seconds: float, fps: float) -> int:
+    """Return the number of steps from one sample to the next within this time. Below 2 fps, each frame is a sample."""
+    return int(seconds * min(fps, SAMPLES_PER_SECOND))
+
+
+def _count_late_samples(num_samples: int, min_length: int) -> int:
+    """Return how many final samples are too late to begin a run of `min_length`, but at most half of all samples."""
+    num_late = max(min_length - 1, 0)
+    return min(num_late, num_samples // 2)
 
 
 def _sort_windows_ahead(values: Curve, num_ahead: int) -> NDArray[np.float64]:
@@ -102,14 +123,16 @@ def _sort_windows_ahead(values: Curve, num_ahead: int) -> NDArray[np.float64]:
 def build_series(frames: list[int], severity: Curve, fps: float) -> Series:
     """Return the series of a score, with the samples at which the video is degraded."""
     lasting_minimum = measure_severity_level(severity, fps)
-    lasting_maximum = -measure_severity_level(-severity, fps)
+    lasting_maximum = -measure_severity_level(-severity, fps)  # Negating twice turns the minimum into the maximum.
     fails = lasting_minimum >= CLEAR
     recovers = lasting_maximum < VISIBLE
 
-    # A sample that neither fails nor recovers keeps the state of the latest sample that did.
-    deciding_samples = np.where(fails | recovers, np.arange(len(severity)), 0)
-    latest_deciding_sample = np.maximum.accumulate(deciding_samples)
-    degraded = fails[latest_deciding_sample].astype(int).tolist()
+    degraded = []
+    is_degraded = False
+    for fails_here, recovers_here in zip(fails.tolist(), recovers.tolist(), strict=True):
+        if fails_here or recovers_here:  # Any other sample keeps the previous state.
+            is_degraded = fails_here
+        degraded.append(int(is_degraded))
     return {
         "frame": list(frames),
         "severity": to_json_list(severity),
@@ -163,7 +186,7 @@ def find_batch_onsets(series: Columns, start: int, stop: int) -> NDArray[np.floa
     is_clear = measure_batch_levels(series, start, stop) >= CLEAR  # [videos, samples]
     frames = series["frame"][0]
     frames_from_start = frames[frames >= start]
-    onset_by_sample = np.concatenate([[start], frames_from_start[1:]])
+    onset_by_sample = np.concatenate([[start], frames_from_start[1:]])  # A clear first sample counts from `start`.
     first_clear_samples = is_clear.argmax(axis=1)  # [videos]
     return np.where(is_clear.any(axis=1), onset_by_sample[first_clear_samples], np.nan)
 
@@ -180,7 +203,7 @@ def _measure_window(series: Series, start: int, stop: int) -> Curve:
 
 def _measure_level(severity: Curve, stored_fps: float | None, *, has_version: bool) -> Curve:
     """Return the lasting severity by the rule that the series was stored with. Versions 2 and 3 state no version."""
-    fps = stored_fps or SAMPLES_PER_SECOND
+    fps = fill_missing_fps(stored_fps)
     if not has_version:
         return measure_lasting_level(severity, fps, LASTING_SECONDS, VERSION_3_FINAL_SECONDS)
     return measure_severity_level(severity, fps)

@@ -74,14 +74,22 @@ def measure_siglip_changes(embeddings: Arrays, statistics: Arrays, pixels: Pixel
     vectors = embeddings["embedding"].astype(np.float64)  # [N, 768]
     vectors /= np.linalg.norm(vectors, axis=1, keepdims=True)
     samples = locate_embeddings(embeddings, statistics)  # [N]
-    scenes = pixels.number_scenes(samples)
-    starts_scene = np.diff(scenes, prepend=0) > 0
-
-    reference = _select_reference(samples, scenes, pixels.reference.start)
+    reference = _select_reference(samples, pixels.number_scenes(samples), pixels.reference.start)
     vectors[: reference.start] = vectors[reference.start]  # A skipped opening is not a change.
     beginning = vectors[reference].mean(axis=0)  # [768]
 
-    # How much more each embedding resembles each kind of degraded description than the clean descriptions.
+    curves = {}
+    for name, signal in _compare_with_beginning(vectors, beginning, pixels.mark_scene_starts(samples)).items():
+        at_every_sample = hold_values(np.maximum(signal, 0), samples, pixels.num_samples)
+        curves[name] = pixels.discount_new_light(at_every_sample)
+    return curves
+
+
+def _compare_with_beginning(
+    vectors: NDArray[np.float64], beginning: NDArray[np.float64], starts_scene: NDArray[np.bool_]
+) -> dict[str, Curve]:
+    """Return the three signals with one value per embedding. They may still be negative."""
+    # An embedding's resemblance is how much closer it is to a kind of degraded description than to the clean ones.
     resemblance = vectors @ load_directions().T  # [N, kinds]
     initial_resemblance = load_directions() @ beginning  # [kinds]
     changes = resemblance - initial_resemblance
@@ -90,16 +98,11 @@ def measure_siglip_changes(embeddings: Arrays, statistics: Arrays, pixels: Pixel
     tolerated_resemblance = max(initial_resemblance.mean(), ORDINARY_RESEMBLANCE)
 
     cosine_distance = 1 - vectors @ beginning / np.linalg.norm(beginning)  # [N]
-    signals = {
+    return {
         "description_change": np.sqrt(np.mean(increases**2, axis=0)),
         "description_excess": resemblance.mean(axis=1) - tolerated_resemblance,
         "content_change": remove_scene_changes(cosine_distance, starts_scene),
     }
-    curves = {}
-    for name, signal in signals.items():
-        at_every_sample = hold_values(np.maximum(signal, 0), samples, len(pixels.cuts))
-        curves[name] = pixels.discount_new_light(at_every_sample)
-    return curves
 
 
 def _select_reference(samples: NDArray[np.intp], scenes: NDArray[np.intp], first_sample: int) -> slice:

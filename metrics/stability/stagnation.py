@@ -115,8 +115,9 @@ class Stagnation(FeatureReader):
     def build_score(self, frames: list[int], similarity: Curve, threshold: float, video: VideoFacts) -> Score:
         """Return the score for the result of `measure_similarity` and a similarity threshold."""
         # The threshold is soft, so that the score does not jump: 1 without change, and 0.5 at the threshold.
-        relative_change = (1 - similarity) / (1 - threshold)
-        stagnant = np.round(1 / (1 + relative_change**THRESHOLD_STEEPNESS), 4)
+        change, change_at_threshold = 1 - similarity, 1 - threshold
+        relative_change = change / change_at_threshold
+        stagnant = np.round(1 / (1 + relative_change**THRESHOLD_STEEPNESS), decimals=4)
         series: Series = {"frame": list(frames), "stagnant": to_json_list(stagnant)}
         onset = find_stagnation_onset(frames, stagnant, video.num_frames)
         return Score(self.window(series, 0, video.num_frames), onset_parts(onset, video.fps), series)
@@ -128,16 +129,17 @@ def score_stagnation(statistics: Arrays, threshold: float, video: VideoFacts) ->
         return Score(None, reason=UNKNOWN_RATE)
     if video.num_frames < max(2, MIN_SECONDS * video.fps):
         return Score(None, reason=TOO_SHORT)
-    # Express the subject's travel as a change, such that a segment with `CROSSING_TRAVEL` is exactly at the threshold.
+    # Convert the subject's travel to a change: `CROSSING_TRAVEL` equals the change at which progress begins.
+    change_at_threshold = 1 - threshold
     travel = measure_segment_travel(statistics, _count_horizon_samples(video.fps))
-    crossing_change = (1 - threshold) * travel / CROSSING_TRAVEL
+    crossing_change = change_at_threshold * travel / CROSSING_TRAVEL
     similarity = measure_similarity(statistics, video.fps, min_change=crossing_change)
     score = Stagnation().build_score(statistics["frame"].tolist(), similarity, threshold, video)
     return replace(score, parts={**score.parts, "notes": ",".join(list_picture_notes(statistics))})
 
 
 def measure_similarity(statistics: Arrays, fps: float, min_change: Curve | float = 0.0) -> Curve:
-    """Return, for each sample, the similarity (at most 1) within the segment that starts or ends at that sample.
+    """Return, for each sample, the higher similarity of two segments: the one that starts and the one that ends there.
 
     A segment's similarity is 1 minus its change. `min_change` is a lower bound on the change of each segment.
     """
@@ -145,10 +147,10 @@ def measure_similarity(statistics: Arrays, fps: float, min_change: Curve | float
     change = np.maximum(measure_segment_change(statistics, horizon), min_change)  # [segments]
     similarity = 1 - change
 
-    # No segment starts at the last samples, so they use the last segment. No segment ends at the first samples.
+    # Segment s starts at sample s. The last `horizon` samples start no segment, and use the last one.
     starting_here = np.pad(similarity, (0, horizon), mode="edge")  # [samples]
-    ending_here = np.pad(similarity, (horizon, 0), constant_values=-np.inf)
-    # The higher similarity counts, so a stagnant segment is recognized from its first sample to its last.
+    # Segment s ends at sample s + horizon. The first `horizon` samples end no segment.
+    ending_here = np.pad(similarity, (horizon, 0), constant_values=-np.inf)  # [samples]
     return np.asarray(np.maximum(starting_here, ending_here))
 
 
@@ -158,19 +160,28 @@ def _count_horizon_samples(fps: float) -> int:
 
 
 def find_stagnation_onset(frames: list[int], stagnant: Curve, num_frames: int) -> int | None:
-    """Return the first frame of the stagnant segment that ends the video, or None if it is shorter than a third."""
+    """Return the frame from which a video stays stagnant, or None unless that covers at least its last third."""
     is_stagnant = stagnant >= STAGNANT
     lasts_until_end = is_stagnant[-END_SAMPLES:].any()
-
-    # From each sample to the end of the video, count all samples and the moving ones.
-    num_remaining = np.arange(len(frames), 0, -1)
-    num_moving = np.cumsum(~is_stagnant[::-1])[::-1]
-    stays_stagnant = 1 - num_moving / num_remaining >= MIN_STAGNANT_FRACTION
+    stays_stagnant = _measure_fraction_until_end(is_stagnant) >= MIN_STAGNANT_FRACTION
     starts = np.flatnonzero(is_stagnant & stays_stagnant)
     if len(starts) == 0 or not lasts_until_end:
         return None
 
     first = starts[0]
-    earliest_frame = frames[first - 1] + 1 if first > 0 else 0  # It began at some time after the previous sample.
-    covers_a_third = 3 * (num_frames - earliest_frame) >= num_frames
-    return frames[first] if covers_a_third else None
+    # The stagnation may have begun as early as the frame after the previous sample.
+    earliest_frame = frames[first - 1] + 1 if first > 0 else 0
+    stagnant_frames = num_frames - earliest_frame
+    return frames[first] if stagnant_frames >= num_frames / 3 else None
+
+
+def _measure_fraction_until_end(is_stagnant: NDArray[np.bool_]) -> Curve:
+    """Return, for each sample, the fraction of stagnant samples from there to the end.
+
+    Example:
+        >>> _measure_fraction_until_end(np.array([True, False, True, True])).round(2).tolist()
+        [0.75, 0.67, 1.0, 1.0]
+    """
+    is_moving_from_end = ~is_stagnant[::-1]
+    moving_fractions = np.cumsum(is_moving_from_end) / np.arange(1, len(is_stagnant) + 1)
+    return np.asarray(1 - moving_fractions[::-1])

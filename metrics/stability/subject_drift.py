@@ -22,7 +22,7 @@ from metrics.per_frame import Columns, window_each_video
 from metrics.stability.calibration import load_calibration
 from metrics.stability.features.embeddings import EmbeddingReader, Embeddings
 from metrics.stability.features.image_statistics import ImageStatistics
-from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve, share_samples, window_values
+from metrics.stability.features.sampling import Curve, fill_missing_fps, share_samples, window_values
 from metrics.stability.severity import measure_lasting_level
 from metrics.stability.subject_distance import measure_subject_distance
 from metrics.stability.variants import DINOV2, variant_of
@@ -30,8 +30,10 @@ from metrics.stability.variants import DINOV2, variant_of
 __all__ = ["SubjectDrift"]
 
 LASTING_SECONDS = 8
+"""A distance counts only if it lasts this long, because a subject may be hidden for a few seconds."""
+
 FINAL_SECONDS = 4
-"""The time for which a distance must last, and at the end of a video. A subject may be hidden for a few seconds."""
+"""A distance that lasts until the end of the video already counts after this shorter time."""
 
 DISTANCE_DECIMALS = 4
 MIN_SECONDS = 6
@@ -83,13 +85,13 @@ class SubjectDrift(EmbeddingReader):
     def window(self, series: Series, start: int, stop: int) -> float | None:
         if stop <= start or not series.get("distance"):
             return None
-        return float(_measure_level(series, start, stop).max())
+        return float(_measure_lasting_distance(series, start, stop).max())
 
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
         if stop <= start or not share_samples(series):
             return window_each_video(self, series, start, stop)
         distances = window_values(series["frame"][0], series["distance"], start, stop)
-        fps = series["fps"][0, 0] or SAMPLES_PER_SECOND
+        fps = fill_missing_fps(series["fps"][0, 0])
         levels = measure_lasting_level(distances, fps, LASTING_SECONDS, FINAL_SECONDS)  # [videos, samples]
         return np.asarray(levels.max(axis=1))
 
@@ -107,21 +109,24 @@ def score_subject_drift(statistics: Arrays, embeddings: Arrays, threshold: float
     distance = measure_subject_distance(statistics, embeddings, video).round(DISTANCE_DECIMALS)
     series = {"frame": statistics["frame"].tolist(), "distance": to_json_list(distance), "fps": [float(video.fps)]}
     onset = find_subject_onset(series, video.num_frames, threshold)
-    drift = float(_measure_level(series, 0, video.num_frames).max())
+    drift = float(_measure_lasting_distance(series, 0, video.num_frames).max())
     return Score(drift, onset_parts(onset, video.fps), series)
 
 
 def find_subject_onset(series: Series, stop: int, threshold: float) -> int | None:
     """Return the first frame before `stop` from which the distance stays at or above a threshold, or None."""
-    changed_samples = np.flatnonzero(_measure_level(series, 0, stop) >= threshold)
+    changed_samples = np.flatnonzero(_measure_lasting_distance(series, 0, stop) >= threshold)
     if len(changed_samples) == 0:
         return None
     frames = np.array(series["frame"], int)
     return int(frames[changed_samples[0]])
 
 
-def _measure_level(series: Series, start: int, stop: int) -> Curve:
-    """Return, for each sample in frames start <= i < stop, the distance that lasts from that sample on."""
+def _measure_lasting_distance(series: Series, start: int, stop: int) -> Curve:
+    """Return, for each sample in frames start <= i < stop, the minimum distance over the next `LASTING_SECONDS`.
+
+    A distance of 0.9 for 3 s amid distances of 0.1 therefore gives 0.1. The minimum ignores a single lower sample.
+    """
     distances = window_values(np.array(series["frame"], float), np.array(series["distance"], float), start, stop)
-    fps = series["fps"][0] or SAMPLES_PER_SECOND
+    fps = fill_missing_fps(series["fps"][0])
     return measure_lasting_level(distances, fps, LASTING_SECONDS, FINAL_SECONDS)

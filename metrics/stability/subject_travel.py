@@ -59,16 +59,17 @@ def _measure_travel(images: NDArray[np.float32]) -> float:
     foreground = _find_foreground(images).reshape(num_samples, -1)  # [samples, pixels]
     positions = np.indices((size, size)).reshape(2, -1).T / size  # [pixels, 2]
 
-    # Treat each sample's foreground as a distribution over the pixels. Its mean and variance locate the subject.
+    # Treat each sample's foreground as a distribution over the pixels. Its mean is the subject's center.
     totals = foreground.sum(axis=1)
     distributions = foreground / np.maximum(totals, 1e-9)[:, None]
     centers = distributions @ positions  # [samples, 2]
+    # Its variance, the mean square minus the squared mean, is the subject's squared radius.
     mean_squares = distributions @ np.sum(positions**2, axis=1)
     squared_radii = mean_squares - np.sum(centers**2, axis=1)
 
     # A sample counts less if its foreground is faint or scattered, so the result is 0 without a subject.
     visibility = np.minimum(totals / FULL_FOREGROUND, 1)
-    compactness = 1 / (1 + (squared_radii / SUBJECT_RADIUS**2) ** 2)
+    compactness = 1 / (1 + (squared_radii / SUBJECT_RADIUS**2) ** 2)  # 1 for a point, and 0.5 at `SUBJECT_RADIUS`
     weights = visibility * compactness
 
     # The variance of the centers is half the mean squared distance between any two of them.

@@ -3,10 +3,14 @@
 The prompts themselves are not read. Any switch may change the look of the video within a short transition, and one
 prompt may change it slowly, as for nightfall. Drift that continues through several prompts is not discounted.
 
-Example: a drift by 1 per sample. With one switch, only the first prompt's drift remains. With two, more of it does.
+Example: a drift by 1 per sample, which reaches 9 under the first prompt. A second prompt explains all the rest.
     >>> drift = np.arange(30.0)
-    >>> float(discount_requested_change(drift, [10])[-1]), float(discount_requested_change(drift, [10, 20])[-1])
-    (9.0, 15.0)
+    >>> float(discount_requested_change(drift, switches=[10])[-1])
+    9.0
+
+Two later prompts add 6 each, outside their transitions. Only one of them is excused, which leaves 9 + 6.
+    >>> float(discount_requested_change(drift, switches=[10, 20])[-1])
+    15.0
 """
 
 from __future__ import annotations
@@ -48,6 +52,12 @@ def discount_requested_change(change: Curve, switches: Sequence[int]) -> Curve:
 
 
 def _isolate_change(change: Curve, start: int, stop: int) -> Curve:
-    """Return the part of a change that arises in samples start <= i < stop. It is 0 before them, and constant after."""
-    held_samples = np.clip(np.arange(len(change)), start - 1, stop - 1)
-    return np.asarray(change[held_samples] - change[start - 1])
+    """Return the part of a change that arises in samples start <= i < stop. It is 0 before them, and constant after.
+
+    Example:
+        >>> _isolate_change(np.array([0.0, 10.0, 11.0, 13.0, 50.0]), start=2, stop=4).tolist()
+        [0.0, 0.0, 1.0, 3.0, 3.0]
+    """
+    sample_before, last_sample = start - 1, stop - 1
+    held_samples = np.clip(np.arange(len(change)), sample_before, last_sample)
+    return np.asarray(change[held_samples] - change[sample_before])

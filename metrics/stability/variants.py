@@ -1,6 +1,6 @@
 """The variants of `degradation` and `stable_time`, and how to read a simpler variant's result from a score.
 
-Example:
+Example: a score of the SigLIP variant that also stores the result of the pixels variant.
     >>> score = Score(2.0, {"variant": SIGLIP, "kinds": "blur", "pixels_value": 1.0, "pixels_kinds": ""})
     >>> list_variants(score), view_variant(score, PIXELS).parts
     (('hub:google/siglip-base-patch16-224', 'pixels'), {'variant': 'pixels', 'kinds': ''})
@@ -80,7 +80,12 @@ def variant_of(model: str) -> str:
 
 
 def list_simpler_variants(variant: str) -> tuple[str, ...]:
-    """Return the variants whose results are computed and stored together with this one."""
+    """Return the variants whose results are computed and stored together with this one.
+
+    Example:
+        >>> list_simpler_variants(DINOV2), list_simpler_variants(TEXTURE), list_simpler_variants(PIXELS)
+        (('texture', 'pixels'), ('pixels',), ())
+    """
     if variant not in BUNDLED:
         return BUNDLED
     return BUNDLED[BUNDLED.index(variant) + 1 :]

@@ -29,7 +29,7 @@ from bench.analysis.temporal.subject_change import find_subject_change
 from bench.store.records import StoredScore
 from metrics.api import MetricInfo, OnsetKind
 from metrics.continuity.opening import OPENING_SERIES
-from metrics.continuity.replays import REPLAY_SERIES
+from metrics.continuity.replay_matching import REPLAY_SERIES
 from metrics.failures.events import find_events, find_jumps_and_resets, list_checkable_events
 from metrics.failures.findings import ASSUMED_FPS, LOOP, RESET, Finding, Kind, SeriesByMetric
 from metrics.failures.jumps import CUT_DETECTORS, JUMP_UNIT

@@ -44,7 +44,12 @@ def locate_embeddings(embeddings: Arrays, statistics: Arrays) -> NDArray[np.intp
 
 
 def hold_values(values: Curve, samples: NDArray[np.intp], count: int) -> Curve:
-    """Extend values at some samples to `count` samples, by repeating the latest. Interpolation would look ahead."""
+    """Extend values at some samples to `count` samples, by repeating the latest. Interpolation would look ahead.
+
+    Example: the values 5 and 7 belong to samples 0 and 3.
+        >>> hold_values(np.array([5.0, 7.0]), np.array([0, 3]), count=5).tolist()
+        [5.0, 5.0, 5.0, 7.0, 7.0]
+    """
     latest = np.searchsorted(samples, np.arange(count), side="right") - 1  # [count], indices into `values`
     return values[latest]
 

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass
+from types import MappingProxyType
 
 import numpy as np
 from numpy.typing import NDArray
@@ -57,12 +58,17 @@ STATISTICS = (
 - `black`, `clipped`: How much of the image is nearly black, and how much has a color channel near 0 or 255.
 """
 
-_NEAR_BLACK = np.clip((30 - np.arange(256, dtype=np.float32)) / 25, 0, 1)
-_NEAR_WHITE = _NEAR_BLACK[::-1].copy()
-"""Lookup tables with the closeness of each 8-bit level to clipping: 1 within 5 levels of the limit, and 0 from 30 on.
+_FLOORS = MappingProxyType(
+    {"contrast": 2, "color_spread": 3, "detail": 0.15, "grain": 0.5, "color_detail": 0.3, "black": 0.01}
+)
+"""Amounts that are barely visible. Added before a logarithm or a root, they keep changes in flat images small."""
 
-A soft limit is less sensitive to compression than a hard one.
-"""
+_CLIPPED_LEVEL, _UNCLIPPED_LEVEL = 5, 30
+"""A level up to the first is fully black, and one from the second on is not. A soft limit tolerates compression."""
+
+_NEAR_BLACK = np.clip((_UNCLIPPED_LEVEL - np.arange(256, dtype=np.float32)) / (_UNCLIPPED_LEVEL - _CLIPPED_LEVEL), 0, 1)
+_NEAR_WHITE = _NEAR_BLACK[::-1].copy()
+"""Lookup tables with the closeness of each 8-bit level to black and to white, from 0 to 1."""
 
 
 @dataclass(frozen=True)
@@ -142,8 +148,7 @@ def measure_tile_colors(image: Image) -> NDArray[np.float32]:
 def measure_image(image: Image) -> tuple[dict[str, float], NDArray[np.float32]]:
     """Return the `STATISTICS` of a 112 x 112 image, and a thumbnail of its lightness.
 
-    Amplitudes are logarithms, so their differences are ratios. The constant inside each logarithm is an amplitude that
-    is barely visible, which keeps changes in nearly flat images small.
+    Amplitudes are logarithms, so their differences are ratios.
     """
     import cv2
 
@@ -165,13 +170,13 @@ def _measure_colors(lab: NDArray[np.float32]) -> dict[str, float]:
         "green_red": means[1],
         "blue_yellow": means[2],
         "chroma": cv2.magnitude(green_red, blue_yellow).mean(),
-        "contrast": np.log(deviations[0] + 2),
-        "color_spread": np.log(np.hypot(deviations[1], deviations[2]) + 3),
+        "contrast": np.log(deviations[0] + _FLOORS["contrast"]),
+        "color_spread": np.log(np.hypot(deviations[1], deviations[2]) + _FLOORS["color_spread"]),
     }
 
 
 def _measure_detail(lab: NDArray[np.float32]) -> dict[str, float]:
-    """Return the statistics of blur and noise, from the first and the third level of a Laplacian pyramid."""
+    """Return the statistics of blur and noise. An image's detail is what it loses when it is halved and enlarged."""
     import cv2
 
     half_size = cv2.pyrDown(lab)
@@ -185,11 +190,12 @@ def _measure_detail(lab: NDArray[np.float32]) -> dict[str, float]:
     num_tiles = len(lightness_detail)
     busiest_tenth = lightness_detail[-math.ceil(num_tiles / 10) :]
     calmest_quarter = lightness_detail[: num_tiles // 4]
+    color_detail = tiles[..., 1:]  # the channels a and b
     return {
-        "edges": np.log(busiest_tenth.mean() + 0.15),
-        "sharpness": np.log((lightness_detail.mean() + 0.15) / (coarse_detail.mean() + 0.15)),
-        "grain": np.log(calmest_quarter.mean() + 0.5),
-        "color_detail": np.log(tiles[..., 1:].mean() + 0.3),
+        "edges": np.log(busiest_tenth.mean() + _FLOORS["detail"]),
+        "sharpness": np.log((lightness_detail.mean() + _FLOORS["detail"]) / (coarse_detail.mean() + _FLOORS["detail"])),
+        "grain": np.log(calmest_quarter.mean() + _FLOORS["grain"]),
+        "color_detail": np.log(color_detail.mean() + _FLOORS["color_detail"]),
     }
 
 
@@ -204,6 +210,6 @@ def _measure_clipping(image: Image) -> dict[str, float]:
     clipped_high = cv2.LUT(brightest_channel, _NEAR_WHITE)
     clipped_low = cv2.LUT(darkest_channel, _NEAR_BLACK)
     return {
-        "black": np.sqrt(blackness.mean() + 0.01),
+        "black": np.sqrt(blackness.mean() + _FLOORS["black"]),
         "clipped": np.maximum(clipped_high, clipped_low).mean(),
     }

@@ -63,7 +63,8 @@ class FrameSampler:
         while (index := self._find_next_index()) < self._num_frames:
             self.indices.append(index)
             samples.append(resize_square(frames[index - start], self._size))
-        may_need_last_frame = len(self.indices) == 1 and self._num_frames > 1  # See `finish`.
+        # If the video ends before its second sample, `finish` returns its last frame instead.
+        may_need_last_frame = len(self.indices) == 1 and self._num_frames > 1
         self._last_frame = frames[-1].copy() if may_need_last_frame else None
         return samples
 
@@ -98,6 +99,14 @@ def normalize_exposure(image: Image) -> NDArray[np.float32]:
     gain = TARGET_LEVEL / max(rms_level, MIN_LEVEL) / 255
     # This is (gain * image - mean) / std, in two passes over the image.
     return np.asarray(image * np.float32(gain / INPUT_STD) - np.float32(INPUT_MEAN / INPUT_STD), np.float32)
+
+
+def fill_missing_fps(stored_fps: float | None) -> float:
+    """Return the frame rate that a series stores. If it is None or 0, assume two samples per second.
+
+    That happens only if a program passes such a rate itself. A file without a frame rate is scored at an assumed one.
+    """
+    return stored_fps or SAMPLES_PER_SECOND
 
 
 def window_values(

@@ -60,8 +60,9 @@ def describe_texture(image: Image, network: Network) -> NDArray[np.float32]:
 def select_damage_strengths(features: NDArray[np.float16]) -> NDArray[np.float64]:
     """Return the estimated strength of each kind of synthetic damage, from rows of results of `describe_texture`."""
     num_kinds = len(load_network()["bias_damage"])
-    # A row ends with the mean strength of each kind, followed by its standard deviation.
-    return features[:, -2 * num_kinds : -num_kinds].astype(np.float64)
+    # A row ends with the mean strengths of all kinds, followed by their standard deviations.
+    means_and_deviations = features[:, -2 * num_kinds :]
+    return means_and_deviations[:, :num_kinds].astype(np.float64)
 
 
 def _convolve(

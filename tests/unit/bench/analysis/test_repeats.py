@@ -14,7 +14,7 @@ from bench.validation.invariances import write_h264
 from generators.api import TextChange
 from generators.mini.grammar import parse
 from generators.mini.renderer import Clip
-from metrics.continuity import replays
+from metrics.continuity import replay_matching, replays
 from metrics.failures.rules import ScoredVideo, find_failures
 from metrics.failures.switches import Switches
 from metrics.failures.time_to_failure import score_failures
@@ -111,10 +111,11 @@ def test_a_cycle_of_the_subject_is_not_a_replay(motion):
 
 @pytest.mark.parametrize("period", [2, 4, 7, 700])
 def test_a_loop_of_any_period_is_one_replay(period, monkeypatch):
-    monkeypatch.setattr(replays, "RECENT_FRAMES", 64)
-    monkeypatch.setattr(replays, "OPENING_FRAMES", 300)
+    monkeypatch.setattr(replay_matching, "RECENT_FRAMES", 64)
+    monkeypatch.setattr(replay_matching, "OPENING_FRAMES", 300)
     cycle = np.random.default_rng(0).integers(0, 256, (period, 8, 8), dtype=np.uint8)
-    (replay,) = replays.find_replays(replays.match_earlier_frames(cycle[np.arange(1500) % period], 16.0), 16.0)
+    series = replay_matching.match_earlier_frames(cycle[np.arange(1500) % period], 16.0)
+    (replay,) = replays.find_replays(series, 16.0)
     assert (replay.lag, replay.stop, replay.is_reversed) == (period, 1500, False)
 
 

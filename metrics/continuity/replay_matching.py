@@ -1,0 +1,222 @@
+"""Match every moment of a video with the earlier moment that it may replay, forwards or backwards.
+
+This runs while a video is scored. `replays` later finds the loops and reversals in the stored series.
+
+Example: twenty random frames, played twice. The last frame matches the frame 20 earlier, and moves in the same way.
+    >>> frames = np.random.default_rng(0).integers(0, 256, (20, 8, 8), dtype=np.uint8)
+    >>> series = match_earlier_frames(np.concatenate([frames, frames]), fps=8.0)
+    >>> series["replay_lag"][-1], series["replay_correlation"][-1]
+    (20.0, 1.0)
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import product
+
+import numpy as np
+from numpy.typing import NDArray
+
+from metrics.continuity.opening import standardize
+from metrics.features.base import to_json_list
+
+REPLAY_SERIES = ("replay_lag", "replay_distance", "replay_correlation")
+"""The series of `match_earlier_frames`."""
+
+NO_MATCH = (0.0, 1.0, 0.0)
+"""The values of these series in the first frames, which have too little motion before them to be matched."""
+
+STEP_SECONDS = 0.25
+"""The time between the frames that are matched. Motion is the change of the image over one step."""
+
+CLIP_STEPS = 4
+"""The number of steps in a clip. Motion is compared between two clips."""
+
+SPEEDS = (1.0, 0.8, 1.25)
+"""The playback speeds at which the earlier clip is tried."""
+
+FORWARDS, BACKWARDS = 1, -1
+
+RECENT_FRAMES = 4096
+OPENING_FRAMES = 1024
+"""A new replay is searched among this many recent frames and first frames, so the cost is linear in the length."""
+
+SEARCH_BLOCK = 64
+"""The number of frames that are searched for in one matrix product."""
+
+NOISE_LEVEL = 0.5
+"""The difference between thumbnails, in gray levels, that rounding and compression alone can cause."""
+
+TIE_RATIO = 1.1
+"""A loop matches at every multiple of its period. The shortest lag wins if it is within this factor of the best."""
+
+LARGE_CHANGE = 6.0
+"""The change of a pixel over one step, in gray levels, beyond which it gains little weight."""
+
+MAX_CYCLE_SECONDS = 4.5
+"""The longest period of a subject's own cycle, such as a bounce or a spin."""
+
+MAX_CYCLE_AREA = 0.6
+"""The largest fraction of the image that such a cycle covers."""
+
+CYCLE_DISTANCE = 0.6
+"""The relative distance at which such a cycle closes. Its period need not be a whole number of frames."""
+
+STATIC_RANGE = 2
+"""A pixel belongs to the fixed background if it varies by at most this many gray levels."""
+
+SEAM_RATIO = 1.5
+"""A cycle is not smooth if its largest frame difference is this many times both of its neighbors."""
+
+NATURAL_CORRELATION = 0.6
+"""The `replay_correlation` that natural repeated motion reaches. Only the excess is evidence of a replay."""
+
+
+def match_earlier_frames(thumbnails: NDArray[np.uint8], fps: float) -> dict[str, list[float | None]]:
+    """Return the series of `REPLAY_SERIES` for grayscale thumbnails [T, H, W], with one value per frame.
+
+    `replay_lag` is the number of frames back to the best match. `replay_distance` is the distance to that match,
+    divided by the mean distance to the frames in between. `replay_correlation` is the correlation of the last second's
+    motion with the motion at the match, and is negative if the motion runs backwards. It is 0 for a subject that
+    bounces, swings or spins in front of a fixed background, which repeats by nature.
+
+    One frame per step is matched, and the frames up to the next step repeat its values. No value depends on a later
+    frame.
+    """
+    frames = thumbnails.reshape(len(thumbnails), np.prod(thumbnails.shape[1:]))  # [T, pixels]
+    step = count_step_frames(fps)
+    max_cycle_frames = max(2, round(MAX_CYCLE_SECONDS * fps))
+    values = np.tile(NO_MATCH, (len(frames), 1))  # [T, series]
+    for frame, match, distance in _search_history(frames, step):
+        correlation = _correlate_motion(frames, frame, match, step)
+        recent_frames = frames[max(0, frame - max_cycle_frames) : frame + 1]
+        if abs(correlation) > NATURAL_CORRELATION and _is_subject_cycle(recent_frames):
+            correlation = 0.0
+        values[frame : frame + step] = frame - match, distance, correlation
+    return {name: to_json_list(column) for name, column in zip(REPLAY_SERIES, values.round(2).T, strict=True)}
+
+
+def count_step_frames(fps: float) -> int:
+    """Return the number of frames in one step."""
+    return max(1, round(STEP_SECONDS * fps))
+
+
+def _search_history(frames: NDArray[np.uint8], step: int) -> Iterator[tuple[int, int, float]]:
+    """Yield (frame, best earlier match, relative distance) for one frame per step."""
+    first_frame = CLIP_STEPS * step  # the first one with a whole clip before it
+    block_frames = SEARCH_BLOCK * step
+    latest_match = 0
+    for start in range(first_frame, len(frames), block_frames):
+        stop = min(start + block_frames, len(frames))
+        candidates = _list_candidates(start, stop, latest_match, radius=block_frames)
+        distances = _pairwise_distances(frames[start:stop:step], frames[candidates])  # [queries, candidates]
+        for frame, to_candidates in zip(range(start, stop, step), distances, strict=True):
+            num_earlier = int(np.searchsorted(candidates, frame))  # Only the candidates before this frame count.
+            latest_match, distance = _select_match(candidates[:num_earlier], to_candidates[:num_earlier])
+            yield frame, latest_match, distance
+
+
+def _list_candidates(start: int, stop: int, latest_match: int, radius: int) -> NDArray[np.intp]:
+    """Return the frames among which the matches of frames start <= i < stop are searched, in ascending order."""
+    is_candidate = np.zeros(stop, bool)
+    is_candidate[:OPENING_FRAMES] = True
+    is_candidate[max(0, start - RECENT_FRAMES) :] = True
+    # The frames around the latest match let the search follow a replay of any length.
+    is_candidate[max(0, latest_match - radius) : latest_match + radius + 1] = True
+    return np.flatnonzero(is_candidate)
+
+
+def _select_match(earlier_frames: NDArray[np.intp], distances: NDArray[np.float64]) -> tuple[int, float]:
+    """Return the most recent frame that matches about as well as the best one, and its relative distance."""
+    # Both arrays go back in time.
+    latest_first = earlier_frames[::-1]
+    relative = _relate_to_frames_in_between(distances[::-1])
+
+    is_near_best = relative <= TIE_RATIO * relative.min()
+    one_frame_further_back = np.append(relative[1:], np.inf)
+    stops_improving = relative <= one_frame_further_back
+    chosen = int(np.argmax(is_near_best & stops_improving))  # the first entry for which both hold
+    return int(latest_first[chosen]), float(relative[chosen])
+
+
+def _relate_to_frames_in_between(distances_by_lag: NDArray[np.float64]) -> NDArray[np.float64]:
+    """Divide a frame's distance at each lag by the mean of its distances up to that lag.
+
+    Example: the frame three back is much closer than the two frames in between.
+        >>> _relate_to_frames_in_between(np.array([9.5, 18.5, 0.5])).round(2).tolist()
+        [1.0, 1.31, 0.1]
+    """
+    with_noise = distances_by_lag + NOISE_LEVEL
+    running_means = np.cumsum(with_noise) / np.arange(1, len(with_noise) + 1)
+    return with_noise / running_means
+
+
+def _pairwise_distances(queries: NDArray[np.uint8], candidates: NDArray[np.uint8]) -> NDArray[np.float64]:
+    """Return the RMS differences [queries, candidates], at the brightness and contrast of each query."""
+    correlations = standardize(queries) @ standardize(candidates).T
+    unit_distances = np.sqrt(2 * np.maximum(1 - correlations, 0))  # between images with a standard deviation of 1
+    return np.asarray(queries.std(axis=1, keepdims=True) * unit_distances)
+
+
+def _is_subject_cycle(clip: NDArray[np.uint8]) -> bool:
+    """Return whether only a part of the image moves, smoothly, and the last frame closes a cycle within the clip."""
+    is_moving = np.ptp(clip, axis=0) > STATIC_RANGE  # [pixels]
+    if is_moving.mean() > MAX_CYCLE_AREA or _has_seam(clip):
+        return False
+    from_last_frame = _pairwise_distances(clip[-1:], clip[:-1])[0]
+    relative_distances = _relate_to_frames_in_between(from_last_frame[::-1])
+    return bool(relative_distances.min() <= CYCLE_DISTANCE)
+
+
+def _has_seam(clip: NDArray[np.uint8]) -> bool:
+    """Return whether the largest frame difference in a clip far exceeds the differences just before and after it."""
+    differences = np.abs(np.diff(clip.astype(np.int16), axis=0)).mean(axis=1)
+    peak = int(differences.argmax())
+    before = differences[peak - 1] if peak > 0 else 0.0
+    after = differences[peak + 1] if peak + 1 < len(differences) else 0.0
+    return bool(differences[peak] > SEAM_RATIO * max(before, after))
+
+
+def _correlate_motion(frames: NDArray[np.uint8], frame: int, match: int, step: int) -> float:
+    """Return the best correlation between the motion up to `frame` and the motion at `match`; negative if reversed."""
+    offsets = _list_clip_offsets(step)
+    motion = _describe_motion(frames[frame - offsets])
+    best = 0.0
+    for direction, speed in product((FORWARDS, BACKWARDS), SPEEDS):
+        # A loop repeats the frames before the match, and a reversal repeats the frames after it.
+        earlier_clip = match - np.rint(direction * speed * offsets).astype(int)
+        farthest_frame = earlier_clip[-1]
+        if not 0 <= farthest_frame <= frame:
+            continue
+        earlier_motion = _describe_motion(frames[earlier_clip])
+        correlation = round(float(np.vdot(motion, earlier_motion)), 2)
+        if correlation > abs(best):
+            best = direction * correlation
+    return best
+
+
+def _list_clip_offsets(step: int) -> NDArray[np.int_]:
+    """Return how far back the frames of a clip are from its latest frame.
+
+    Every other frame is moved by one, because equal steps would see no motion in a loop whose period is one step.
+
+    Example:
+        >>> _list_clip_offsets(step=4).tolist()
+        [0, 3, 8, 11, 16]
+    """
+    offsets = step * np.arange(CLIP_STEPS + 1)
+    if step > 1:
+        offsets[1::2] -= 1
+    return offsets
+
+
+def _describe_motion(clip: NDArray[np.uint8]) -> NDArray[np.float32]:
+    """Return the changes between the frames of a clip as a unit vector.
+
+    Large changes are compressed, so that the background counts too, and not only the subject.
+    """
+    changes = np.diff(clip.astype(np.float32), axis=0)  # [steps, pixels]
+    changes -= changes.mean(axis=1, keepdims=True)  # A change of brightness is not motion.
+    motion: NDArray[np.float32] = np.tanh(changes / LARGE_CHANGE)
+    motion /= max(float(np.linalg.norm(motion)), 1e-9)
+    return motion

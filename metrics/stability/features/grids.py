@@ -1,0 +1,55 @@
+"""Recognize a frame that is a grid of several videos, by the edges or blank gaps that divide it into equal parts.
+
+Example: a dark video above a bright one.
+    >>> gray = np.full((1, 224, 224), 60, np.int16)
+    >>> gray[:, 112:] = 180
+    >>> is_grid(gray)
+    True
+"""
+
+from __future__ import annotations
+
+import numpy as np
+from numpy.typing import NDArray
+
+from metrics.stability.features.lines import Lines, measure_edges
+
+MIN_GRID_FRACTION = 0.6
+"""Fraction of a line along which an edge or a gap must run to divide a grid of videos."""
+
+BLACK_GAP_LEVEL, WHITE_GAP_LEVEL = 10, 245
+"""The gray levels up to which, and from which, a pixel can be part of a gap between the videos of a grid."""
+
+GAP_REACH = 12
+"""A gap is narrow: the lines at this distance on both sides of it are not blank."""
+
+DIVIDER_TOLERANCE = 2
+"""The number of lines by which a divider may miss its exact position."""
+
+
+def is_grid(gray: NDArray[np.int16]) -> bool:
+    """Return whether gray images [samples, height, width] are divided horizontally or vertically."""
+    rows, columns = gray, gray.swapaxes(1, 2)
+    return _has_divider(rows) or _has_divider(columns)
+
+
+def _has_divider(lines: Lines) -> bool:
+    """Return whether straight edges or blank gaps divide the lines into halves or thirds."""
+    divider_fractions = np.maximum(measure_edges(lines), _measure_gaps(lines))  # [lines]
+
+    def is_divided_at(position: float) -> bool:
+        line = round(position * len(divider_fractions))
+        nearby = divider_fractions[line - DIVIDER_TOLERANCE : line + DIVIDER_TOLERANCE]
+        return bool(nearby.max() >= MIN_GRID_FRACTION)
+
+    return is_divided_at(1 / 2) or (is_divided_at(1 / 3) and is_divided_at(2 / 3))
+
+
+def _measure_gaps(lines: Lines) -> NDArray[np.float64]:
+    """Return, for each line, the fraction that is black or white, minus that fraction `GAP_REACH` lines away."""
+    mean_image = lines.mean(axis=0)
+    white_fractions = (mean_image >= WHITE_GAP_LEVEL).mean(axis=1)
+    black_fractions = (mean_image <= BLACK_GAP_LEVEL).mean(axis=1)
+    blank_fractions = np.maximum(white_fractions, black_fractions)
+    blank_nearby = np.maximum(np.roll(blank_fractions, GAP_REACH), np.roll(blank_fractions, -GAP_REACH))
+    return np.asarray(blank_fractions - blank_nearby)

@@ -1,0 +1,106 @@
+"""Measure a still image at the border of the frame, such as the input image that a demo shows beside its video.
+
+The still image is a band of lines that never change. The motionless background of a fixed shot never changes either,
+but it does not end at a straight edge with motion behind it.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+from numpy.typing import NDArray
+
+from metrics.stability.features.lines import (
+    BLURRED_LINES,
+    MIN_EDGE_FRACTION,
+    MIN_PICTURE_FRACTION,
+    Lines,
+    count_leading,
+    measure_edges,
+    skip_first_second,
+)
+
+MIN_FIXED_FRACTION = 0.08
+"""The thinnest still image that is removed, as a fraction of the frame."""
+
+MAX_FIXED_CHANGE = 2.0
+"""Mean range of gray levels over time in a line that never changes. Compression causes this much."""
+
+LEAK_LINES = 4
+"""Compression spreads the video's change up to this many lines into a still image, which then looks thinner."""
+
+CALM_LINES = 2
+"""Compression can also hide the change in this many lines of the video, so that the still image looks thicker."""
+
+MOTION_LINES = 4
+"""The number of lines behind the edge in which the video must move."""
+
+MIN_MOVING_CHANGE = 2 * MAX_FIXED_CHANGE
+"""A pixel moves if its range of gray levels over time exceeds this."""
+
+MIN_MOVING_FRACTION = 0.5
+"""The fraction of the pixels in `MOTION_LINES` that must move."""
+
+MAX_HALVES_DIFFERENCE = 0.25
+"""Variance of the difference between two copies of an image, relative to that between unrelated images."""
+
+VIDEO_CHANGE_RATIO, VIDEO_CHANGE_MARGIN = 2, 0.5
+"""A video changes by more than this many times the change of its input image, plus this many gray levels."""
+
+
+def measure_still_image(lines: Lines) -> int:
+    """Return the number of leading lines that form a still image, including its blurred edge, or 0 if there is none."""
+    settled = skip_first_second(lines)
+    pixel_change = np.ptp(settled, axis=0)  # [lines, pixels], the range of gray levels over time
+    line_change = pixel_change.mean(axis=1)
+    num_lines = len(line_change)
+    num_fixed = count_leading(line_change <= MAX_FIXED_CHANGE)
+    if _starts_with_input_image(lines[0], line_change, num_fixed):
+        return num_lines // 2 + BLURRED_LINES
+    if not MIN_FIXED_FRACTION * num_lines <= num_fixed <= (1 - MIN_PICTURE_FRACTION) * num_lines:
+        return 0
+
+    edge = _find_edge_near(settled, num_fixed)
+    if edge is None:
+        return 0
+    first_line_behind_edge = edge + 1
+    picture_start = first_line_behind_edge + BLURRED_LINES
+    is_moving = pixel_change[picture_start : picture_start + MOTION_LINES] > MIN_MOVING_CHANGE
+    return picture_start if is_moving.mean() >= MIN_MOVING_FRACTION else 0
+
+
+def _find_edge_near(lines: Lines, first_changing_line: int) -> int | None:
+    """Return the line with the clearest straight edge near the end of the fixed lines, or None if there is none."""
+    start = first_changing_line - CALM_LINES
+    stop = first_changing_line + LEAK_LINES
+    edge_fractions = measure_edges(lines)[start:stop]
+    if edge_fractions.max() < MIN_EDGE_FRACTION:
+        return None
+    return start + int(edge_fractions.argmax())
+
+
+def _starts_with_input_image(first_sample: NDArray[np.int16], line_change: NDArray[np.float64], num_fixed: int) -> bool:
+    """Return whether the first half of the lines is a still input image, and the second half is its video.
+
+    Args:
+        first_sample: Gray levels [lines, pixels].
+        line_change: The mean range of gray levels over time in each line.
+        num_fixed: The number of leading lines that never change.
+    """
+    # The lines around the middle are left out, because compression mixes the halves there.
+    half = len(line_change) // 2
+    image_stop = half - LEAK_LINES
+    video_start = half + CALM_LINES
+    if num_fixed < image_stop or not _has_equal_halves(first_sample):
+        return False
+    image_change = line_change[:image_stop].mean()
+    video_change = line_change[video_start:].mean()
+    return bool(video_change > VIDEO_CHANGE_RATIO * image_change + VIDEO_CHANGE_MARGIN)
+
+
+def _has_equal_halves(image: NDArray[np.int16]) -> bool:
+    """Return whether the first and the last half of the lines show the same image, as an input and its video do."""
+    half = len(image) // 2
+    first = image[:half] - image[:half].mean(axis=0)
+    second = image[-half:] - image[-half:].mean(axis=0)
+    variance_if_unrelated = np.var(first) + np.var(second)
+    return bool(np.var(first - second) < MAX_HALVES_DIFFERENCE * variance_if_unrelated)
