@@ -81,6 +81,7 @@ nav:
       - reference/input-formats.md
       - reference/output-files.md
       - reference/profiles.md
+      - reference/plugins.md
       - reference/prompt-sets.md
       - reference/cli.md
       - reference/python-api.md
