@@ -77,7 +77,10 @@ def test_readme_is_short_and_opens_with_two_commands() -> None:
     text = (REPOSITORY / "README.md").read_text(encoding="utf-8")
     assert sum(any(map(str.isalnum, word)) for word in text.split()) < 1100  # The bars of a table are no words.
     (_, run), (_, tests) = CODE.findall(text.partition("\n## ")[0])
-    assert run.endswith("python -m bench run --methods all && python -m bench report\n")
+    *first_lines, last_line = run.splitlines()
+    assert all(line.endswith(" &&") for line in first_lines)  # It is one command.
+    assert max(map(len, run.splitlines())) <= 80
+    assert (first_lines[-1], last_line) == ("  python -m bench run --methods all &&", "  python -m bench report")
     assert tests.endswith("tox\n")
 
 
