@@ -237,7 +237,7 @@ def _merge_histories(old: RunInfo, new: RunInfo) -> tuple[VideoSet, ...]:
             if is_same_version or not keys.keys().isdisjoint(earlier.keys):
                 history.remove(earlier)
                 keys |= dict.fromkeys(earlier.keys)
-                earlier_settings += earlier.list_settings()
+                earlier_settings += [without_secrets(settings) for settings in earlier.list_settings()]
         changes = _list_changes(earlier_settings, latest.settings)
         history.append(replace(latest, keys=tuple(keys), earlier_settings=changes))
     return tuple(history)
