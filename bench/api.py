@@ -302,7 +302,7 @@ def report(
             every video keeps the duration that these frames have at the highest rate.
         seconds: Compare only this many seconds from the start, instead of a number of frames.
         title: The heading of the page. Defaults to the name of the results folder.
-        highlight: A model to emphasize in the PDF figures.
+        highlight: A model to emphasize in the figures.
         filmstrip: The prompt to show in `filmstrip.pdf`: its id, some of its words, or a video's file name.
         review_prompts: Write `blind-review.zip` and `blind-comparison.zip`, with the videos of this many random
             prompts, for other people to judge. Without it, only the report's page offers these studies.

@@ -85,7 +85,7 @@ from bench.cli.options import (
     "judge. Without it, only the report's page offers these studies.",
 )
 @click.option("--title", default="", help="The heading of the page. Default: the name of the results folder.")
-@click.option("--highlight", default="", metavar="MODEL", help="A model to emphasize in the PDF figures.")
+@click.option("--highlight", default="", metavar="MODEL", help="A model to emphasize in the figures.")
 @click.option(
     "--filmstrip",
     default="",

@@ -1,4 +1,4 @@
-"""Update the toy results in the manual and the README, or the README's scorecard or frames.
+"""Update the toy results in the manual and the README, or the README's scorecard, frames or terminal.
 
 Usage:
     python -m bench report results/published/mini-50.zip --out page
@@ -6,6 +6,8 @@ Usage:
     python -m bench.studies.readme --scorecard results/published/five-models.zip
     python -m bench run --methods all --prompts 1 --out results/one-prompt
     python -m bench.studies.readme --frames results/one-prompt
+    python -m bench run --methods all
+    python -m bench.studies.readme --terminal results/mini-HASH
 
 After a new run of the toy benchmark, update its bundle, the source of the README's table and curves, and then the rest:
     python -m bench.studies.publish results/mini-50 results/published/mini-50.zip --showcase mini-03
@@ -16,14 +18,21 @@ After a new run of the toy benchmark, update its bundle, the source of the READM
 from __future__ import annotations
 
 import argparse
+import os
 import re
 import shutil
+import subprocess
+import sys
+from contextlib import suppress
+from io import StringIO
 from itertools import dropwhile, takewhile
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import numpy as np
 from matplotlib.figure import Figure
+from rich.console import Console
+from rich.text import Text
 
 from bench.analysis.leaderboard.report import Report, build_run_report
 from bench.analysis.leaderboard.stability_curves import tabulate_drawn_curves
@@ -47,6 +56,16 @@ README = Path("README.md")
 TOY_BUNDLE = Path("results/published/mini-50.zip")
 CURVES = Path("docs/assets/curves.svg")
 FRAMES = Path("docs/assets/frames.png")
+TERMINAL = Path("docs/assets/terminal.svg")
+
+TERMINAL_LINES, TERMINAL_COLUMNS = 24, 80
+
+TERMINAL_SVG = """<svg viewBox="0 0 {width} {height}" width="{width}" xmlns="http://www.w3.org/2000/svg">
+<style>text {{ font-family: monospace; font-size: {char_height}px }} {styles}</style>
+<defs>{lines}</defs>{chrome}<g transform="translate({terminal_x}, {terminal_y})">{backgrounds}{matrix}</g>
+</svg>
+"""
+"""The template for rich's export. Its default template loads a font from the web."""
 
 NUM_TIMES = 4
 """The number of frames that the README shows of each model."""
@@ -182,6 +201,28 @@ def draw_frames(store: Store, path: Path) -> None:
     print(f"updated {path}")
 
 
+def draw_terminal(run: Path, path: Path) -> None:
+    """Save a picture of what `report` prints for a results folder in a terminal."""
+    import termios  # POSIX only
+
+    reader, terminal = os.openpty()
+    termios.tcsetwinsize(terminal, (TERMINAL_LINES, TERMINAL_COLUMNS))
+    command = [sys.executable, "-m", "bench", "report", str(run)]
+    output = b""
+    with subprocess.Popen(command, stdout=terminal, env={**os.environ, "TERM": "xterm"}) as report:  # noqa: S603
+        os.close(terminal)
+        with suppress(OSError):  # Linux reports the end of a terminal's output as an error.
+            while part := os.read(reader, 4096):
+                output += part
+    os.close(reader)
+    if report.returncode:
+        raise ConfigError(f"`report {run}` has failed. Correct its error, and repeat this command.")
+    console = Console(record=True, width=TERMINAL_COLUMNS, file=StringIO())
+    console.print(Text.from_ansi(output.decode().replace("\r\n", "\n").rstrip()))
+    console.save_svg(str(path), title="python -m bench report", code_format=TERMINAL_SVG, unique_id="terminal")
+    print(f"updated {path}")
+
+
 def replace_table(readme: Path, table: str, begin_mark: str = BEGIN_MARK) -> None:
     """Replace the text between the two marks in a Markdown file with `table`.
 
@@ -204,7 +245,11 @@ def main() -> None:
     parser.add_argument("run", type=Path, help="a report directory, or a results folder that contains report/")
     parser.add_argument("--scorecard", action="store_true", help="update the README from the five real models' results")
     parser.add_argument("--frames", action="store_true", help="update the README's frames from a run with videos")
+    parser.add_argument("--terminal", action="store_true", help="update the README's picture of the terminal")
     options = parser.parse_args()
+    if options.terminal:
+        draw_terminal(options.run, TERMINAL)
+        return
     if options.frames:
         draw_frames(Store(options.run), FRAMES)
         return
