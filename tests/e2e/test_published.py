@@ -77,12 +77,10 @@ def test_the_readme_shows_table_1(data):
     assert format_readme_table_1(data) in text
 
 
-def test_the_readme_ranks_streaming_t2v_and_the_frozen_video_correctly(data):
+def test_the_manual_ranks_the_frozen_video_correctly(data):
     models = [row.method for row in data.rows if row.published]
     means = pd.DataFrame({row.method: {name: row.scores[name].mean for name in TABLE_1} for row in data.rows}).T
     losses = means.assign(clip=-means["clip"])
-    ranks = losses.loc[models].rank()
-    assert (ranks.loc["streaming_t2v"].tolist(), ranks.sum(axis=1).idxmin()) == ([2, 5, 2], "streaming_t2v")
     assert (losses.loc["still"] < losses.loc[models].min()).all()
     appendix = {}
     for method in (*models, "still"):

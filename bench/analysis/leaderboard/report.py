@@ -125,7 +125,7 @@ class Report:
         has_row_order: Whether the user chose the order of the rows, or the rows are steps of a training run.
         has_column_order: Whether the user chose the order of the columns.
         title: The heading of the page. Empty for the name of the run.
-        highlight: The method that the PDF figures emphasize, or empty.
+        highlight: The method that the figures emphasize, or empty.
         duration_note: The caveat that the videos were cut to their common duration, or empty.
         warnings: The caveats on the protocol and on outdated scores, which the scorecard repeats.
         uncut_results: The results before that cut, or None if there was no cut.
