@@ -286,7 +286,7 @@ def test_videos_of_earlier_releases_keep_their_keys() -> None:
     settings = resolve_settings(Command, {"argv": ["x"]}, {}, "methods.x")
     keyed = drop_added_defaults(Command, settings)
     added = {"serve", "follows_prompts", "max_frames", "timeout_per_frame", "python", "repository", "requires"}
-    added |= {"native_fps", "lossy_output", "color_conversion"}
+    added |= {"native_fps", "lossy_output", "result_color_conversion"}
     assert settings.keys() - keyed.keys() == added
     assert "serve" in drop_added_defaults(Command, {**settings, "serve": True})
 

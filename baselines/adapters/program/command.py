@@ -144,7 +144,7 @@ class Command:
         fps: Native frame rate, at which {start_video} is written; 0 uses the requested frame rate.
         native_fps: The model's frame rate, if neither `fps` nor the output file states it. Only notes use it.
         lossy_output: Whether the program compresses its output with loss, if that is known. Only the plan uses it.
-        color_conversion: How the output of a program without conditioning is converted to RGB: "exact" or "fast". If
+        result_color_conversion: How the output of a program without conditioning becomes RGB: "exact" or "fast". If
             empty, `run` uses `run.color_conversion`, as `score` does. Frames that a program reads again are exact.
         max_frames: The most frames that the program can generate per call; 0 for no limit. Longer videos are skipped.
         timeout: Time limit per call in seconds. With `serve`, it also applies to loading.
@@ -187,7 +187,7 @@ class Command:
     requires: list[dict[str, str]] = field(default_factory=list, metadata={"affects_frames": False})
     native_fps: float = field(default=0.0, metadata={"affects_frames": False})
     lossy_output: bool | None = field(default=None, metadata={"affects_frames": False})
-    color_conversion: str = field(default="", metadata={"affects_frames": False})
+    result_color_conversion: str = field(default="", metadata={"affects_frames": False})
     _output_format: NativeFormat | None = field(default=None, init=False, repr=False, compare=False)
     _program: ServedProgram | None = field(default=None, init=False, repr=False, compare=False)
     _served_log: Path | None = field(default=None, init=False, repr=False, compare=False)
@@ -198,7 +198,7 @@ class Command:
             raise ValueError('argv is missing: set the program and its arguments, such as argv = ["program", "{out}"]')
         check_option("takes", self.takes, CONDITIONING_TYPES)
         check_option("unit", self.unit, PLACEHOLDER_UNITS)
-        check_option("color_conversion", self.color_conversion or "exact", ("exact", "fast"))
+        check_option("result_color_conversion", self.result_color_conversion or "exact", ("exact", "fast"))
         if not (self.drop in (None, "context") or (type(self.drop) is int and self.drop >= 0)):
             raise ValueError(f'drop = {self.drop!r} is invalid: use a number of frames or "context"')
         if min(self.frame_step, self.block) < 1 or self.timeout <= 0:
@@ -292,7 +292,7 @@ class Command:
     @property
     def _color_conversion(self) -> str:
         """The conversion of the output. The fast one darkens frames slightly, which would add up from call to call."""
-        return "exact" if self.needs_start else self.color_conversion or "exact"
+        return "exact" if self.needs_start else self.result_color_conversion or "exact"
 
     def repeated(self, context: int) -> int:
         """Return the number of leading output frames to discard, given the number of conditioning frames."""

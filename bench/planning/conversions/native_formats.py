@@ -80,14 +80,14 @@ def _with_color_conversions(grid: Grid, catalog: Catalog, videos: Mapping[str, R
         cls = catalog.methods[name].cls
         if not issubclass(cls, Command) or construct(cls, settings, name).needs_start:
             continue
-        conversion = wanted = settings["color_conversion"] or requested
+        conversion = wanted = settings["result_color_conversion"] or requested
         if name in videos:
             native = videos[name].native_format or NativeFormat()
             conversion = native.color_conversion or "exact"  # Earlier releases always used the exact one.
         if conversion != wanted:
             titles_by_kept_conversion.setdefault(conversion, []).append(grid.titles[name])
-        if conversion != (settings["color_conversion"] or "exact"):
-            methods[name] = {**settings, "color_conversion": conversion}
+        if conversion != (settings["result_color_conversion"] or "exact"):
+            methods[name] = {**settings, "result_color_conversion": conversion}
     notes = [
         f"this results folder keeps the {conversion} color conversion for {join_words(titles)}. To use the one of the "
         f"profile {grid.profile.name}, generate these videos again with --redo all"
