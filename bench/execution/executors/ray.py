@@ -1,4 +1,4 @@
-"""Run tasks on a Ray cluster, with one actor per worker that keeps its weights loaded.
+r"""Run tasks on a Ray cluster, with one actor per worker that keeps its weights loaded.
 
 The driver owns the queue, and the actors end with it. Only tasks and records are sent over the network. Workers write
 frames directly to the results folder, which must be visible to every node. Each worker checks this before its first
@@ -11,6 +11,12 @@ A cluster that is started with `ray start` makes these contacts, even with usage
 | The metadata of Azure, Google Cloud and AWS | Put `provider: {type: local}` in `~/ray_bootstrap_config.yaml`. |
 | usage-stats.ray.io | Set `RAY_USAGE_STATS_REPORT_URL=/dev/null`. |
 | A lookup of the route to 8.8.8.8, without a packet | On one machine, set `RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER=0`. |
+
+On Slurm, export `RAY_AUTH_MODE=token`, set `HEAD` to the job's first node, and start this command. It is untested.
+
+    srun --nodes=4 --tasks-per-node=1 --cpus-per-task=64 --gpus-per-task=8 \
+        ray symmetric-run --address $HEAD:6379 --min-nodes 4 --num-cpus=64 --num-gpus=8 -- \
+        python -m bench run --profile table1 --executor ray --address $HEAD:6379 --out /shared/table1
 
 Source: Ray 2.60, docs.ray.io, "Actors" (fault tolerance, resources, lifetimes) and "Token authentication".
 
@@ -302,7 +308,13 @@ def _without_outside_contact() -> Iterator[None]:
     the default on macOS, it uses the loopback address instead. That mode must end with the block, because a node that
     joins another cluster needs its real address.
 
-    Source: Ray 2.60, `start_api_server` and `get_node_ip_address` in _private/services.py.
+    On Slurm, export `RAY_AUTH_MODE=token`, set `HEAD` to the job's first node, and start this command. It is untested.
+
+    srun --nodes=4 --tasks-per-node=1 --cpus-per-task=64 --gpus-per-task=8 \
+        ray symmetric-run --address $HEAD:6379 --min-nodes 4 --num-cpus=64 --num-gpus=8 -- \
+        python -m bench run --profile table1 --executor ray --address $HEAD:6379 --out /shared/table1
+
+Source: Ray 2.60, `start_api_server` and `get_node_ip_address` in _private/services.py.
     """
     replacements = {
         "ray._private.services.start_api_server": lambda *arguments, **options: (None, None),  # as if it had failed
