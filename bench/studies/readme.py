@@ -7,7 +7,7 @@ Usage:
     python -m bench run --methods all --prompts 1 --out results/one-prompt
     python -m bench.studies.readme --frames results/one-prompt
     python -m bench run --methods all
-    python -m bench.studies.readme --terminal results/mini-HASH
+    python -m bench.studies.readme --terminal results/mini-df68c600
 
 After a new run of the toy benchmark, update its bundle, the source of the README's table and curves, and then the rest:
     python -m bench.studies.publish results/mini-50 results/published/mini-50.zip --showcase mini-03
@@ -60,7 +60,7 @@ TERMINAL = Path("docs/assets/terminal.svg")
 
 TERMINAL_LINES, TERMINAL_COLUMNS = 24, 80
 
-TERMINAL_SVG = """<svg viewBox="0 0 {width} {height}" width="{width}" xmlns="http://www.w3.org/2000/svg">
+TERMINAL_SVG = """<svg viewBox="0 0 {width} {height}" width="720" xmlns="http://www.w3.org/2000/svg">
 <style>text {{ font-family: monospace; font-size: {char_height}px }} {styles}</style>
 <defs>{lines}</defs>{chrome}<g transform="translate({terminal_x}, {terminal_y})">{backgrounds}{matrix}</g>
 </svg>
