@@ -308,13 +308,7 @@ def _without_outside_contact() -> Iterator[None]:
     the default on macOS, it uses the loopback address instead. That mode must end with the block, because a node that
     joins another cluster needs its real address.
 
-    On Slurm, export `RAY_AUTH_MODE=token`, set `HEAD` to the job's first node, and start this command. It is untested.
-
-    srun --nodes=4 --tasks-per-node=1 --cpus-per-task=64 --gpus-per-task=8 \
-        ray symmetric-run --address $HEAD:6379 --min-nodes 4 --num-cpus=64 --num-gpus=8 -- \
-        python -m bench run --profile table1 --executor ray --address $HEAD:6379 --out /shared/table1
-
-Source: Ray 2.60, `start_api_server` and `get_node_ip_address` in _private/services.py.
+    Source: Ray 2.60, `start_api_server` and `get_node_ip_address` in _private/services.py.
     """
     replacements = {
         "ray._private.services.start_api_server": lambda *arguments, **options: (None, None),  # as if it had failed
