@@ -1,4 +1,4 @@
-"""Compare every frame with the opening of its video. Break detection finds resets in these series.
+"""Compare every frame with the opening of its video. `metrics.failures.resets` uses this to find returns to it.
 
 Example: the third frame shows the first one again, darker.
     >>> first, other = 2 * np.random.default_rng(0).integers(0, 128, (2, 32, 32), dtype=np.uint8)
@@ -20,7 +20,7 @@ OPENING_SERIES = ("opening_distance", "changed_fraction")
 """The series of `compare_with_opening`."""
 
 OPENING_SECONDS = 0.5
-"""The length of the opening. A model may return to any of its sink frames."""
+"""The length of the opening. Some models keep attending to their first few frames, and may return to any of them."""
 
 PATCH_SIDE = 4
 """The side of a patch, in pixels of the thumbnail."""
@@ -36,11 +36,13 @@ FRAMES_PER_BLOCK = 256
 
 
 def compare_with_opening(thumbnails: NDArray[np.uint8], fps: float) -> dict[str, list[float | None]]:
-    """Return the series of `OPENING_SERIES` for grayscale thumbnails [T, H, W], with one value per frame.
+    """Return two series with one value per frame, given grayscale thumbnails [T, H, W].
 
-    `opening_distance` is the square root of one minus the correlation with the most similar frame of the opening: 0 for
-    the same image in any brightness and contrast, and 1 for an unrelated image. `changed_fraction` is the fraction of
-    the opening's patches that have changed. The opening starts at the first frame that is not blank.
+    The opening is the first `OPENING_SECONDS` of the video, after any blank frames.
+
+    - `opening_distance` is sqrt(1 - r), where r is the correlation with the most similar frame of the opening. It is 0
+      for the same image in any brightness and contrast, and 1 for an unrelated image.
+    - `changed_fraction` is the fraction of patches that differ from the last frame of the opening.
     """
     opening_start = _count_leading_blanks(thumbnails)
     opening_stop = opening_start + max(1, round(OPENING_SECONDS * fps))

@@ -36,7 +36,10 @@ __all__ = [
 ]
 
 MIN_DISTANCE = 1.0
-"""Lower bound of the normalizing distance, in gray levels. Compression alone changes a frozen video by less."""
+"""A drop in distance is divided by at least this many gray levels.
+
+Compression alone changes a frozen video by less, so a frozen video does not get a high score.
+"""
 
 MIN_LAG = 16
 """Shortest lag that counts as repetition, in frames. Faster repetition is flicker."""
@@ -175,42 +178,50 @@ class Repetition(FeatureReader):
 def lag_distances(frames: NDArray[np.uint8]) -> NDArray[np.float64]:
     """Return the mean RMS difference between frames at each lag, in gray levels, starting at lag 0.
 
-    The longest lag still leaves an eighth of the video, and at least eight frames, to compare. For 80 frames, the lags
-    are 0 to 70, and the last of them has 10 pairs.
+    The lag of two frames is the difference of their indices. Long lags have few pairs of frames, so they are left out:
+    a lag needs as many pairs as an eighth of the video has frames, and at least `_MIN_PAIRS`. For 80 frames, the lags
+    are 0 to 70, and lag 70 has 10 pairs.
     """
     num_frames = len(frames)
     min_pairs = max(_MIN_PAIRS, num_frames // 8)
     longest_lag = num_frames - min_pairs
     num_lags = max(0, longest_lag + 1)
-    flattened = frames.reshape(num_frames, -1)
 
-    # Compare each block of frames with itself, and with the later blocks that are within the longest lag.
+    # To bound memory use, split the frames into blocks, and compare two blocks at a time.
+    flattened = frames.reshape(num_frames, -1)
+    block_starts = range(0, num_frames, _FRAMES_PER_BLOCK)
+    blocks = [range(start, min(start + _FRAMES_PER_BLOCK, num_frames)) for start in block_starts]
     sums_by_lag = np.zeros(num_frames)
-    for start in range(0, num_frames, _FRAMES_PER_BLOCK):
-        block = flattened[start : start + _FRAMES_PER_BLOCK].astype(np.float64)
-        reach = min(start + _FRAMES_PER_BLOCK + num_lags, num_frames)
-        for later_start in range(start, reach, _FRAMES_PER_BLOCK):
-            later_block = flattened[later_start : later_start + _FRAMES_PER_BLOCK].astype(np.float64)
-            _add_by_lag(sums_by_lag, _pairwise_rms(block, later_block), block_lag=later_start - start)
+    for block_index, earlier in enumerate(blocks):
+        earlier_frames = flattened[earlier.start : earlier.stop].astype(np.float64)
+        for later in blocks[block_index:]:  # the same block, and then each block after it
+            shortest_lag = later[0] - earlier[-1]
+            if shortest_lag > longest_lag:
+                break
+            later_frames = flattened[later.start : later.stop].astype(np.float64)
+            distances = _pairwise_rms(earlier_frames, later_frames)
+            _add_by_lag(sums_by_lag, distances, earlier, later)
     pairs_by_lag = num_frames - np.arange(num_lags)
     return sums_by_lag[:num_lags] / pairs_by_lag
 
 
-def _add_by_lag(sums_by_lag: NDArray[np.float64], distances: NDArray[np.float64], block_lag: int) -> None:
-    """Add the distances between the frames of two blocks to the sums of their lags.
+def _add_by_lag(sums_by_lag: NDArray[np.float64], distances: NDArray[np.float64], earlier: range, later: range) -> None:
+    """Add the distance of each pair of frames from two blocks to the sum for the pair's lag.
 
     Args:
-        sums_by_lag: The sums, which are updated in place.
-        distances: One row for each frame of the earlier block, and one column for each frame of the later block.
-        block_lag: The number of frames between the starts of the blocks. It is 0 if they are the same block.
+        sums_by_lag: One sum for each lag. The array is updated in place.
+        distances: One row for each frame of `earlier`, and one column for each frame of `later`.
+        earlier: The frame indices of one block.
+        later: The frame indices of a later block, or of the same block.
     """
-    for row, row_distances in enumerate(distances):
-        if block_lag == 0:  # Start at the frame itself, so that each pair within the block counts once.
-            first_lag, to_later_frames = 0, row_distances[row:]
-        else:
-            first_lag, to_later_frames = block_lag - row, row_distances
-        # Each further column is one frame later, so the lags are consecutive.
-        sums_by_lag[first_lag : first_lag + len(to_later_frames)] += to_later_frames
+    for frame_index, to_later_block in zip(earlier, distances, strict=True):
+        # A frame is paired only with itself and with the frames after it, so that no pair counts twice.
+        first_partner = max(frame_index, later.start)
+        first_column = first_partner - later.start
+        to_partners = to_later_block[first_column:]
+        # The partners are consecutive frames, so their lags are consecutive too.
+        first_lag = first_partner - frame_index
+        sums_by_lag[first_lag : first_lag + len(to_partners)] += to_partners
 
 
 def _pairwise_rms(rows: NDArray[np.float64], columns: NDArray[np.float64]) -> NDArray[np.float64]:
@@ -225,8 +236,8 @@ def _pairwise_rms(rows: NDArray[np.float64], columns: NDArray[np.float64]) -> ND
 def largest_return(by_lag: Sequence[float | None], num_frames: int) -> tuple[float, int] | None:
     """Return the largest drop of the distance below its running maximum, in percent, and the lag of that drop.
 
-    Return None if no lag is long enough to count as repetition. The drop is relative to at least `MIN_DISTANCE`, so
-    that compression noise in a frozen video does not count.
+    `by_lag` is the result of `lag_distances`. Each drop is divided by the running maximum, or by `MIN_DISTANCE` if that
+    is larger. Return None if no lag is long enough to count as repetition.
     """
     shortest_lag = max(1, min(MIN_LAG, num_frames // 3))
     distances = np.array([distance for distance in by_lag if distance is not None])

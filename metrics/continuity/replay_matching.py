@@ -1,6 +1,11 @@
-"""Match every moment of a video with the earlier moment that it may replay, forwards or backwards.
+"""Match the frames of a video with the earlier frames that they may replay, forwards or backwards.
 
-This runs while a video is scored. `replays` later finds the loops and reversals in the stored series.
+This runs while a video is scored. `replays` later finds the loops and reversals in the stored series. For one frame in
+every quarter of a second (a step):
+
+1. Find its match: the earlier frame that is most similar, compared with the frames between the two.
+2. Correlate the motion in the last second (a clip) with the motion in a clip at the match.
+3. Discard the correlation if the repetition is only a subject's natural cycle, such as a bouncing ball.
 
 Example: twenty random frames, played twice. The last frame matches the frame 20 earlier, and moves in the same way.
     >>> frames = np.random.default_rng(0).integers(0, 256, (20, 8, 8), dtype=np.uint8)
@@ -38,8 +43,10 @@ SPEEDS = (1.0, 0.8, 1.25)
 FORWARDS, BACKWARDS = 1, -1
 
 RECENT_FRAMES = 4096
+"""The number of recent frames that are searched for a match. The limit keeps the cost linear in the video's length."""
+
 OPENING_FRAMES = 1024
-"""A new replay is searched among this many recent frames and first frames, so the cost is linear in the length."""
+"""The number of frames at the start of the video that are searched as well."""
 
 SEARCH_BLOCK = 64
 """The number of frames that are searched for in one matrix product."""
@@ -48,19 +55,25 @@ NOISE_LEVEL = 0.5
 """The difference between thumbnails, in gray levels, that rounding and compression alone can cause."""
 
 TIE_RATIO = 1.1
-"""A loop matches at every multiple of its period. The shortest lag wins if it is within this factor of the best."""
+"""Relative distances within this factor of the lowest one count as a tie, and the shortest lag among them wins.
+
+A loop matches at every multiple of its period, and the shortest of these lags is the period itself.
+"""
 
 LARGE_CHANGE = 6.0
-"""The change of a pixel over one step, in gray levels, beyond which it gains little weight."""
+"""Pixel changes saturate at about this many gray levels, so that a moving subject does not dominate the motion."""
 
 MAX_CYCLE_SECONDS = 4.5
 """The longest period of a subject's own cycle, such as a bounce or a spin."""
 
 MAX_CYCLE_AREA = 0.6
-"""The largest fraction of the image that such a cycle covers."""
+"""A subject's cycle moves at most this fraction of the pixels."""
 
 CYCLE_DISTANCE = 0.6
-"""The relative distance at which such a cycle closes. Its period need not be a whole number of frames."""
+"""A subject has completed a cycle if its relative distance to an earlier frame is at most this.
+
+The limit is generous, because the period need not be a whole number of frames.
+"""
 
 STATIC_RANGE = 2
 """A pixel belongs to the fixed background if it varies by at most this many gray levels."""
@@ -73,12 +86,13 @@ NATURAL_CORRELATION = 0.6
 
 
 def match_earlier_frames(thumbnails: NDArray[np.uint8], fps: float) -> dict[str, list[float | None]]:
-    """Return the series of `REPLAY_SERIES` for grayscale thumbnails [T, H, W], with one value per frame.
+    """Return three series with one value per frame, given grayscale thumbnails [T, H, W].
 
-    `replay_lag` is the number of frames back to the best match. `replay_distance` is the distance to that match,
-    divided by the mean distance to the frames in between. `replay_correlation` is the correlation of the last second's
-    motion with the motion at the match, and is negative if the motion runs backwards. It is 0 for a subject that
-    bounces, swings or spins in front of a fixed background, which repeats by nature.
+    - `replay_lag` is the number of frames back to the match.
+    - `replay_distance` is the relative distance: the distance to the match, divided by the mean distance to the frames
+      in between.
+    - `replay_correlation` is the correlation of the last second's motion with the motion at the match. It is negative
+      if the motion runs backwards. It is 0 for a subject that bounces, swings or spins in front of a fixed background.
 
     One frame per step is matched, and the frames up to the next step repeat its values. No value depends on a later
     frame.
@@ -121,21 +135,22 @@ def _list_candidates(start: int, stop: int, latest_match: int, radius: int) -> N
     is_candidate = np.zeros(stop, bool)
     is_candidate[:OPENING_FRAMES] = True
     is_candidate[max(0, start - RECENT_FRAMES) :] = True
-    # The frames around the latest match let the search follow a replay of any length.
+    # Also search around the previous match, so that a replay is still tracked when it leaves the two ranges above.
     is_candidate[max(0, latest_match - radius) : latest_match + radius + 1] = True
     return np.flatnonzero(is_candidate)
 
 
 def _select_match(earlier_frames: NDArray[np.intp], distances: NDArray[np.float64]) -> tuple[int, float]:
     """Return the most recent frame that matches about as well as the best one, and its relative distance."""
-    # Both arrays go back in time.
+    # Reverse both arrays, so that index 0 is the most recent frame and the lag grows with the index.
     latest_first = earlier_frames[::-1]
     relative = _relate_to_frames_in_between(distances[::-1])
 
+    # Choose the first local minimum of the relative distance that is nearly as low as the global minimum.
     is_near_best = relative <= TIE_RATIO * relative.min()
-    one_frame_further_back = np.append(relative[1:], np.inf)
-    stops_improving = relative <= one_frame_further_back
-    chosen = int(np.argmax(is_near_best & stops_improving))  # the first entry for which both hold
+    next_relative = np.append(relative[1:], np.inf)
+    is_at_most_next = relative <= next_relative
+    chosen = int(np.argmax(is_near_best & is_at_most_next))  # the first entry for which both hold
     return int(latest_first[chosen]), float(relative[chosen])
 
 
@@ -152,14 +167,21 @@ def _relate_to_frames_in_between(distances_by_lag: NDArray[np.float64]) -> NDArr
 
 
 def _pairwise_distances(queries: NDArray[np.uint8], candidates: NDArray[np.uint8]) -> NDArray[np.float64]:
-    """Return the RMS differences [queries, candidates], at the brightness and contrast of each query."""
+    """Return the RMS differences [queries, candidates], ignoring differences in brightness and contrast.
+
+    The result is as if each candidate had first been scaled to the mean and standard deviation of the query.
+    """
     correlations = standardize(queries) @ standardize(candidates).T
-    unit_distances = np.sqrt(2 * np.maximum(1 - correlations, 0))  # between images with a standard deviation of 1
+    # Two images with mean 0, standard deviation 1 and correlation r have an RMS difference of sqrt(2 (1 - r)).
+    unit_distances = np.sqrt(2 * np.maximum(1 - correlations, 0))
     return np.asarray(queries.std(axis=1, keepdims=True) * unit_distances)
 
 
 def _is_subject_cycle(clip: NDArray[np.uint8]) -> bool:
-    """Return whether only a part of the image moves, smoothly, and the last frame closes a cycle within the clip."""
+    """Return whether the frames show a subject's natural cycle.
+
+    That requires a partly fixed image, motion without a jump, and a last frame that resembles an earlier one.
+    """
     is_moving = np.ptp(clip, axis=0) > STATIC_RANGE  # [pixels]
     if is_moving.mean() > MAX_CYCLE_AREA or _has_seam(clip):
         return False
@@ -178,13 +200,18 @@ def _has_seam(clip: NDArray[np.uint8]) -> bool:
 
 
 def _correlate_motion(frames: NDArray[np.uint8], frame: int, match: int, step: int) -> float:
-    """Return the best correlation between the motion up to `frame` and the motion at `match`; negative if reversed."""
+    """Return the highest correlation between the motion up to `frame` and the motion at `match`.
+
+    The clip at `match` is tried forwards and backwards, at each of `SPEEDS`. The result is negated if a backward clip
+    fits best.
+    """
     offsets = _list_clip_offsets(step)
     motion = _describe_motion(frames[frame - offsets])
     best = 0.0
     for direction, speed in product((FORWARDS, BACKWARDS), SPEEDS):
-        # A loop repeats the frames before the match, and a reversal repeats the frames after it.
-        earlier_clip = match - np.rint(direction * speed * offsets).astype(int)
+        # In a loop, frame - k shows the same image as match - k. In a reversal, it shows the same image as match + k.
+        earlier_offsets = np.rint(speed * offsets).astype(int)
+        earlier_clip = match - earlier_offsets if direction == FORWARDS else match + earlier_offsets
         farthest_frame = earlier_clip[-1]
         if not 0 <= farthest_frame <= frame:
             continue
@@ -196,9 +223,10 @@ def _correlate_motion(frames: NDArray[np.uint8], frame: int, match: int, step: i
 
 
 def _list_clip_offsets(step: int) -> NDArray[np.int_]:
-    """Return how far back the frames of a clip are from its latest frame.
+    """Return how many frames before its latest frame each frame of a clip is.
 
-    Every other frame is moved by one, because equal steps would see no motion in a loop whose period is one step.
+    The offsets are multiples of `step`, but every second one is reduced by 1. With even spacing, a loop whose period is
+    exactly one step would show the same image at every offset, and so no motion.
 
     Example:
         >>> _list_clip_offsets(step=4).tolist()
@@ -213,7 +241,7 @@ def _list_clip_offsets(step: int) -> NDArray[np.int_]:
 def _describe_motion(clip: NDArray[np.uint8]) -> NDArray[np.float32]:
     """Return the changes between the frames of a clip as a unit vector.
 
-    Large changes are compressed, so that the background counts too, and not only the subject.
+    tanh limits the large changes, so that the background counts too, and not only the subject.
     """
     changes = np.diff(clip.astype(np.float32), axis=0)  # [steps, pixels]
     changes -= changes.mean(axis=1, keepdims=True)  # A change of brightness is not motion.

@@ -1,11 +1,12 @@
 """Find the replays in a video: spans that show earlier frames again, forwards (a loop) or backwards (a reversal).
 
-Two things make a replay. The image returns: a frame is much closer to an earlier frame than to the frames in between.
-And the motion is the same: all parts of the image change as they did then. A walking person or a talking head also
-returns to earlier poses, but the rest of the image moves differently each time.
+`replay_matching` matches each frame with the most similar earlier frame, and stores three series: the lag back to that
+match, the distance to it, and the correlation of the motion at the two frames. The correlation is negative if the
+motion runs backwards.
 
-`replay_matching` stores three series with one value per frame: the lag back to the most similar earlier frame, the
-distance to that match, and the correlation of their motion. The correlation is negative if the motion runs backwards.
+A frame is evidence of a replay if both the image and the motion repeat: the distance is small, and the correlation is
+strong. The image alone is not enough, because a walking person or a talking head also returns to earlier poses. A
+replay is confirmed once the evidence of nearby frames adds up to a threshold.
 
 Example: twenty random frames, played three times.
     >>> from metrics.continuity.replay_matching import match_earlier_frames
@@ -32,16 +33,22 @@ MAX_DISTANCE = 0.4
 """The largest `replay_distance` of a replayed frame."""
 
 MAX_REVERSED_DISTANCE = 0.18
-"""The stricter limit that applies where a moving camera may be retracing its path, and so returns naturally."""
+"""The stricter limit on `replay_distance` for a moving camera, which may pass through earlier views by itself.
+
+It applies to backward motion of at least `CALM_SPEED`, and also to forward motion of at least `TRAVEL_SPEED`.
+"""
 
 CALM_SPEED = 10.0
-"""From this change of the thumbnails, in gray levels per second, a camera may be retracing its path backwards."""
+"""A speed, as the change of the thumbnails in gray levels per second. Above it, a camera may be panning back."""
 
 TRAVEL_SPEED = 80.0
-"""From this change of the thumbnails, in gray levels per second, a camera may be driving another lap forwards."""
+"""A speed in the same unit. Above it, a camera may be driving another lap of the same route."""
 
 MIN_EVIDENCE_SECONDS = 0.4
-"""The evidence, summed over time, that confirms a replay. An exact replay needs 2 s, and an approximate one longer."""
+"""A replay is confirmed once the sum of its frames' evidence, divided by the frame rate, reaches this value.
+
+An exact replay reaches it about 2 s after its start, and an approximate one later.
+"""
 
 GAP_SECONDS = 1.25
 """The longest interruption of a replay that is not yet confirmed, such as the seam of a loop."""
@@ -83,19 +90,22 @@ def find_replays(series: Series, fps: float) -> Iterator[Replay]:
     threshold = MIN_EVIDENCE_SECONDS * fps
     for span in find_spans(evidence, threshold, GAP_SECONDS * fps, MERGE_SECONDS * fps):
         # The frames with evidence, up to the one that confirms the replay, decide its direction.
-        frames = np.arange(span.start, span.confirmed + 1)
-        frames = frames[evidence[frames] > 0]
-        is_reversed = bool(correlations[frames].sum() < 0)
+        frames_until_confirmed = np.arange(span.start, span.confirmed + 1)
+        evidence_frames = frames_until_confirmed[evidence[frames_until_confirmed] > 0]
+        is_reversed = bool(correlations[evidence_frames].sum() < 0)
 
-        # Those of them that run in this direction decide its lag.
-        runs_backwards = correlations[frames] < 0
-        frames = frames[runs_backwards] if is_reversed else frames[~runs_backwards]
-        lag = int(np.quantile(lags[frames], LAG_QUANTILE, method="lower"))
+        # The frames that agree with this direction decide the lag.
+        runs_backwards = correlations[evidence_frames] < 0
+        agreeing_frames = evidence_frames[runs_backwards == is_reversed]
+        lag = int(np.quantile(lags[agreeing_frames], LAG_QUANTILE, method="lower"))
 
-        # A loop cannot start before one period has passed, nor a reversal before its turning point.
-        earliest_start = _find_frame_after_turn(frames[0], lags[frames[0]]) if is_reversed else lag
+        if is_reversed:
+            first_frame = agreeing_frames[0]
+            earliest_start = _find_frame_after_turn(first_frame, lags[first_frame])
+        else:
+            earliest_start = lag  # Frame `lag` is the first that can repeat a frame `lag` earlier, namely frame 0.
         start = _estimate_start(span, earliest_start, fps)
-        yield Replay(start, span.stop, lag, is_reversed, span.evidence / threshold)
+        yield Replay(start=start, stop=span.stop, lag=lag, is_reversed=is_reversed, evidence=span.evidence / threshold)
 
 
 def _find_frame_after_turn(frame: int, lag: float) -> int:
@@ -110,9 +120,9 @@ def _find_frame_after_turn(frame: int, lag: float) -> int:
 def _weigh_evidence(
     distances: NDArray[np.float64], correlations: NDArray[np.float64], speeds: NDArray[np.float64]
 ) -> NDArray[np.float64]:
-    """Return each frame's evidence: by how much its motion repeats more than natural motion does.
+    """Return each frame's evidence: how far its absolute motion correlation exceeds `NATURAL_CORRELATION`.
 
-    The evidence is 0 unless the frame's image also returns.
+    The evidence is 0 if the frame's distance to its match is too large.
     """
     runs_backwards = correlations < 0
     may_retrace = np.where(runs_backwards, speeds >= CALM_SPEED, speeds >= TRAVEL_SPEED)
@@ -122,7 +132,12 @@ def _weigh_evidence(
 
 
 def _estimate_start(span: Span, earliest_start: int, fps: float) -> int:
-    """Return the first frame of a replay: its earliest possible start if the evidence agrees, or else an estimate."""
+    """Return the first frame of a replay.
+
+    The start is estimated from the first frame with evidence. If that estimate is close to `earliest_start`, the first
+    frame at which this replay is possible, then `earliest_start` is used instead. The result is never after the first
+    frame with evidence.
+    """
     # Motion is compared over a clip of about one second, so the evidence begins one clip after the replay does.
     clip_frames = CLIP_STEPS * count_step_frames(fps)
     estimate = max(1, span.start - clip_frames)

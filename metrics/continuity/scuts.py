@@ -5,7 +5,7 @@ frame rate, the result is the same as when the library reads the file itself. At
 measures the minimum scene length in seconds. We always use 15 frames, like the library version of the paper, so that
 cuts do not depend on frame timing.
 
-Example: the detector looks two frames ahead, so a cut counts in the window that contains the new scene's third frame.
+Example: the detector reports a cut two frames late. The cut at frame 60 thus counts only if the window has frame 62.
     >>> SceneCuts().window({"cuts": [20, 60]}, 0, 62)
     1.0
     >>> SceneCuts().window({"cuts": [20, 60]}, 0, 63)

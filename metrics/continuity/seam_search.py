@@ -53,7 +53,10 @@ _MIN_CHUNKS = 3
 """A video is searched only if it has room for this many of the shortest chunks."""
 
 _MAX_PERIODS_BEFORE = 3
-"""A pattern must begin within this many periods. The first chunk can be longer, and early seams can be invisible."""
+"""The first jump of a pattern must be within this many periods of the video's start.
+
+More than one period is allowed, because the first chunk can be longer, and early seams can be invisible.
+"""
 
 _STD_PER_MAD = 1.4826
 """The standard deviation of a normal distribution, in median absolute deviations."""
@@ -98,7 +101,7 @@ def guess_boundaries(signals: Mapping[str, NDArray[np.float64]], floors: Mapping
     # One or two jumps are usually cuts. The exception is one jump exactly in the middle, which may join two chunks.
     middle = num_frames // 2
     if num_frames % 2 == 0 and middle in jumps:
-        only_the_middle = range(middle, num_frames, middle)
+        only_the_middle = range(middle, num_frames, middle)  # one frame, with half of the video as its period
         patterns.append(only_the_middle)
     if not patterns:
         return None

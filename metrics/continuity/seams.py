@@ -123,7 +123,7 @@ class Seams(FlowSettings, FeatureReader):
 
     def resolved(self) -> Mapping[str, str]:
         clip = self._clip()
-        preprocess = "crop" if clip is None else clip.fitted()  # scores stored without CLIP record "crop"
+        preprocess = "crop" if clip is None else clip.fitted()  # Stored scores without CLIP have "crop" here.
         return {**super().resolved(), "clip_preprocess": preprocess}
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
@@ -201,7 +201,10 @@ def pair_signals(pairs: Arrays, frame: Arrays, image: NDArray[np.float32] | None
 def _min_neighbor_change(change_from_previous: NDArray[np.float64]) -> NDArray[np.float64]:
     """Return the smaller of each flow field's differences from the previous and the next flow field.
 
-    Example: a jump makes field 2 anomalous. That gives two large differences, but only field 2 has one on both sides.
+    A jump makes one flow field differ from both of its neighbors. Each neighbor differs on only one side, so taking the
+    smaller difference leaves a high value only at the jump.
+
+    Example: field 2 is a jump. It differs by 9 from field 1, and field 3 differs by 9 from it.
         >>> _min_neighbor_change(np.array([np.nan, 1.0, 9.0, 9.0, 1.0])).tolist()
         [1.0, 1.0, 9.0, 1.0, 1.0]
     """
@@ -224,10 +227,11 @@ def seam_contrasts(signals: Signals, seams: Sequence[int], num_frames: int) -> d
         >>> series["seam"], round(series["contrast"][0], 6)
         ([3.0], 7.0)
     """
-    chunk_edges = [0, *seams, num_frames]
+    earlier_chunk_starts = [0, *seams]
+    later_chunk_stops = [*seams[1:], num_frames]
     contrasts = np.full((len(seams), len(signals)), np.nan)
-    for row in range(len(seams)):
-        start, seam, stop = chunk_edges[row : row + 3]  # The chunks are the frames start to seam, and seam to stop.
+    for row, seam in enumerate(seams):
+        start, stop = earlier_chunk_starts[row], later_chunk_stops[row]
         seam_pair = seam - 1  # the frame pair that ends at the seam
         inner_pairs = np.concatenate([_list_pairs_within(start, seam), _list_pairs_within(seam, stop)])
         if len(inner_pairs) == 0:  # Both chunks are single frames.

@@ -1,6 +1,8 @@
-"""Find the spans of a video in which evidence accumulates, without looking ahead.
+"""Group the frames that have positive evidence of an event into spans, and keep the spans with enough evidence.
 
-Example: the first burst is too weak. The second one survives a gap of one frame.
+A span is confirmed at the frame where the running sum of its evidence reaches a threshold.
+
+Example: frame 0 alone has too little evidence. Frames 4, 5, 7 and 8 form one span, despite the gap at frame 6.
     >>> find_spans(np.array([1, 0, 0, 0, 1, 1, 0, 1, 1, 0]), threshold=3, max_gap=1, merge_gap=1)
     [Span(start=4, confirmed=7, stop=9, evidence=4.0)]
 """
@@ -28,8 +30,8 @@ def find_spans(evidence: NDArray[np.float64], threshold: float, max_gap: float, 
     Args:
         evidence: One value per frame.
         threshold: The sum that confirms a span.
-        max_gap: The number of frames without evidence that a span survives until it is confirmed.
-        merge_gap: The number of such frames that it survives afterwards.
+        max_gap: The most consecutive frames without evidence that a span may contain before it is confirmed.
+        merge_gap: Later evidence extends a confirmed span if at most this many frames lie between them.
     """
     frames = np.flatnonzero(evidence > 0)
     if not len(frames):

@@ -87,8 +87,8 @@ class TransNetCuts(FeatureReader):
 def cut_boundaries(probabilities: Sequence[float], threshold: float = 0.5) -> list[int]:
     """Return the first frame of every shot except the first.
 
-    A run of frames above the threshold is one cut, placed after the run's first frame. A run at the very start or end
-    of the video does not separate two shots and is ignored.
+    A run of consecutive frames above the threshold is one cut. The new shot begins one frame after the run's first
+    frame. A run that includes the first or the last frame of the video does not separate two shots, and is ignored.
     """
     is_high = np.asarray(probabilities) > threshold
     cuts = []

@@ -21,19 +21,25 @@ LENGTH_BANDS = (SHORT, LONG)
 
 ACCURACY_BY_LENGTH: Mapping[tuple[str, str], Mapping[LengthBand, DetectorAccuracy]] = MappingProxyType(
     {
-        (PIXELS, "4"): {SHORT: DetectorAccuracy(8, 25, 6, 89), LONG: DetectorAccuracy(0, 15, 7, 29)},
-        (TEXTURE, "4"): {SHORT: DetectorAccuracy(12, 25, 6, 89), LONG: DetectorAccuracy(1, 15, 8, 29)},
-        (DINOV2, "4"): {SHORT: DetectorAccuracy(7, 25, 6, 89), LONG: DetectorAccuracy(1, 15, 6, 29)},
+        (PIXELS, "4"): {
+            SHORT: DetectorAccuracy(missed=8, failures=25, false_alarms=6, clean=89),
+            LONG: DetectorAccuracy(missed=0, failures=15, false_alarms=7, clean=29),
+        },
+        (TEXTURE, "4"): {
+            SHORT: DetectorAccuracy(missed=12, failures=25, false_alarms=6, clean=89),
+            LONG: DetectorAccuracy(missed=1, failures=15, false_alarms=8, clean=29),
+        },
+        (DINOV2, "4"): {
+            SHORT: DetectorAccuracy(missed=7, failures=25, false_alarms=6, clean=89),
+            LONG: DetectorAccuracy(missed=1, failures=15, false_alarms=6, clean=29),
+        },
     }
 )
-"""By the variant and version of `degradation`, from `python -m bench.studies.repeats`.
-
-The four counts are the missed failures, all failures, the false alarms and all clean videos.
-"""
+"""The results of `python -m bench.studies.repeats`, by (variant, version) of `degradation` and by video length."""
 
 
 def find_accuracy(variant: str, version: str, seconds: float) -> tuple[LengthBand, DetectorAccuracy] | None:
-    """Return the band of a duration with the accuracy on its test videos, or None if that was not measured."""
+    """Return the length band that contains `seconds` and the accuracy in that band, or None if it was not measured."""
     for band, accuracy in ACCURACY_BY_LENGTH.get((variant, version), {}).items():
         if band.start <= seconds < band.stop:
             return band, accuracy

@@ -1,6 +1,10 @@
 """Find keyframes and repeated frames. They come from the encoding of a video, and are not part of its content.
 
-Both functions read the series of `stillness`, and return one flag per frame pair. Pair i ends at frame i + 1.
+At a keyframe, the codec refreshes the fine detail of the whole image, which can look like a small jump. Frames are
+repeated when a video is converted to a higher frame rate.
+
+Both functions read the series of the metric `stillness`, and return one flag per frame pair. Pair i consists of frames
+i and i + 1.
 
 Example: 8 images per second, stored at 24 fps.
     >>> mark_repeated_frames({"difference": [0.1, 0.1, 6.0] * 20}, fps=24.0)[3:9].tolist()
@@ -23,7 +27,7 @@ MAX_HOLD_SECONDS = 0.5
 """The longest time for which a conversion of the frame rate repeats a frame."""
 
 REPEAT_RATIO = 0.25
-"""A repeated frame differs from its predecessor by at most this fraction of the steps before and after it."""
+"""The difference at a repeated frame is below this fraction of the largest differences just before and after it."""
 
 MAX_REPEAT_DIFFERENCE = 2.0
 """The mean absolute difference, in gray levels, that compression leaves between a frame and its repetition."""
@@ -32,7 +36,7 @@ CADENCE_SECONDS = 2.0
 """The time on either side of a repeated frame in which other repeats are counted."""
 
 MIN_REPEATED_FRACTION = 0.15
-"""A conversion of the frame rate repeats at least this fraction of the frames in that time."""
+"""A conversion of the frame rate repeats at least this fraction of the frames within `CADENCE_SECONDS`."""
 
 
 def mark_possible_keyframes(stillness: SeriesLike) -> NDArray[np.bool_]:
@@ -50,7 +54,7 @@ def mark_repeated_frames(
         return np.zeros(0, bool)
     difference = to_array(stillness, "difference")
 
-    # A repeat is a tiny difference with a real step shortly before it, and another one shortly after it.
+    # A repeat is a tiny difference with a much larger one shortly before it, and another one shortly after it.
     largest_before, largest_after = _find_largest_around(difference, reach=max(1, round(hold_seconds * fps)))
     is_between_steps = difference < REPEAT_RATIO * np.minimum(largest_before, largest_after)
     is_tiny = difference <= MAX_REPEAT_DIFFERENCE

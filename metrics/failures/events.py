@@ -1,4 +1,8 @@
-"""Find the breaks of motion and continuity in a video: jumps, resets, freezes, loops, reversals and moving stills."""
+"""Collect the events in a video from all detectors: jumps, resets, freezes, loops, reversals and moving stills.
+
+A jump is an abrupt change between adjacent frames. A reset is a sudden return to the video's opening. A moving still is
+a single image that only pans, zooms or rotates.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,14 @@ from metrics.motion.moving_stills import has_rigid_series
 
 
 def find_events(series: SeriesByMetric, fps: float, seams: Sequence[int], switches: Switches) -> list[Finding]:
-    """Return the events that no prompt requests. `fps` is 0 if the frame rate is unknown."""
+    """Return all events, except the cuts and resets that the video's prompts request.
+
+    Args:
+        series: The stored series of the video, by metric.
+        fps: The frame rate, or 0 if it is unknown.
+        seams: The first frame of each chunk after the first.
+        switches: The frames at which the prompt changes.
+    """
     fps = fps or ASSUMED_FPS
     jumps = find_jumps_and_resets(series, fps, seams)
     repeats = list(find_repeats(series, fps, [jump.frame for jump in jumps]))
@@ -31,7 +42,7 @@ def find_events(series: SeriesByMetric, fps: float, seams: Sequence[int], switch
 
 
 def find_jumps_and_resets(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> list[Finding]:
-    """Return the resets, and the jumps that are not part of a reset."""
+    """Return the resets and the jumps. A jump within `RETURN_SECONDS` of a reset is part of it, and is left out."""
     resets = list(find_resets(series, fps))
     radius = round(RETURN_SECONDS * fps)
     frames_of_resets = {reset.frame + offset for reset in resets for offset in range(-radius, radius + 1)}
@@ -40,10 +51,10 @@ def find_jumps_and_resets(series: SeriesByMetric, fps: float, seams: Sequence[in
 
 
 def list_checkable_events(series: SeriesByMetric) -> frozenset[Kind]:
-    """Return which of resets, loops, reversals and moving stills a video's stored series can show.
+    """Return the kinds of event that can be detected from a video's stored series.
 
-    Scores of releases up to 0.6.0 show a loop only if it is exact, short and fills most of the video. That does not
-    count as a check.
+    Only resets, loops, reversals and moving stills are considered. Their series are missing in scores of older
+    releases. Releases up to 0.6.0 flagged some exact loops, but missed too many to count as a check for loops.
     """
     stillness = series.get("stillness", {})
     kinds: set[Kind] = set()

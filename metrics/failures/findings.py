@@ -32,12 +32,12 @@ Kind = Literal[
     "moving_still",
 ]
 
+# Caution: the string "loop" means a reset. Earlier releases published these two strings, so they cannot change.
 RESET: Final = "loop"
-LOOP: Final = "repeat"
-"""The kinds of a return to the opening (`RESET`), and of a replay of earlier frames (`LOOP`).
+"""The kind for a sudden return to the video's opening."""
 
-The strings do not match the names, but they cannot change: releases have offered them in the table of breaks.
-"""
+LOOP: Final = "repeat"
+"""The kind for a replay of earlier frames."""
 
 SeriesByMetric = Mapping[str, Mapping[str, Sequence[float | None]]]
 """The stored series of a video, by metric and series name."""
@@ -59,7 +59,7 @@ class Finding(NamedTuple):
         metric: The metric whose score shows the break.
         size: The size of the effect, in `unit`.
         unit: The unit of `size`.
-        label: The kind in the detector's own words, if they are more specific than `kind`.
+        label: A more specific name than `kind` to show to users, such as "jump" for a "cut" within one scene.
     """
 
     frame: int

@@ -1,10 +1,12 @@
-"""Find freezes: brief ones, which are breaks, and lasting ones, which are failures.
+"""Find freezes. A brief freeze is reported as an event, and a lasting freeze makes the video fail.
 
-Both start from the frame pairs that `stillness` marks as frozen. A quiet scene has such pairs too, above all after
-compression. So frozen pairs are a freeze only in one of two cases:
+Frame pair i consists of frames i and i + 1. The metric `stillness` marks a pair as frozen if its frames are nearly the
+same. A quiet scene has such pairs too, especially after compression. A run of frozen pairs is therefore a freeze only
+in one of two cases:
 
 - No small area keeps moving, according to the series `local_change`.
-- A moving video loses nearly all of its motion at once. A small area, such as an on-screen timer, may then keep moving.
+- A moving video loses nearly all of its motion at once (a standstill). A small area, such as an on-screen timer, may
+  then keep moving.
 
 Results of releases up to 0.7.0 lack `local_change`, and are judged by their frozen pairs alone.
 """
@@ -22,16 +24,19 @@ from metrics.failures.findings import NEIGHBORHOOD, Array, Finding, SeriesByMetr
 from metrics.motion.local_change import LOCAL_CHANGE, count_lag_frames
 
 FROZEN_SECONDS = 0.4
-"""The shortest freeze that counts as a break."""
+"""The shortest freeze that is reported as an event."""
 
 FREEZE_SECONDS = 4.0
 """The shortest freeze that is a failure. Generated videos of calm scenes pause for up to 3 s."""
 
 QUIET_FREEZE_SECONDS = 15.0
-"""The shortest failure if the motion dies down gradually. In footage of fixed cameras, nothing moves for up to 11 s."""
+"""If the motion fades gradually, a freeze must last this long to be a failure.
+
+Real footage from fixed cameras shows no motion for up to 11 s.
+"""
 
 MIN_FROZEN_FRACTION = 0.9
-"""The fraction of frame pairs that are frozen during a freeze. A keyframe changes even a frozen picture slightly."""
+"""At least this fraction of a lasting freeze's pairs are frozen. A keyframe changes even a frozen picture slightly."""
 
 VISIBLE_CHANGE = 5
 """The `local_change`, in gray levels, from which something moves. Compression changes a frozen picture by less."""
@@ -40,10 +45,13 @@ ROUNDING_CHANGE = 1
 """The largest `local_change` between two copies of one picture."""
 
 MIN_FREEZE_PAIRS = 3
-"""The fewest frozen frame pairs that count as a break, at any frame rate."""
+"""A freeze is reported as an event only if it has at least this many frozen pairs, at any frame rate."""
 
 MIN_MOVING_FRACTION = 0.25
-"""Motion stops abruptly if this fraction of the last second's frame pairs were not frozen. Others may be repeats."""
+"""A video is moving if at least this fraction of the pairs in one second are not frozen.
+
+The fraction is low, because a video that was converted to a higher frame rate repeats many frames.
+"""
 
 STANDSTILL_RATIO = 25.0
 """A video counts as stopped if its mean frame difference drops by this factor. Clean videos reach up to 18."""
@@ -62,7 +70,14 @@ def find_freezes(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
         is_quiet_scene = motion.keeps_moving_locally(start, stop) and not motion.comes_to_standstill(start)
         if not is_quiet_scene:
             first_repeat = start + 1  # the second frame of the first frozen pair
-            yield Finding(first_repeat, "freeze", length / min_length, "stillness", float(length), "frames")
+            yield Finding(
+                frame=first_repeat,
+                kind="freeze",
+                evidence=length / min_length,
+                metric="stillness",
+                size=float(length),
+                unit="frames",
+            )
 
 
 def find_lasting_freeze(series: SeriesByMetric, fps: float, first_pair: int = 0) -> int | None:
@@ -77,9 +92,10 @@ def find_lasting_freeze(series: SeriesByMetric, fps: float, first_pair: int = 0)
 
 
 def can_rule_out_freeze(series: SeriesByMetric, seconds: float) -> bool:
-    """Return whether finding no lasting freeze proves that a video of this duration is not frozen.
+    """Return whether a video of this duration is certainly not frozen if `find_lasting_freeze` finds nothing.
 
-    In a video of 6 s, a freeze of 3 s is too short to be found. Such a short video must therefore also show motion.
+    A short video could be frozen for half of its length and still have no freeze of `FREEZE_SECONDS`. It must therefore
+    show motion in most of its frames.
     """
     if seconds >= 2 * FREEZE_SECONDS:
         return True
@@ -129,7 +145,10 @@ class _Motion:
         return list(zip(edges[::2], edges[1::2], strict=True))
 
     def list_lasting_starts(self, first_pair: int) -> list[int]:
-        """Return the frozen pairs from `first_pair` on that begin `FREEZE_SECONDS` of nearly all frozen pairs."""
+        """Return the pairs from `first_pair` on at which a lasting freeze may start.
+
+        Such a pair is frozen, and so are nearly all pairs in the `FREEZE_SECONDS` that begin with it.
+        """
         if len(self.is_frozen) < self.lasting_pairs:
             return []
         frozen_fractions = sliding_window_view(self.is_frozen, self.lasting_pairs).mean(axis=1)
@@ -156,7 +175,10 @@ class _Motion:
         return bool(motion_before >= STANDSTILL_RATIO * motion_after)
 
     def stops_everywhere(self, start: int, *, is_opening: bool) -> bool:
-        """Return whether the frozen pairs from `start` on are a freeze, and not a pause in a quiet scene."""
+        """Return whether the frozen pairs from `start` on are a freeze, and not a pause in a quiet scene.
+
+        `is_opening` is true if `start` is the first pair that is searched, so that no motion before it is required.
+        """
         if self.local_change is None:  # Older results are judged by their frozen pairs alone.
             return True
         if self._still_moves_somewhere(start):
@@ -166,7 +188,7 @@ class _Motion:
         return self._stops_abruptly(start) or self._stays_quiet(start, is_opening=is_opening)
 
     def _still_moves_somewhere(self, start: int) -> bool:
-        """Return whether a small area moves in the first second from `start`, or in most of `FREEZE_SECONDS`."""
+        """Return whether a small area moves in the first second from `start`, or during most of `FREEZE_SECONDS`."""
         changes = self._select_changes_during(start, FREEZE_SECONDS)
         return bool(changes[0] >= VISIBLE_CHANGE or np.median(changes) >= VISIBLE_CHANGE)
 
@@ -181,7 +203,10 @@ class _Motion:
         return self._was_moving(start) and bool(self.local_change[start] >= VISIBLE_CHANGE)
 
     def _stays_quiet(self, start: int, *, is_opening: bool) -> bool:
-        """Return whether nothing moves for `QUIET_FREEZE_SECONDS`, or in the whole of a shorter video."""
+        """Return whether nothing moves for `QUIET_FREEZE_SECONDS` from `start` on.
+
+        If the video ends sooner, return True only if nothing has moved since its opening.
+        """
         has_enough_time_left = start + QUIET_FREEZE_SECONDS * self.fps <= len(self.is_frozen)
         if not (has_enough_time_left or is_opening):
             return False
@@ -196,14 +221,15 @@ class _Motion:
         return slice(max(0, start - self.one_second), start)
 
     def _select_changes_during(self, start: int, seconds: float) -> Array:
-        """Return the local changes within this many seconds from `start` on, and within at least one second."""
+        """Return the local changes in the `seconds` from frame `start` on. The range is at least one second long."""
         length = max(round(seconds * self.fps), self.one_second)
         return self._select_local_changes(first_frame=start, last_frame=start + length)
 
     def _select_local_changes(self, first_frame: int, last_frame: int) -> Array:
-        """Return the values of `local_change` that compare two frames within a range, including its last frame.
+        """Return the values of `local_change` that compare two frames from `first_frame` to `last_frame` inclusive.
 
-        At 10 fps, the value of frame 30 compares frames 20 and 30. So the range 20 to 60 has the values 30 to 60.
+        Each value compares a frame with the frame one second earlier. The values of the range's first second are
+        therefore left out, because they involve frames before the range.
         """
         if self.local_change is None:
             return np.zeros(0)

@@ -1,7 +1,11 @@
-"""Find jumps between adjacent frames: cuts, visible seams and flashes.
+"""Find jumps: abrupt changes between adjacent frames.
 
-A jump stands out from the differences between the pictures around it. Repeated frames and keyframes do not count.
-`steps` measures each step from one picture to the next, and this module classifies the steps.
+A step is a pair of adjacent frames whose second frame is not a mere repeat. The module `steps` measures each step. This
+module classifies the steps that are much larger than the steps around them:
+
+- A seam is a jump at a boundary between two generated chunks.
+- A flash is a jump in brightness or contrast that keeps the layout of the image.
+- A cut is any other jump, unless a keyframe of the codec explains it.
 """
 
 from __future__ import annotations
@@ -25,13 +29,19 @@ JUMP_UNIT = "× the usual difference"
 """The unit of a jump's size: a multiple of the median frame difference around it."""
 
 KEYFRAME_RATIO = 1.5
-"""A keyframe that a detector takes for a cut is at least this many times the median frame difference around it."""
+"""A detected cut can be a keyframe only if its frame difference is at least this many times the median around it."""
 
 SEAM_CONTRAST = 1.5
-"""The contrast at which a declared seam is visible, if half of a video's seams reach it. See the `seams` metric."""
+"""The minimum contrast of a visible seam, provided that at least half of the video's seams reach it.
+
+The metric `seams` measures the contrast: the change at a chunk boundary, divided by the change within the chunks.
+"""
 
 ISOLATED_SEAM_CONTRAST = 2.0
-"""The contrast that a seam needs otherwise. In real videos, about one ordinary frame pair in ten reaches 1.5."""
+"""The minimum contrast of a visible seam if fewer than half of the seams reach `SEAM_CONTRAST`.
+
+It is higher, because about one ordinary frame pair in ten reaches `SEAM_CONTRAST` by chance.
+"""
 
 
 def read_differences(series: SeriesByMetric) -> Array | None:
@@ -46,10 +56,10 @@ def read_cuts(detector: Series) -> list[int]:
 
 
 def find_jumps(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> Iterator[Finding]:
-    """Yield every jump between adjacent pictures, classified as a seam, flash or cut.
+    """Yield every jump, classified as a seam, flash or cut. `seams` has the first frame of each later chunk.
 
-    A cut is labelled "jump" unless the scene changes. Without a series of frame differences, the cuts of the detectors
-    are used unfiltered.
+    A cut within one scene gets the label "jump". If no metric stored frame differences, yield the cuts that
+    `CUT_DETECTORS` found instead.
     """
     detector_by_cut = {cut: detector for detector in CUT_DETECTORS for cut in read_cuts(series.get(detector, {}))}
     difference = read_differences(series)
@@ -60,13 +70,21 @@ def find_jumps(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> Iter
     steps = measure_steps(series, difference, fps, detector_by_cut)
     contrast_by_frame = _read_seam_contrasts(series.get("seams", {}))
     min_contrast = _choose_min_contrast(contrast_by_frame.values())
+    # Examine the large steps, and every step for which the metric `seams` has measured a contrast.
     is_measured_seam = np.isin(steps.frames, np.array([*contrast_by_frame], np.float64))
     candidates = np.flatnonzero(~steps.is_small | is_measured_seam)
     for step in candidates.tolist():
         frame = int(steps.frames[step])
         contrast = contrast_by_frame.get(frame) or 0.0
         if contrast >= min_contrast:
-            yield Finding(frame, "seam", contrast / SEAM_CONTRAST, "seams", contrast, "× inside of chunks")
+            yield Finding(
+                frame=frame,
+                kind="seam",
+                evidence=contrast / SEAM_CONTRAST,
+                metric="seams",
+                size=contrast,
+                unit="× inside of chunks",
+            )
         elif jump := _classify_step(steps, step, is_at_seam=frame in seams):
             yield jump
 
@@ -76,17 +94,19 @@ def _describe_detected_cuts(detector_by_cut: Mapping[int, str]) -> Iterator[Find
     for frame, detector in detector_by_cut.items():
         follows_another_cut = frame - 1 in detector_by_cut
         if not follows_another_cut:
-            yield Finding(frame, "cut", 1.0, detector, 1.0, "cut")
+            yield Finding(frame=frame, kind="cut", evidence=1.0, metric=detector, size=1.0, unit="cut")
 
 
 def _read_seam_contrasts(seams: Series) -> dict[float | None, float | None]:
-    """Return the contrast of each declared seam by frame, without the CLIP signal.
+    """Return the contrast of each declared seam, by frame.
 
-    Pretrained CLIP does not tell a jump from ordinary motion, and the thresholds were chosen without it.
+    The stored contrast is the geometric mean of several signals. If CLIP is one of them, recompute the mean without it.
+    CLIP cannot tell a jump from ordinary motion, and the thresholds were chosen without it.
     """
     contrasts = seams.get("contrast", ())
     if "clip" in seams:
-        signals = np.array([seams[name] for name in NOISE_FLOORS if name != "clip"], np.float64)
+        signal_names = [name for name in NOISE_FLOORS if name != "clip"]  # `NOISE_FLOORS` has a key for each signal.
+        signals = np.array([seams[name] for name in signal_names], np.float64)  # [signals, seams]
         geometric_means = np.exp(np.log(signals).mean(axis=0))
         contrasts = to_json_list(geometric_means)
     return dict(zip(seams.get("seam", ()), contrasts, strict=True))
@@ -113,11 +133,23 @@ def _classify_step(steps: Steps, step: int, *, is_at_seam: bool) -> Finding | No
 
 
 def _describe_jump(frame: int, kind: Kind, ratio: float, label: str = "") -> Finding:
-    return Finding(frame, kind, ratio / MIN_JUMP_RATIO, "stillness", ratio, JUMP_UNIT, label)
+    return Finding(
+        frame=frame,
+        kind=kind,
+        evidence=ratio / MIN_JUMP_RATIO,
+        metric="stillness",
+        size=ratio,
+        unit=JUMP_UNIT,
+        label=label,
+    )
 
 
 def count_encoding_cuts(series: SeriesByMetric, fps: float) -> int:
-    """Return how many of the cuts of SCuts are not jumps, but look like a keyframe or lie beside a repeated frame."""
+    """Return how many of the cuts that the metric `scuts` found are artifacts of the video's encoding.
+
+    Such a cut is not near any result of `find_jumps`, and it either looks like a keyframe or is beside a repeated
+    frame.
+    """
     cuts = read_cuts(series.get("scuts", {}))
     difference = read_series(series, "stillness", "difference") if cuts else None
     if difference is None:

@@ -1,6 +1,7 @@
-"""Find the spans in which a video shows nothing new: loops, reversals and moving stills.
+"""Find the spans in which a video shows nothing new, from the stored series of the metric `stillness`.
 
-All of them are read from the series of `stillness`.
+- A loop plays earlier frames again, and a reversal plays them backwards. Both are called replays.
+- A moving still is a single image that only pans, zooms or rotates.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from metrics.motion.stillness import MIN_LOOP_FRACTION
 from metrics.stability.variants import ScoreLike
 
 SEAM_TOLERANCE_SECONDS = 0.75
-"""A jump this close to the estimated start of a replay is its exact start."""
+"""The start of a replay is only an estimate. If the video jumps within this time of it, the jump is the start."""
 
 
 def find_repeats(series: SeriesByMetric, fps: float, jumps: Collection[int]) -> Iterator[Finding]:
@@ -23,24 +24,57 @@ def find_repeats(series: SeriesByMetric, fps: float, jumps: Collection[int]) -> 
         nearby_jumps = [jump for jump in jumps if abs(jump - replay.start) <= SEAM_TOLERANCE_SECONDS * fps]
         start = min(nearby_jumps, default=replay.start)
         if replay.is_reversed:
-            yield Finding(start, "reversal", replay.evidence, "stillness", float(replay.stop - start), "frames")
+            yield Finding(
+                frame=start,
+                kind="reversal",
+                evidence=replay.evidence,
+                metric="stillness",
+                size=float(replay.stop - start),
+                unit="frames",
+            )
         else:
-            yield Finding(start, LOOP, replay.evidence, "stillness", float(replay.lag), "frames per loop", "loop")
+            yield Finding(
+                frame=start,
+                kind=LOOP,
+                evidence=replay.evidence,
+                metric="stillness",
+                size=float(replay.lag),
+                unit="frames per loop",
+                label="loop",
+            )
 
 
 def find_flagged_loop(stillness: ScoreLike | None) -> Iterator[Finding]:
-    """Yield the exact loop that releases up to 0.6.0 stored in `parts`, without a series."""
+    """Yield the loop in a score of releases up to 0.6.0, if it has one.
+
+    These releases stored no replay series. They recorded an exact loop of the whole video in `parts` instead.
+    """
     if stillness is None or stillness.parts.get("flag") != "loop" or has_replay_series(stillness.series):
         return
-    period = int(stillness.parts.get("period") or 0)
-    fraction = float(stillness.parts.get("repeated_share") or 0)
-    evidence = fraction / MIN_LOOP_FRACTION
-    if period:
-        yield Finding(period, LOOP, evidence, "stillness", 100 * fraction, "% of its frames repeat", "loop")
+    frames_per_loop = int(stillness.parts.get("period") or 0)
+    repeated_fraction = float(stillness.parts.get("repeated_share") or 0)
+    if frames_per_loop:
+        first_repeated_frame = frames_per_loop  # The loop begins at frame 0, so it first repeats one period later.
+        yield Finding(
+            frame=first_repeated_frame,
+            kind=LOOP,
+            evidence=repeated_fraction / MIN_LOOP_FRACTION,
+            metric="stillness",
+            size=100 * repeated_fraction,
+            unit="% of its frames repeat",
+            label="loop",
+        )
 
 
 def find_moving_stills(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
     """Yield the start of every span in which one image only pans, zooms or rotates."""
     for span in find_still_spans(series.get("stillness", {}), fps):
-        length = float(span.stop - span.start)
-        yield Finding(span.start, "moving_still", span.evidence, "stillness", length, "frames", "moving still")
+        yield Finding(
+            frame=span.start,
+            kind="moving_still",
+            evidence=span.evidence,
+            metric="stillness",
+            size=float(span.stop - span.start),
+            unit="frames",
+            label="moving still",
+        )

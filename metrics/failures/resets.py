@@ -1,13 +1,16 @@
 """Find resets: sudden returns to the opening of a video, also known as sink collapse.
 
-The distance to the opening drops within a few frames, after it has been large for a while. Natural motion can also
-lower that distance, as in an orbit or when a person leaves a room. So the return must also be faster than the motion
-around it. The thresholds were chosen on resets of LongLive and HunyuanVideo, with camera footage as a control.
+The metric `collapse` stores each frame's distance to the opening. At a reset, this distance drops within a few frames,
+after it has been large for a while. Natural motion can also lower it, as when a camera orbits or a person leaves a
+room. So the return must also be faster than the motion around it. The thresholds were chosen on resets of LongLive and
+HunyuanVideo, with camera footage as a control.
 
-At 10 fps, a return that ends at frame 104 is judged by these frames:
+The code uses these terms, shown for a return that ends at frame 104 of a video with 10 fps:
 
-    80 to 99      the absence, in which the video is far from its opening (`AWAY_SECONDS`)
-    100 to 104    the return, from `start` to `end` (`RETURN_SECONDS`); its fastest frame is the `peak`
+    absence    frames 80 to 99, in which the video is far from its opening (`AWAY_SECONDS`)
+    return     frames 100 (`start`) to 104 (`end`), in which the distance falls (`RETURN_SECONDS`)
+    peak       the frame of the return that differs most from the frame before it
+    drop       the fraction by which the distance falls, from 0 (not at all) to 1 (back at the opening)
 """
 
 from __future__ import annotations
@@ -32,8 +35,8 @@ class DistanceScale(NamedTuple):
 
     Attributes:
         name: The name of the series.
-        min_departure: A drop is measured relative to at least this distance, so that tiny movements do not count.
-        min_drop: The fraction of the distance that a reset undoes.
+        min_departure: The smallest denominator of a drop. It keeps tiny movements from giving large drops.
+        min_drop: The smallest drop that can be a reset.
     """
 
     name: str
@@ -41,29 +44,32 @@ class DistanceScale(NamedTuple):
     min_drop: float
 
 
-SCALES = (DistanceScale("opening_distance", 0.2, 0.42), DistanceScale("distance", 10.0, 0.35))
+SCALES = (
+    DistanceScale("opening_distance", min_departure=0.2, min_drop=0.42),
+    DistanceScale("distance", min_departure=10.0, min_drop=0.35),
+)
 """In order of preference. Releases up to 0.6.0 stored only `distance`, which also responds to brightness."""
 
 RETURN_SECONDS = 0.5
 """The time within which the distance drops."""
 
 AWAY_SECONDS = 2.0
-"""The time for which the video was away before. This spares an object that briefly passes in front of the lens."""
+"""The length of the absence. An object that passes in front of the lens for a shorter time causes no reset."""
 
 FULL_DROP = 0.75
-"""A return that undoes this fraction of the distance is complete."""
+"""A return with at least this drop is complete. A return with a smaller drop is partial."""
 
 MAX_CLOSER_FRACTION = 0.15
-"""After a partial return, at most this fraction of the earlier frames were closer to the opening."""
+"""A partial return counts only if at most this fraction of the earlier frames were even closer to the opening."""
 
 MIN_PIXEL_DROP = 0.25
-"""A partial return also undoes this fraction of the distance in gray levels. A merely similar layout does not."""
+"""A partial return counts only if the distance in gray levels drops this much too. A similar layout is not enough."""
 
 MIN_PIXEL_DEPARTURE = 20.0
-"""That fraction is measured relative to at least this many gray levels."""
+"""The smallest denominator of the drop in gray levels."""
 
 MIN_SLOWDOWN = 1.6
-"""A reset that does not stand out is still this much faster than the motion a second later. A camera keeps moving."""
+"""If the peak is less than this many times as fast as the motion after the return, a moving camera may explain it."""
 
 MIN_VISIBLE_STEP = 10.0
 """A return is a visible jump if one frame changes by this many gray levels. A swinging leaf changes less."""
@@ -78,7 +84,7 @@ MIN_SPEEDUP = 1.4
 """A reset's largest frame difference is at least this many times the median before it. An orbit keeps its speed."""
 
 MIN_PEAK_RATIO = 1.15
-"""If the changed fraction is unknown, that difference must also exceed the largest one before it by this factor."""
+"""For results without `changed_fraction`: the peak must be this many times as fast as any frame of the absence."""
 
 
 def select_scale(series: SeriesByMetric) -> DistanceScale | None:
@@ -115,11 +121,19 @@ def find_resets(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
     )
     returns = sorted([*search.find_returns(), *search.find_jumps_back()])
     for frame, drop in _merge_returns(returns, max_frames=2 * search.return_frames):
-        yield Finding(frame, RESET, drop / scale.min_drop, "collapse", 100 * drop, "% of the way back", "reset")
+        yield Finding(
+            frame=frame,
+            kind=RESET,
+            evidence=drop / scale.min_drop,
+            metric="collapse",
+            size=100 * drop,
+            unit="% of the way back",
+            label="reset",
+        )
 
 
 class _Return(NamedTuple):
-    """A return to the opening: the frame with its largest change, and the fraction of the distance that it undoes."""
+    """A return to the opening, given by its peak frame and its drop."""
 
     frame: int
     drop: float
@@ -137,12 +151,15 @@ def _merge_returns(returns: Sequence[_Return], max_frames: int) -> list[_Return]
 
 
 def _measure_speed(difference: Array, fps: float) -> Array:
-    """Return each frame's difference from the previous picture. A repeated frame keeps the value of its picture."""
+    """Return each frame's speed: its difference from the previous frame, plus `NOISE_FLOOR`.
+
+    A frame that was only repeated to raise the frame rate gets the speed of the frame that it repeats.
+    """
     is_repeated = mark_repeated_frames({"difference": difference}, fps)
     # Replace each repeat by the latest pair that is not one. If pairs 2 and 3 repeat, this gives 0, 1, 1, 1, 4.
     pairs = np.arange(len(difference))
     source_pairs = np.maximum.accumulate(np.where(is_repeated, 0, pairs))
-    by_frame = np.concatenate([difference[:1], difference[source_pairs]])  # Frame 0 borrows the first pair's value.
+    by_frame = np.concatenate([difference[:1], difference[source_pairs]])  # Frame 0 gets the speed of frame 1.
     return by_frame + NOISE_FLOOR
 
 
@@ -188,9 +205,10 @@ class _ResetSearch:
                 yield _Return(peak, float(drops[end]))
 
     def find_jumps_back(self) -> Iterator[_Return]:
-        """Yield the complete returns within one frame, which need no long absence.
+        """Yield the complete returns that take a single frame. These count even after a short absence.
 
-        The jump must exceed all motion since the video left. Otherwise it is the end of a flash or an occlusion.
+        The jump back must be much faster than any motion since the video left its opening. This excludes the end of a
+        flash or an occlusion, which also begins with a jump.
         """
         drops = self._measure_drops(before=_delay(self.distance, num_frames=1))
         for frame in np.flatnonzero(drops >= FULL_DROP).tolist():
@@ -199,19 +217,20 @@ class _ResetSearch:
                 yield _Return(frame, float(drops[frame]))
 
     def _find_departure(self, jump: int) -> int:
-        """Return the frame at which the video left its opening, at most `AWAY_SECONDS` before it jumps back.
+        """Return the frame at which the video left its opening, given the frame at which it jumps back.
 
-        That is the last frame with at most half of the distance from which the video jumps.
+        This is the last frame that was at most half as far from the opening as the frame before the jump. The result is
+        at most `AWAY_SECONDS` before the jump.
         """
         distance_before_jump = self.distance[jump - 1]
         close_frames = np.flatnonzero(self.distance[:jump] <= distance_before_jump / 2)
         return int(max(jump - self.away_frames, close_frames.max(initial=0)))
 
     def _measure_distance_while_away(self) -> Array:
-        """Return, for each frame, the smallest distance during the absence before a return that would end there."""
+        """Treat each frame as the end of a return, and return the smallest distance during that return's absence."""
         padded = np.pad(self.distance, (self.away_frames - 1, 0))  # Before its first frame, the video is at distance 0.
         smallest_up_to_frame = stack_windows(padded, width=self.away_frames).min(axis=0)
-        return _delay(smallest_up_to_frame, self.return_frames)  # The absence ends where the return begins.
+        return _delay(smallest_up_to_frame, self.return_frames)  # The absence ends this long before the return does.
 
     def _select_absence(self, start: int) -> slice:
         """Return the frames of the absence before a return that begins at `start`."""
@@ -231,7 +250,7 @@ class _ResetSearch:
         return bool(pixel_drop >= MIN_PIXEL_DROP and closer_fraction <= MAX_CLOSER_FRACTION)
 
     def _is_visible(self, start: int, peak: int) -> bool:
-        """Return whether a return that begins at `start` and is fastest at `peak` is a jump or a fade, not a twitch."""
+        """Return whether a return is large enough to see, either as a jump at its peak or as a fade."""
         distance_before = self.pixel_distance[start - 1]
         closest_after_peak = self.pixel_distance[peak : peak + self.return_frames].min()
         fade = distance_before - closest_after_peak
@@ -250,7 +269,7 @@ class _ResetSearch:
         if peak_ratio >= ISOLATED_JUMP_RATIO:
             return True
 
-        # The return is fast, but no isolated jump. It counts only if a moving camera or subject cannot explain it.
+        # The peak is only moderately fast. It counts only if a moving camera or subject cannot explain it.
         if self._keeps_moving(before, peak):
             return False
         if self.changed_fraction is None:

@@ -1,7 +1,7 @@
-"""The ways in which a video can fail, and the frame at which it first does.
+"""Define the ways in which a video can fail, and find the frame at which each failure begins.
 
-`FAILURE_KINDS` is the only list of them. A new kind needs a rule that finds its first frame, and an entry there.
-Stagnation, a new subject and a single jump are not failures, because a prompt may ask for them.
+`FAILURE_KINDS`, at the end of this file, lists them all. To add a kind, write a function that finds its first frame,
+and add an entry there. Stagnation, a new subject and a single jump are not failures, because a prompt may ask for them.
 
 Example: a video of 10 fps that freezes after its twentieth frame.
     >>> from metrics.api import Score
@@ -34,10 +34,13 @@ BROKEN = "broken"
 STILLNESS = "stillness"
 
 MILD_SEVERITY = 2.0
-"""A degradation that stays below this severity is mild. It is no failure if the video recovers from it."""
+"""A degradation below this severity is mild. It does not count as a failure if the video recovers from it."""
 
 MAX_EXCUSED_SECONDS = 20.0
-"""The seconds of degradation that a video need not make up for. Clean videos need up to 19 s. See `_has_recovered`."""
+"""After a degradation of up to this length, any recovery counts. A longer one needs a longer recovery.
+
+With a value below 19 s, some clean videos would count as failed. See `_has_recovered`.
+"""
 
 RECURRING_JUMPS = 3
 """Cuts and flashes count as recurring once there have been this many within `RECURRENCE_SECONDS`."""
@@ -52,10 +55,10 @@ OPTIONAL_SERIES = (
     (STILLNESS, "thumbnail_difference"),
     *(("collapse", name) for name in OPENING_SERIES),
 )
-"""The series, as (metric, name), that refine a rule which also works without them. Older results lack some."""
+"""The series, as (metric, name), that make a rule more accurate but are not required. Older results lack some."""
 
 IGNORED_METRICS = ("seams", *CUT_DETECTORS)
-"""A jump counts the same whether or not the chunks are declared, and whichever cut detector was run."""
+"""The rules do not read these metrics, so that their result is the same whether or not these metrics were run."""
 
 
 @dataclass(frozen=True)
@@ -93,7 +96,7 @@ class ScoredVideo:
     def events(self) -> list[Finding]:
         """The breaks of motion and continuity, in the order in which they happen."""
         events = [
-            *find_events(self.series, self.fps, (), self.switches),
+            *find_events(self.series, self.fps, seams=(), switches=self.switches),
             *find_flagged_loop(self.scores.get(STILLNESS)),
         ]
         return sorted(events, key=lambda event: event.frame)
@@ -105,7 +108,7 @@ class Failures:
 
     Attributes:
         first_frames: The first frame of each kind of failure that the video has, in the order of `FAILURE_KINDS`.
-        checked: The kinds of failure that its scores can show.
+        checked: The kinds of failure for which the video has the required scores.
         num_frames: The number of scored frames.
         fps: The frame rate.
         optional_series: The entries of `OPTIONAL_SERIES` that the rules read.
@@ -195,10 +198,10 @@ def _join_relapses(spans: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:
 
 
 def _has_recovered(video: ScoredVideo, start: int, stop: int) -> bool:
-    """Return whether a video goes on for long enough after it was degraded in frames start <= i < stop.
+    """Return whether enough of the video follows a degradation in frames start <= i < stop to count as a recovery.
 
-    It must go on for as long as the degradation lasted, less `MAX_EXCUSED_SECONDS`. So 30 s of degradation require
-    10 s of video afterwards, and 20 s or less require only a single frame.
+    The rest of the video must be as long as the degradation minus `MAX_EXCUSED_SECONDS`, and at least one frame. For
+    example, 30 s of degradation must be followed by 10 s of video.
     """
     degraded_frames = stop - start
     excused_frames = int(MAX_EXCUSED_SECONDS * video.fps)
@@ -208,7 +211,7 @@ def _has_recovered(video: ScoredVideo, start: int, stop: int) -> bool:
 
 
 def _find_first_event(kind: Kind, video: ScoredVideo) -> int | None:
-    """Return the frame of the first event of a kind. An event in the shared first chunk is dated to its end."""
+    """Return the frame of the first event of a kind, or the end of the shared first chunk if that is later."""
     for event in video.events:
         if event.kind == kind:
             return max(event.frame, video.shared_frames)
@@ -229,10 +232,11 @@ def _find_lasting_freeze(video: ScoredVideo) -> int | None:
 
 
 def _find_recurring_jumps(kind: Kind, video: ScoredVideo) -> int | None:
-    """Return the frame at which cuts and flashes first become recurring, if most of them are of this kind.
+    """Return the frame at which the video fails by recurring jumps of one kind, "cut" or "flash".
 
-    The failure is dated to the last jump of the group, so that it does not depend on where the video ends. For example,
-    cuts at 5 s and 12 s and a flash at 20 s are recurring cuts from 20 s on.
+    Find the first group of `RECURRING_JUMPS` cuts and flashes within `RECURRENCE_SECONDS`. If most of the group is of
+    this kind, return the frame of its last jump. Otherwise return None. For example, cuts at 5 s and 12 s and a flash
+    at 20 s give 20 s for "cut", and None for "flash".
     """
     if not _has_frame_differences(video):
         return None
@@ -260,32 +264,36 @@ def _list_separate_jumps(video: ScoredVideo) -> list[Finding]:
 
 def _fail_at_first(kind: Kind, noun: str, verb: str) -> FailureKind:
     """Return a kind of failure for which a single event suffices."""
-    return FailureKind(noun, verb, partial(_can_find_event, kind), partial(_find_first_event, kind))
+    return FailureKind(noun, verb, can_check=partial(_can_find_event, kind), find=partial(_find_first_event, kind))
 
 
 def _fail_if_recurring(kind: Kind, noun: str, verb: str) -> FailureKind:
     """Return a kind of failure that needs `RECURRING_JUMPS` events."""
-    return FailureKind(noun, verb, _has_frame_differences, partial(_find_recurring_jumps, kind))
+    return FailureKind(noun, verb, can_check=_has_frame_differences, find=partial(_find_recurring_jumps, kind))
 
 
 FAILURE_KINDS: Mapping[str, FailureKind] = MappingProxyType(
     {
-        BROKEN: FailureKind("broken start", "is broken", lambda video: True, _find_broken_start),
-        "moving_still": _fail_at_first("moving_still", "moving still", "is only a moving still image"),
-        "freeze": FailureKind("freeze", "freezes", _has_frame_differences, _find_lasting_freeze),
-        "loop": _fail_at_first(LOOP, "loop", "loops"),
-        "reversal": _fail_at_first("reversal", "reversal", "plays backwards"),
-        "reset": _fail_at_first(RESET, "reset", "returns to its opening"),
-        DEGRADATION: FailureKind("degradation", "degrades", _has_degradation_score, _find_degradation),
-        "cuts": _fail_if_recurring("cut", "recurring jumps", "keeps jumping"),
-        "flashes": _fail_if_recurring("flash", "recurring flashes", "keeps flashing"),
+        BROKEN: FailureKind(noun="broken start", verb="is broken", can_check=lambda _: True, find=_find_broken_start),
+        "moving_still": _fail_at_first("moving_still", noun="moving still", verb="is only a moving still image"),
+        "freeze": FailureKind(
+            noun="freeze", verb="freezes", can_check=_has_frame_differences, find=_find_lasting_freeze
+        ),
+        "loop": _fail_at_first(LOOP, noun="loop", verb="loops"),
+        "reversal": _fail_at_first("reversal", noun="reversal", verb="plays backwards"),
+        "reset": _fail_at_first(RESET, noun="reset", verb="returns to its opening"),
+        DEGRADATION: FailureKind(
+            noun="degradation", verb="degrades", can_check=_has_degradation_score, find=_find_degradation
+        ),
+        "cuts": _fail_if_recurring("cut", noun="recurring jumps", verb="keeps jumping"),
+        "flashes": _fail_if_recurring("flash", noun="recurring flashes", verb="keeps flashing"),
     }
 )
-"""Every kind of failure by name. If several kinds describe one event, the first of them is its cause."""
+"""Every kind of failure by name. If several begin at the same time, the one listed first is reported as the cause."""
 
 
 def find_failures(video: ScoredVideo) -> Failures:
-    """Return the first frame of each kind of failure in a video. Nothing else counts in a broken video."""
+    """Return the first frame of each kind of failure. A video that is broken from its start has only that failure."""
     checked = tuple(name for name, kind in FAILURE_KINDS.items() if kind.can_check(video))
     optional_series = frozenset(
         (metric, name) for metric, name in OPTIONAL_SERIES if name in video.series.get(metric, {})

@@ -1,7 +1,8 @@
-"""Describe each step of a video, so that `jumps` can classify it as a cut, a seam or a flash.
+"""Measure each step of a video, so that `jumps` can classify it as a cut, a seam or a flash.
 
-A step leads from one picture to the next. It is a frame pair whose second frame is not a repeat of the first. A step's
-neighbors are the `NEIGHBORHOOD` steps on either side of it.
+A step is a pair of adjacent frames, unless the second frame only repeats the first to raise the frame rate. A step's
+difference is the mean absolute difference of its frames, in gray levels. Its neighbors are the eight steps on either
+side of it (`NEIGHBORHOOD`).
 
 Example: frame 3 differs from frame 2 by 49 gray levels, and all other adjacent frames differ by 4.
     >>> steps = measure_steps({}, np.array([4.0, 4.0, 49.0, 4.0, 4.0]), fps=8.0, cuts=())
@@ -40,7 +41,7 @@ Fast motion lasts several frames, and a jump only one.
 """
 
 KEYFRAME_MARGIN = 5.0
-"""Gray levels by which such a jump must also exceed its neighbors. Keyframes can cause smaller differences."""
+"""A jump must also exceed its neighbors by this many gray levels. A codec's keyframes cause smaller differences."""
 
 NEW_SCENE_CORRELATION = 0.6
 """Thumbnails that correlate less than this show different scenes. Any other jump stays within its scene."""
@@ -49,7 +50,7 @@ CUT_NEIGHBORS = 2
 """The number of steps on each side of a step that are its nearest neighbors, as in SCuts."""
 
 CUT_RATIO = 3.0
-"""A jump to a new scene needs only this many times the mean difference of its nearest neighbors, as in SCuts."""
+"""A step to a new scene is a jump if it is at least this many times the mean of its nearest neighbors, as in SCuts."""
 
 FLASH_CORRELATION = 0.9
 """The minimum correlation at which two thumbnails show the same scene in the same pose.
@@ -110,7 +111,7 @@ def measure_steps(series: SeriesByMetric, pair_differences: Array, fps: float, c
     # A tonal change alters the brightness or the contrast, and keeps the layout. It is a flash if it is abrupt.
     is_tonal = _mark_tonal_changes(series, len(pair_differences))[pairs]
     is_abrupt_tonal_change = is_tonal & is_abrupt
-    # That misses a flash of a single frame: it has two large steps, and neither exceeds the other.
+    # A flash of a single frame needs its own test. Its two large steps are neighbors, so neither of them is isolated.
     starts_flash, ends_flash = _mark_single_frame_flashes(is_tonal, difference, neighbors)
     return Steps(
         frames=frames,
@@ -125,7 +126,11 @@ def measure_steps(series: SeriesByMetric, pair_differences: Array, fps: float, c
 
 
 def is_beside_repeat(cut: int, is_repeated: Flags) -> bool:
-    """Return whether a detector compared a cut with a repeated frame. Beside a repeat, every step looks like a cut."""
+    """Return whether a repeated frame is within `CUT_NEIGHBORS` pairs of a detected cut.
+
+    Such a cut is unreliable. The detector compares each difference with its neighbors, and a repeat's difference is
+    almost 0. `is_repeated` has one flag per frame pair.
+    """
     pair = cut - 1  # the frame pair that ends at the cut
     return bool(is_repeated[max(0, pair - CUT_NEIGHBORS) : pair + CUT_NEIGHBORS + 1].any())
 
@@ -179,9 +184,10 @@ def _mark_tonal_changes(series: SeriesByMetric, num_pairs: int) -> Flags:
 
 
 def _mark_single_frame_flashes(is_tonal: Flags, difference: Array, neighbors: Array) -> tuple[Flags, Flags]:
-    """Mark the steps that start a flash, and the steps that end it one frame later.
+    """Return two masks: the steps into a flash of a single frame, and the steps out of it.
 
-    With the differences 1, 1, 40, 40, 1, 1, the first 40 starts the flash and the second 40 ends it, if both are tonal.
+    The step into the flash is tonal, and far exceeds all its neighbors except the next step. The step out of it is that
+    next step, if it is tonal too.
     """
     neighbors_except_next = np.delete(neighbors, OWN_COLUMN + 1, axis=1)
     starts_flash = is_tonal & _mark_isolated(difference, neighbors_except_next)

@@ -1,4 +1,7 @@
-"""The moments at which a video's prompt changes, and the cuts that its prompts request.
+"""Match the jumps in a video with the changes that its prompts request, so that these do not count as failures.
+
+A switch is a frame at which a new prompt begins. It may request a cut. A switch back to the first prompt may also cause
+a reset, which is a sudden return to the video's opening. Jumps and resets are given by their frame indices.
 
 Example: the prompt requests a cut at frame 160. The cut at frame 163 is that cut, and the one at frame 90 is not.
     >>> Switches(frames=(80, 160), cuts=(160,)).match_cuts([90, 163], fps=16.0)
@@ -79,7 +82,10 @@ class Switches:
         return cls(frames, cuts, tuple(returns))
 
     def match_cuts(self, jumps: Collection[int], fps: float) -> dict[int, int]:
-        """Return the nearest jump for each requested cut that has one. A jump answers at most one request."""
+        """Return {requested cut: nearest jump}, for the requested cuts that have a jump nearby.
+
+        Each jump is matched with at most one requested cut.
+        """
         tolerance = CUT_TOLERANCE_SECONDS * (fps or ASSUMED_FPS)
         matches: dict[int, int] = {}
         nearest_first = sorted((abs(jump - cut), cut, jump) for cut, jump in product(self.cuts, jumps))

@@ -29,16 +29,19 @@ TIME_TO_FAILURE = MetricInfo(
 """The metric's description. Its scores are never stored, but derived from the scores of other metrics."""
 
 MAIN_CHECKS = (DEGRADATION, "reset")
-"""A video has a time to failure only if its scores allow one of these checks."""
+"""A video has a time to failure only if it could be checked for at least one of these kinds of failure."""
 
 
 def has_all_inputs(metrics: Collection[str]) -> bool:
-    """Return whether some metrics include all that the rules read, and no plugin named like the time to failure."""
-    return TIME_TO_FAILURE.name not in metrics and all(name in metrics for name in GROUPS[TIME_TO_FAILURE.name])
+    """Return whether the time to failure can be derived from the scores of the metrics with these names."""
+    if TIME_TO_FAILURE.name in metrics:  # A user's plugin has this name, and its score must not be replaced.
+        return False
+    required_metrics = GROUPS[TIME_TO_FAILURE.name]
+    return all(name in metrics for name in required_metrics)
 
 
 def score_video(scores: Mapping[str, ScoreLike], num_frames: int, fps: float, *, is_broken: bool) -> Score:
-    """Return the time to failure of a video that belongs to no table, from its other scores."""
+    """Return the time to failure of a single video that is scored outside a run, given its other scores by metric."""
     if isinstance(fps, AssumedFps):
         return Score(None, reason="the frame rate is unknown")
     failures = find_failures(ScoredVideo(scores, num_frames, fps, is_broken))
@@ -65,9 +68,9 @@ def score_failures(failures: Failures, checks: Collection[str] | None = None) ->
     cause = ""
     if onset is not None:
         seconds = onset / failures.fps
-        # Several kinds may describe the first event. The one that `FAILURE_KINDS` lists first is its cause.
+        # One event may be detected as several kinds of failure. The kind that `FAILURE_KINDS` lists first is the cause.
         at_onset = [name for name, frame in counted.items() if frame - onset < SAME_EVENT_SECONDS * failures.fps]
-        cause = at_onset[0]
+        cause = at_onset[0]  # `find_failures` fills `first_frames` in that order, and `counted` keeps the order.
     parts: dict[str, Part] = {
         "onset_frame": onset,
         "onset_seconds": None if onset is None else seconds,
@@ -78,14 +81,14 @@ def score_failures(failures: Failures, checks: Collection[str] | None = None) ->
 
 
 def read_checks(score: ScoreLike | None) -> tuple[str, ...]:
-    """Return the checks behind a score of `score_failures`. Any other score has none."""
+    """Return the kinds of failure that counted toward a score of `score_failures`, or () for any other score."""
     if score is None or not {"cause", "checks"} <= score.parts.keys():
         return ()
     return tuple(str(score.parts["checks"]).split(","))
 
 
 def read_uncounted_failures(score: ScoreLike) -> tuple[str, ...]:
-    """Return the kinds of failure that a video shows, but that are not among the checks behind its score."""
+    """Return the kinds of failure that were found in a video, but did not count toward its score."""
     checks = read_checks(score)
     if not checks:
         return ()

@@ -1,4 +1,4 @@
-"""Sliding windows over a series. A report runs the rules on every video, so the layouts are chosen for speed.
+"""Sliding windows over a series. A report calls these functions for every video, so they are optimized for speed.
 
 Example: the largest of every three adjacent values.
     >>> stack_windows(np.array([1.0, 5.0, 2.0, 0.0, 3.0]), width=3).max(axis=0).tolist()
@@ -22,7 +22,8 @@ def stack_windows(values: Array, width: int) -> Array:
     NumPy reduces a few long rows much faster than many short ones, so the windows are columns.
     """
     num_windows = len(values) - width + 1
-    return sliding_window_view(values, num_windows)  # Row k holds the k-th value of every window.
+    # Row k must hold the k-th value of every window. That is `values[k : k + num_windows]`, itself a sliding window.
+    return sliding_window_view(values, num_windows)
 
 
 def average_around(values: Array, radius: int) -> Array:
@@ -48,7 +49,7 @@ def compute_row_medians(rows: Array) -> Array:
     """Return the median of each row without its NaNs, about ten times faster than `np.nanmedian`."""
     ordered = np.sort(rows, axis=1)  # NaN sorts last.
     counts = np.count_nonzero(~np.isnan(rows), axis=1)
-    # The median is the mean of the two middle values: columns 1 and 2 of four values, or column 2 twice of five.
+    # The median is the mean of the two middle values. If the count is odd, both are the same value.
     middle_columns = np.stack([(counts - 1) // 2, counts // 2], axis=1)
     medians: Array = np.take_along_axis(ordered, middle_columns, axis=1).mean(axis=1)
     return medians

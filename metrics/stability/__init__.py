@@ -17,9 +17,12 @@ STABLE_TIME = "stable_time"
 STAGNATION = "stagnation"
 
 ONSET_METRICS = (STABLE_TIME, DEGRADATION)
-"""The metrics that find the onset of degradation, in the order in which a report looks for a difference."""
+"""The metrics that report when degradation begins. A report that compares models tries them in this order."""
 
 
 def reports_onset(score: ScoreLike) -> bool:
-    """Return whether a score states an onset, or that there is none. A plugin with one of these names does not."""
+    """Return whether a score has the part `onset_frame`, even if its value is None.
+
+    This tells the scores of `ONSET_METRICS` from those of a user's plugin that has the same name.
+    """
     return "onset_frame" in score.parts

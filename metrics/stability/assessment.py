@@ -1,13 +1,15 @@
-"""Turn the measured changes of a video into the severity curve of a variant.
+"""Turn the measured changes of a video into a severity from 0 to 3 for each sample (two frames per second).
 
-Each variant averages some estimates of how far a sample is from the beginning of the video:
+The metric `degradation` has four variants. Each averages some estimates of how far a sample is from the beginning of
+the video:
 
     pixels    pixel distance
     SigLIP    pixel distance, SigLIP distance
     texture   pixel distance, synthetic damage, learned damage on the texture network's features
     DINOv2    pixel distance, synthetic damage, learned damage on DINOv2's features
 
-The variant's calibration then maps this distance to a severity from 0 to 3.
+The pixel distance is the change of image statistics such as contrast. The module `damage` defines synthetic and learned
+damage. The variant's calibration then maps the average to a severity.
 """
 
 from __future__ import annotations
@@ -34,7 +36,10 @@ from metrics.stability.variants import PIXELS, SIGLIP, TEXTURE
 SEVERITY_DECIMALS = 3
 
 NEW_VIEW_DISCOUNT = 0.5
-"""The fraction of the networks' estimates that is ignored in a new view, whose textures differ without any damage."""
+"""The networks' estimates of damage are reduced by this fraction once the camera has moved to other content.
+
+Other content has other textures, which the networks can mistake for damage.
+"""
 
 PIXEL_FLOOR_DIVISORS = (1.4, 1.9)
 """A variant's distance is at least the pixel distance divided by a number in this range.
@@ -121,7 +126,7 @@ class VideoChanges:
         """Return the increase in damage according to the linear model that was fitted to labelled failures."""
         damage = calibration.damage_models[variant].measure_change(self.features(variant), self.pixel_changes)
         if variant == TEXTURE:
-            # This model was fitted without camera moves, so it says nothing about a new view.
+            # This model was fitted on videos without camera moves. Fade its estimate to 0 as the view becomes new.
             damage = damage * (1 - self.pixel_changes.new_view)
         return self._discount_new_view(damage)
 
@@ -129,10 +134,10 @@ class VideoChanges:
         return damage * (1 - NEW_VIEW_DISCOUNT * self.pixel_changes.new_view)
 
     def _apply_pixel_floor(self, mean_distance: Curve, pixel_distance: Curve) -> Curve:
-        """Raise the mean distance to a fraction of the pixel distance.
+        """Return the mean distance, or a fraction of the pixel distance if that is larger.
 
-        The networks ignore the exposure. In a video that only gets darker, the mean would be a third of the pixel
-        distance. The floor raises it to between 1 / 1.9 and 1 / 1.4 of the pixel distance.
+        The networks ignore the exposure. If a video only gets darker, two of the three estimates stay near 0, and
+        the mean would understate the change.
         """
         divisor = np.interp(self.pixel_changes.layout_change, (0, 1), PIXEL_FLOOR_DIVISORS)
         floor = pixel_distance / divisor

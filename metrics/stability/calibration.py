@@ -20,7 +20,11 @@ from metrics.stability.severity import CLEAR, COLLAPSE
 COEFFICIENTS_FILE = "coefficients.json"
 
 KNOT_SEVERITIES = (0.0, 0.25, CLEAR, 2.75, COLLAPSE)
-"""Severity at five distances: zero, the median clean video, the threshold, the median collapse, and twice that."""
+"""The severities at the five knots of the piecewise linear map from distance to severity.
+
+The knots are these distances: 0, the median of clean videos, the threshold for clear degradation, the median of
+collapsed videos, and twice the median of collapsed videos.
+"""
 
 
 @dataclass(frozen=True)

@@ -1,9 +1,11 @@
 """Recognize that a video looks different only because a pan, tilt or zoom has brought other content into view.
 
-Only steps that a shift and a change of scale explain almost completely count. A scene that melts or deforms has none.
-The content that stays in view from one sample to the next shows whether the colors drift during the move.
+A sample is one of the frames that are measured, two per second. A step is the motion of the content from one sample to
+the next: a shift to the right, a shift down and a zoom. If no such motion explains the difference between two samples,
+as when a scene melts or deforms, the step is zero.
 
-Shifts and positions are in frame sides: 1 is the width or the height of the frame, and position 0 is its center.
+Shifts and positions are in frame sides: 1 is the width or the height of the frame. Position 0 is the center of the
+frame, and its borders are at -0.5 and 0.5. A zoom of 0.1 enlarges the content by 10 %.
 
 Example: the camera pans right by one pixel of 28 per sample, so the content moves left by 1 / 28.
     >>> import cv2
@@ -38,17 +40,22 @@ MIN_EXPLAINED_FRACTION = 0.85
 """The fraction of the squared difference between two samples that a camera move must explain."""
 
 NEW_VIEW_TRAVEL = 0.3
-"""The camera's travel, in frame sides, from which the view counts as new. A zoom counts by its logarithm."""
+"""The view counts as completely new once the sum of the steps has this length, in frame sides."""
 
 DRIFT_LIMITS = (3.0, 6.0)
-"""The drift of the mean color in CIELAB up to which a new view is trusted fully, and from which it is not at all."""
+"""Two limits on the drift of the mean color, in CIELAB units.
+
+Below the first, the camera move fully explains a changed look. Above the second, the video counts as damaged.
+"""
 
 MAX_DETAIL_STEP = 0.7
-"""The log ratio by which new content can change the sharpness or the grain from one sample to the next."""
+"""A larger change of log sharpness or log grain between two samples is damage, and not new content."""
 
 
 def measure_new_view(statistics: Arrays) -> Curve:
-    """Return, from 0 to 1, how far each sample shows other content than the first, without a sign of damage.
+    """Return, for each sample, how far the camera has moved to new content, from 0 (same view) to 1 (new view).
+
+    The value falls back to 0 if the video shows damage that a camera move cannot explain.
 
     Args:
         statistics: The arrays of `ImageStatistics`.
@@ -59,7 +66,7 @@ def measure_new_view(statistics: Arrays) -> Curve:
         return np.zeros(len(steps))
     novelty = np.minimum(travel / NEW_VIEW_TRAVEL, 1)
 
-    # The move explains a new look only until the colors drift, or until blur or noise sets in.
+    # `trust` is 1 without damage. It falls to 0 as the colors drift, and is 0 after a sudden onset of blur or noise.
     color_drift = _measure_color_drift(statistics["colors"], steps)
     trust = np.interp(color_drift, DRIFT_LIMITS, [1, 0])
     first_damaged = _find_detail_jump(statistics)
@@ -72,9 +79,11 @@ def _measure_color_drift(colors: NDArray[np.float16], steps: NDArray[np.float64]
     tiles = colors.astype(np.float32).reshape(-1, TILES_PER_SIDE, TILES_PER_SIDE, 3)
     color_steps = np.zeros((len(steps), 4))  # the change of L, a, b and chroma since the previous sample
     for sample in range(1, len(steps)):
-        # Both views are moved halfway, so that the interpolation changes them alike.
-        before = _measure_shared_colors(tiles[sample - 1], -steps[sample] / 2)
-        after = _measure_shared_colors(tiles[sample], steps[sample] / 2)
+        # Take the content's positions at the middle of the step. In the earlier sample the content is half a step back,
+        # and in the later one half a step ahead. Both samples are thus interpolated, which blurs them equally.
+        half_step = steps[sample] / 2
+        before = _measure_shared_colors(tiles[sample - 1], offset=-half_step)
+        after = _measure_shared_colors(tiles[sample], offset=half_step)
         color_steps[sample] = after - before
     return np.asarray(np.linalg.norm(np.cumsum(color_steps, axis=0), axis=1))
 
@@ -87,11 +96,16 @@ def _find_detail_jump(statistics: Arrays) -> int:
     return int(jumps[0]) + 1 if len(jumps) else len(statistics["grain"])
 
 
-def _measure_shared_colors(tiles: NDArray[np.float32], motion: NDArray[np.float64]) -> NDArray[np.float64]:
-    """Return the mean L, a, b and chroma of the content that two views share, given this view's half of the step."""
+def _measure_shared_colors(tiles: NDArray[np.float32], offset: NDArray[np.float64]) -> NDArray[np.float64]:
+    """Return one sample's mean L, a, b and chroma, over the content that is visible before and after a step.
+
+    Args:
+        tiles: The sample's colors in CIELAB, as [rows, columns, 3].
+        offset: The motion (right, down, zoom) of the content from the middle of the step to this sample.
+    """
     import cv2
 
-    right, down, zoom = motion
+    right, down, zoom = offset
     x, y = np.meshgrid(_list_shared_positions(right, zoom), _list_shared_positions(down, zoom))
     shared = cv2.remap(tiles, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)  # [rows, columns, 3]
     chroma = np.hypot(shared[..., 1], shared[..., 2])
@@ -99,17 +113,25 @@ def _measure_shared_colors(tiles: NDArray[np.float32], motion: NDArray[np.float6
 
 
 def _list_shared_positions(shift: float, zoom: float) -> NDArray[np.float32]:
-    """Return evenly spaced positions along one axis, in tiles, that cover the content which both views show."""
+    """Return the fractional tile indices at which to read a sample's colors, along one axis.
+
+    The points are evenly spaced at the middle of the step, and are then moved by `shift` and `zoom`. They keep a margin
+    from the border, so that moving them in either direction leaves them inside the frame.
+    """
+    border_position = 0.5
     half_tile = 0.5 / TILES_PER_SIDE
-    outermost_tile = 0.5 - half_tile  # the position of its center
-    shared_radius = outermost_tile - abs(shift) - abs(zoom) / 2  # Content within it stays in view during the move.
-    positions = np.linspace(-shared_radius, shared_radius, 2 * TILES_PER_SIDE)  # two for each tile
+    last_tile_position = border_position - half_tile  # Colors can be interpolated only up to this tile's center.
+    shift_margin = abs(shift)
+    zoom_margin = abs(zoom) * border_position  # A zoom moves a point by `zoom` times its position.
+    max_position = last_tile_position - shift_margin - zoom_margin
+
+    positions = np.linspace(-max_position, max_position, 2 * TILES_PER_SIDE)  # two for each tile
     moved_positions = positions * (1 + zoom) + shift
     return _to_indices(moved_positions, TILES_PER_SIDE).astype(np.float32)
 
 
 def _to_frame_sides(indices: NDArray[np.int_], size: int) -> NDArray[np.float64]:
-    """Return the positions of the centers of pixels or tiles. Of two pixels, they are -0.25 and 0.25."""
+    """Convert pixel indices to positions in frame sides. In an image 2 pixels wide, 0 and 1 become -0.25 and 0.25."""
     return (indices + 0.5) / size - 0.5
 
 
@@ -119,7 +141,7 @@ def _to_indices(positions: NDArray[np.float64], size: int) -> NDArray[np.float64
 
 
 def estimate_camera_steps(thumbnails: NDArray[np.float32]) -> NDArray[np.float64]:
-    """Return the shift to the right, the shift down and the zoom [samples, 3] of the content since the last sample."""
+    """Return the step from the previous sample to each sample, as [samples, 3]: right, down and zoom."""
     import cv2
 
     blurred = [cv2.GaussianBlur(thumbnail, (0, 0), BLUR_SIGMA) for thumbnail in thumbnails]
@@ -139,7 +161,8 @@ def _estimate_step(before: Thumbnail, after: Thumbnail) -> NDArray[np.float64]:
     overlap_before = before[np.ix_(rows, columns)]
     overlap_after = after[np.ix_(rows + down, columns + right)]
 
-    # The rest of the motion is small, so a linear least-squares fit finds it (Lucas and Kanade, 1981).
+    # The remaining motion is small, so the difference of the images is about their gradient times the motion.
+    # Solve that linear equation by least squares (Lucas and Kanade, 1981).
     x, y = np.meshgrid(_to_frame_sides(columns, side), _to_frame_sides(rows, side))
     gradient_y, gradient_x = np.gradient((overlap_before + overlap_after) / 2, 1 / side)
     gradient_zoom = gradient_x * x + gradient_y * y  # A zoom moves each pixel in proportion to its position.
@@ -149,7 +172,8 @@ def _estimate_step(before: Thumbnail, after: Thumbnail) -> NDArray[np.float64]:
 
     error_with_move = np.sum((difference - gradients @ fine_motion) ** 2)
     error_without_move = np.sum((overlap_before - after[np.ix_(rows, columns)]) ** 2)
-    if error_with_move >= (1 - MIN_EXPLAINED_FRACTION) * error_without_move:
+    max_error = (1 - MIN_EXPLAINED_FRACTION) * error_without_move
+    if error_with_move >= max_error:
         return np.zeros(3)
     coarse_motion = np.array([right, down, 0]) / side
     return np.asarray(fine_motion + coarse_motion)

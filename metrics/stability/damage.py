@@ -1,7 +1,11 @@
-"""Estimate how much more damaged than its beginning a video looks, in two ways that make different mistakes.
+"""Estimate how much more damaged each sample (two frames per second) looks than the beginning of its video.
 
-The texture network recognizes kinds of synthetic damage, and has seen no labelled failure. A linear model on a
-network's features has learned from labelled failures, but there are few of them.
+There are two estimates, which make different mistakes:
+
+- Synthetic damage. The texture network was trained to recognize artificial corruptions, such as added blur and noise.
+  It has not seen real failures.
+- Learned damage. `DamageModel` is a linear model on a network's features. It was fitted to real, labelled failures, but
+  only to a few.
 """
 
 from __future__ import annotations
@@ -19,7 +23,7 @@ from metrics.stability.pixel_changes import PixelChanges
 from metrics.stability.scene_changes import remove_scene_changes
 
 SYNTHETIC_GAIN = 30.0
-"""Brings the synthetic damage in clean videos to the size of their pixel distance, so that both count equally."""
+"""Scales the synthetic damage so that, in clean videos, it is about as large as the change of the image statistics."""
 
 
 def measure_synthetic_change(strengths: NDArray[np.float64], pixels: PixelChanges) -> Curve:
@@ -28,7 +32,7 @@ def measure_synthetic_change(strengths: NDArray[np.float64], pixels: PixelChange
     A decrease of one kind does not offset the increase of another: a video that gets noisy also looks less blurred.
     """
     changes = strengths - np.median(strengths[pixels.reference], axis=0)  # [samples, kinds]
-    changes[: pixels.reference.start] = 0  # A skipped opening is not damage.
+    changes[: pixels.reference.start] = 0  # Samples before the reference, such as a fade-in, do not count as damage.
     within_scenes = [remove_scene_changes(change, pixels.cuts) for change in changes.T]  # [kinds, samples]
     increases = np.maximum(within_scenes, 0)
     curve = SYNTHETIC_GAIN * np.sqrt(np.mean(increases**2, axis=0))
@@ -43,7 +47,11 @@ class SampleFeatures:
     samples: NDArray[np.intp]
 
     def select_reference(self, pixels: PixelChanges) -> slice:
-        """Return the rows of the samples that represent the beginning, or else the next row, or else the last one."""
+        """Return the rows of `values` that belong to the reference samples, which represent the video's beginning.
+
+        If no reference sample has a row, return the first row after them. If there is no later row either, return the
+        last row.
+        """
         start, stop = np.searchsorted(self.samples, [pixels.reference.start, pixels.reference.stop])
         if start < stop:
             return slice(start, stop)
@@ -64,11 +72,15 @@ class DamageModel:
     bias: float
 
     def measure_change(self, features: SampleFeatures, pixels: PixelChanges) -> Curve:
-        """Return the increase in damage since the beginning, for every sample. It is the larger of two estimates."""
+        """Return the increase in damage since the beginning, for every sample.
+
+        The increase is estimated twice, without and with the changes at cuts. The larger estimate is used.
+        """
         damage = np.sum(features.values * np.array(self.weights), axis=1) + self.bias  # [N]; clean frames are below 0
-        reference = features.select_reference(pixels)
-        initial_damage = float(np.median(damage[reference]))
-        damage[: reference.start] = initial_damage  # A skipped opening is not damage.
+        reference_rows = features.select_reference(pixels)
+        initial_damage = float(np.median(damage[reference_rows]))
+        # Overwrite the rows before the reference, so that a fade-in does not count as damage.
+        damage[: reference_rows.start] = initial_damage
 
         within_scenes = _estimate_within_scenes(damage, initial_damage, pixels.mark_scene_starts(features.samples))
         across_cuts = _estimate_across_cuts(damage, initial_damage)
@@ -78,12 +90,12 @@ class DamageModel:
 
 
 def _estimate_within_scenes(damage: Curve, initial_damage: float, starts_scene: NDArray[np.bool_]) -> Curve:
-    """Return how far the damage has risen above a baseline, without its steps at cuts and at new prompts.
+    """Return the rise in damage since the beginning, minus a tolerance. Changes at cuts and new prompts are left out.
 
-    The baseline is the initial damage. If that is negative, the beginning is unusually clean, and any new view would
-    look worse. The baseline is then half of the initial damage.
+    The tolerance is 0 unless the initial damage is negative. Such a beginning is unusually clean, and almost any later
+    frame would look worse. The damage may then rise halfway to 0 before it counts.
 
-    Example: the video begins at -4, so the baseline is -2. A damage of 1 is 3 above it.
+    Example: the video begins at -4, so a rise up to -2 is tolerated. A damage of 1 is 3 above that.
         >>> _estimate_within_scenes(np.array([-4.0, -2.0, 1.0]), -4.0, starts_scene=np.zeros(3, bool)).tolist()
         [-2.0, 0.0, 3.0]
     """
@@ -94,9 +106,10 @@ def _estimate_within_scenes(damage: Curve, initial_damage: float, starts_scene: 
 
 
 def _estimate_across_cuts(damage: Curve, initial_damage: float) -> Curve:
-    """Return half of the damage above a baseline, including its steps at cuts.
+    """Return how far the damage is above a baseline, including the changes at cuts.
 
-    The baseline is the initial damage, but at least 0, which is the limit of clean frames.
+    The baseline is the initial damage, or 0 if that is larger, because any damage below 0 is clean. The result is
+    halved, because a new scene may look more damaged than the first one without being degraded.
 
     Example: the video begins at -4, so the baseline is 0. A damage of 6 counts as 3.
         >>> _estimate_across_cuts(np.array([6.0]), -4.0).tolist()

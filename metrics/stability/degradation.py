@@ -1,18 +1,23 @@
 """Degradation: how much worse a video gets compared with its own beginning.
 
-The metric's card, docs/metric-cards/degradation.md, defines the score. These rules cover the special cases:
+Two frames per second are compared with reference frames from the beginning. Each gets a severity from 0 to 3. The score
+is the highest severity that lasts for 4 s. The onset is the first frame from which a severity of 1.5 lasts that long.
+The metric's card, docs/metric-cards/degradation.md, has the full definition.
 
-- The end of the video. The verdict on a moment uses the next 5 s and nothing later. In the last 5 s it is provisional:
-  damage counts up to the mean severity of the last 3 s. A video has recovered once the severity stays below 1.2. It
-  then keeps its onset, but may not count as failed.
-- The opening. A garbled or discolored first second, or a fade-in of up to 3.5 s, is not used as the reference.
-- Borders. Bars, and a still image beside the video, are left out. They are found in the first 5 s.
-- Camera moves. After a pan, tilt or zoom to other content, changes of color do not count, and the networks' estimates
-  of damage are reduced by up to half. The linear model of `texture` is ignored there. This ends once the content that
-  stays in view changes its color, or blur or noise sets in abruptly.
-- Cuts and new prompts. The step at a cut to a new scene is removed. After a prompt switch, the look may change for 2 s,
-  and one prompt may change it slowly, as for nightfall. Blur, noise, blank frames and drift that continues through
-  several prompts still count.
+Other modules of this package handle these special cases:
+
+- The end of the video (`severity`). Near the end, it is unknown whether damage would last for 4 s. The severity of a
+  frame there is therefore capped at the mean severity of the last 3 s.
+- Recovery (`severity`). A degraded video has recovered once its severity stays below 1.2. Its score and its onset
+  remain unchanged. Only `time_to_failure` may ignore a degradation from which the video recovers.
+- The opening (`opening`). A garbled first second, or a fade-in of up to 3.5 s, is not used as the reference.
+- Borders (`features.picture`). Bars, and a still image beside the video, are detected in the first 5 s and cropped.
+- Camera moves (`camera`). After a pan, tilt or zoom to other content, changes of color are ignored, and the networks'
+  estimates of damage are reduced. They count again if the content that stayed in view changes its color, or if blur or
+  noise appears abruptly.
+- Cuts (`scene_changes`). The sudden change at a cut to a new scene is subtracted from all later frames.
+- New prompts (`switches`). Changes in the 2 s after a prompt switch are ignored. So is a slow change during a single
+  later prompt, such as nightfall. Blur, noise and blank frames always count.
 
 Example: a video that is black for its last three seconds.
     >>> import numpy as np
@@ -50,7 +55,10 @@ __all__ = ["Degradation"]
 TOO_SHORT = "degradation compares a video with its beginning, which needs at least two frames"
 
 MIN_FRACTION_FOR_KINDS = 0.9
-"""The stored kinds of degradation describe the whole video. A prefix names them only if it covers this fraction."""
+"""A score of a video's first frames (a prefix) reports `kinds` only if it covers this fraction of the video.
+
+The kinds of degradation are stored only for the whole video, and may not apply to a shorter part.
+"""
 
 
 @dataclass

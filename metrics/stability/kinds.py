@@ -30,7 +30,7 @@ MAX_KINDS = 3
 """The most kinds that are reported for one video."""
 
 STRUCTURE_WEIGHT = 0.8
-"""Keeps the loss of structure below the blur or noise from which it is derived."""
+"""The evidence for a loss of structure is derived from blur or noise. A weight below 1 ranks it after them."""
 
 
 def parse_kinds(text: object) -> tuple[str, ...]:
@@ -43,7 +43,7 @@ def weigh_kinds(change: Mapping[str, float], layout_change: float) -> dict[str, 
 
     Args:
         change: The signals of `PixelChanges` in the worst part of the video, each divided by its scale.
-        layout_change: The `layout_change` in that part.
+        layout_change: From 0 if that part has the same layout as the beginning, to 1 if its layout is unrelated.
     """
     vivid = (change["more_chroma"] + change["more_color_spread"]) / 2
     burnt = (change["more_contrast"] + change["more_clipping"]) / 2

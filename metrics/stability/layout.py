@@ -13,22 +13,30 @@ import numpy as np
 from numpy.typing import NDArray
 
 BACKGROUND_SIGMA = 3.0
-"""Blur of the background that is subtracted, in thumbnail pixels. A bright sky would make any two frames similar."""
+"""The sigma of a Gaussian blur, in thumbnail pixels. The blurred thumbnail is subtracted from the original.
+
+This removes large areas such as a bright sky, which would make unrelated frames correlate.
+"""
 
 FLAT_AMPLITUDE = 0.5
-"""Lightness variation (0 to 100) below which a thumbnail counts as flat."""
+"""A thumbnail counts as blank if its lightness (0 to 100) has a standard deviation well below this value."""
 
 
 def layout_vectors(thumbnails: NDArray[np.float32]) -> NDArray[np.float64]:
     """Return one unit vector per thumbnail. The dot product of two vectors is the correlation of the two layouts.
 
-    The last component represents flatness. Two blank frames therefore match each other, and match no other frame.
+    A vector consists of the thumbnail's pixels, followed by one extra component.
     """
     import cv2
 
     foreground = [thumbnail - cv2.GaussianBlur(thumbnail, (0, 0), BACKGROUND_SIGMA) for thumbnail in thumbnails]
     pixels = np.array(foreground, np.float64).reshape(len(thumbnails), -1)  # [samples, pixels]
     pixels -= pixels.mean(axis=1, keepdims=True)
-    flat_norm = FLAT_AMPLITUDE * np.sqrt(pixels.shape[1])  # the norm of a thumbnail that is barely not flat
-    vectors = np.hstack([pixels, np.full((len(pixels), 1), flat_norm)])  # [samples, pixels + 1]
+
+    # The pixels of a blank thumbnail are now almost 0, and normalizing them would only amplify noise. So append a small
+    # constant first. In a blank thumbnail the constant dominates, which makes blank thumbnails match only each other.
+    # In any other thumbnail it is negligible.
+    num_samples, num_pixels = pixels.shape
+    constant = FLAT_AMPLITUDE * np.sqrt(num_pixels)  # the norm of pixels whose standard deviation is `FLAT_AMPLITUDE`
+    vectors = np.hstack([pixels, np.full((num_samples, 1), constant)])  # [samples, pixels + 1]
     return np.asarray(vectors / np.linalg.norm(vectors, axis=1, keepdims=True))

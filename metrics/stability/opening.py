@@ -1,7 +1,9 @@
-"""Choose the samples that represent the beginning of a video, skipping a garbled first second or a fade-in.
+"""Choose the reference: the samples that represent the beginning of a video. There are two samples per second.
 
-An opening is skipped only if it ends in a steady, ordinary-looking image. A video that fails at once therefore keeps
-its first frames as the reference.
+Normally these are the first samples. A fade-in or a garbled first second is skipped, but only if a steady,
+ordinary-looking image follows it. A video that fails at once therefore keeps its first frames as the reference.
+
+The statistic `contrast` is a logarithm, so a difference of two contrasts is a log ratio.
 """
 
 from __future__ import annotations
@@ -18,13 +20,13 @@ REFERENCE_SAMPLES = 3
 """The reference is the median of this many samples, so one odd frame does not affect it."""
 
 MAX_ABRUPT_SAMPLES = SAMPLES_PER_SECOND + 1
-"""An opening that is not a fade-in is skipped only up to this length. A later jump may be the failure itself."""
+"""The most samples that are skipped as a garbled opening. A later jump may be the video's failure instead."""
 
 MIN_DIFFERENCE = 2.0
-"""Difference between an unusual opening and the video, in units of `CONTENT_VARIATION`."""
+"""An opening is skipped only if its statistics differ this much from the next image; see `scale_statistics`."""
 
 MIN_SETTLING_RATIO = 2.0
-"""Factor by which that difference exceeds the change in the following second."""
+"""That difference must also be this many times the change that follows, which shows that the video is then steady."""
 
 MAX_ADDED_DAMAGE = 0.1
 """A jump to an image with this much more damage than the first frame is a failure, and not the end of an opening."""
@@ -33,10 +35,10 @@ MAX_ADDED_GRAIN = 0.4
 """A jump to an image with this much more grain than the first frame is a failure too."""
 
 MIN_FADE_CONTRAST = 0.5
-"""Log ratio by which the contrast grows during a fade-in."""
+"""An opening is a fade-in if its log contrast grows by more than this."""
 
 MIN_FADE_LIGHTNESS = 2
-"""Factor by which the lightness grows during a fade-in. This reveals one whose contrast a caption keeps constant."""
+"""An opening is also a fade-in if its lightness grows by this factor. A caption can keep its contrast constant."""
 
 FADE_STEP = 0.08
 """Relative gain in lightness or contrast from one sample to the next at which a fade-in is still going on."""
@@ -59,10 +61,10 @@ def _skip_unusual_opening(statistics: Arrays) -> int:
 
     last_candidate = len(scaled) - REFERENCE_SAMPLES
     for sample in range(1, last_candidate + 1):
-        # The video has settled at this sample if both of the next two steps are small.
+        # The larger of the next two steps tells how steady the video is after this sample.
         later_step = max(distance(sample, sample + 1), distance(sample + 1, sample + 2))
 
-        # A fade-in is gradual, so its whole change is compared with a whole second of the later change.
+        # A fade-in spans several steps. Compare its total change with one second of steps of that size.
         fade_settles = _settles(distance(0, sample), later_change=SAMPLES_PER_SECOND * later_step)
         if fade_settles and _is_fade_in(statistics, sample):
             return _follow_fade_in(statistics, sample, last_candidate)
@@ -91,7 +93,7 @@ def _settles(change: float, later_change: float) -> bool:
 def _is_fade_in(statistics: Arrays, sample: int) -> bool:
     """Return whether the first sample looks like a faded version of a later one.
 
-    A white-out gains lightness too, but it loses its contrast.
+    A video that fails by turning white also gains lightness. Unlike a fade-in, it loses contrast.
     """
     lightness, contrast = statistics["lightness"], statistics["contrast"]
     contrast_gain = contrast[sample] - contrast[0]
@@ -102,7 +104,7 @@ def _is_fade_in(statistics: Arrays, sample: int) -> bool:
 
 
 def _follow_fade_in(statistics: Arrays, start: int, last_candidate: int) -> int:
-    """Return the sample at which a fade-in that has reached `start` is complete, at most `last_candidate`."""
+    """Return the first sample from `start` on at which the fade-in has ended, or `last_candidate` if it goes on."""
     lightness, contrast = statistics["lightness"], statistics["contrast"]
     for sample in range(start, last_candidate):
         gains_contrast = contrast[sample + 1] - contrast[sample] > FADE_STEP

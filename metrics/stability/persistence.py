@@ -41,7 +41,7 @@ def classify_persistence(series: Series, num_frames: int) -> Persistence | None:
     fps = float(np.array(series["fps"], float)[0])
     if num_frames - onset <= LASTING_SECONDS * fps:
         return "only_at_end"
-    # The stored `degraded` may have looked at frames after `num_frames`, so it is computed again without them.
+    # Each stored value of `degraded` depends on the next few seconds. Recompute it from the first `num_frames` alone.
     frames = np.array(series["frame"], int)
     is_kept = frames < num_frames
     prefix = build_series(frames[is_kept].tolist(), np.array(series["severity"], float)[is_kept], fps)

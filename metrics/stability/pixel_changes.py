@@ -1,8 +1,12 @@
-"""Measure how the image statistics of a video move away from its beginning.
+"""Measure how much each image statistic, such as contrast, differs from its value at the beginning of the video.
 
-Five rules separate degradation from intended change. The step at a cut to a new, ordinary-looking scene is removed. A
-new prompt may bring a new look, and so may a camera that moves to other content. Changes count less once the layout has
-changed. A running median removes flashes.
+There is one value per sample, and two samples per second. Five steps reduce the changes that are not degradation:
+
+1. Subtract the sudden change at each cut to a new, ordinary-looking scene.
+2. Subtract the change that a new prompt may have requested.
+3. Scale the change down to 0 as the camera moves to other content.
+4. Remove flashes with a running median.
+5. Scale the change down as the layout of the image changes, because motion also changes the statistics.
 """
 
 from __future__ import annotations
@@ -23,13 +27,13 @@ from metrics.stability.scene_changes import find_scene_changes, remove_scene_cha
 from metrics.stability.switches import discount_requested_change, mark_transitions
 
 MOTION_DISCOUNT = 0.7
-"""The discount for motion. Changes are divided by 1 + this value once the layout no longer resembles the beginning."""
+"""Changes are divided by up to 1 + this value, when the layout is unrelated to the layout at the beginning."""
 
 BLANK_CONTRAST = 1.2
 """Value of `contrast` below which a frame is blank: the standard deviation of its lightness is about 1 of 100."""
 
 RELIT_RATIO = 1.6
-"""Factor by which the mean lightness changes when the light does, as between day and night."""
+"""If the mean lightness changes by more than this factor, the lighting has changed, as from day to night."""
 
 NEVER_REQUESTED = ("sharpness", "grain")
 """The statistics of blur and noise. Their changes count even after a new prompt or in a new view."""
@@ -62,19 +66,19 @@ class PixelChanges:
         return len(self.cuts)
 
     def discount_new_light(self, damage: Curve) -> Curve:
-        """Reduce a network's estimate of damage where a new prompt may have changed the light.
+        """Subtract the damage that a new prompt may explain, but only at the samples whose lighting has changed.
 
-        The networks mistake a change of light, such as nightfall, for damage.
+        The networks mistake a change of lighting, such as a requested nightfall, for damage.
         """
         discounted = discount_requested_change(damage, self.switches)
         return np.asarray(np.where(self.is_relit, discounted, damage))
 
     def number_scenes(self, samples: NDArray[np.intp]) -> NDArray[np.intp]:
-        """Return a number for the scene of each of these samples. It starts at 0, and rises at every cut."""
+        """Return the scene number of each given sample index. The first scene is 0, and each cut adds 1."""
         return np.cumsum(self.cuts, dtype=np.intp)[samples]
 
     def mark_scene_starts(self, samples: NDArray[np.intp]) -> NDArray[np.bool_]:
-        """Return, for each of these samples, whether a cut separates it from the previous one of them."""
+        """Return, for each given sample index, whether there is a cut between the previous given index and this one."""
         return np.diff(self.number_scenes(samples), prepend=0) > 0
 
 
@@ -96,10 +100,10 @@ def measure_changes(statistics: Arrays, switch_frames: Sequence[int] = ()) -> Pi
     changes = {}
     for name in STATISTICS:
         change = statistics[name] - np.median(statistics[name][reference])
-        change[: reference.start] = 0  # A skipped opening is not a change.
+        change[: reference.start] = 0  # Samples before the reference, such as a fade-in, do not count.
         change = remove_scene_changes(change, cuts)
         if name not in NEVER_REQUESTED:
-            # A new view or a new prompt explains a new look, but never a blank frame.
+            # Reduce the change after a new prompt or a camera move. Blank frames keep their full change.
             unexplained = (1 - new_view) * discount_requested_change(change, switches)
             change = np.where(is_blank, change, unexplained)
         changes[name] = running_median(change)
@@ -124,7 +128,7 @@ def _find_reference_and_cuts(statistics: Arrays, layouts: NDArray[np.float64]) -
     first = reference.start
     cuts = find_scene_changes(statistics, layouts, first)
     cuts[: first + 1] = False  # The end of a skipped opening is not a cut.
-    if cuts[reference].any():  # The opening shot is a single sample or two.
+    if cuts[reference].any():  # The reference must not span two scenes, so keep only its first sample.
         reference = slice(first, first + 1)
     return reference, cuts
 

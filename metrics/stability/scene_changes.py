@@ -1,6 +1,8 @@
 """Find cuts to a new scene, so that they are not mistaken for degradation.
 
-A sudden failure is also a jump. A jump therefore counts as a new scene only if the frames after it look like a scene.
+A sample is one of the frames that are measured, two per second. A step is the change from one sample to the next. A
+sudden failure causes a large step, just as a cut does. A large step therefore counts as a cut only if the samples on
+both sides of it are ordinary, which means that their statistics are in the range of real scenes.
 """
 
 from __future__ import annotations
@@ -86,9 +88,9 @@ def find_scene_changes(statistics: Arrays, layouts: NDArray[np.float64], referen
 
 
 def _find_largest_neighbors(steps: NDArray[np.float64]) -> NDArray[np.float64]:
-    """Return, for each step, the largest of the two steps before it and the one after it.
+    """Return, for each step, the largest of three neighbors: the two steps before it and the one step after it.
 
-    Only one later step counts, because a verdict may not look further ahead.
+    Only one later step is used, to limit how far the result for a frame depends on later frames.
     """
     padded = np.pad(steps, (2, 1))  # Steps outside the video are 0.
     two_before, one_before, _, one_after = sliding_window_view(padded, 4).T
@@ -96,9 +98,10 @@ def _find_largest_neighbors(steps: NDArray[np.float64]) -> NDArray[np.float64]:
 
 
 def remove_scene_changes(change: NDArray[np.float64], cuts: NDArray[np.bool_]) -> NDArray[np.float64]:
-    """Return a change since the beginning without its steps at cuts.
+    """Subtract the step at each cut from the rest of a curve. The curve is a change since the video's beginning.
 
-    The result never exceeds the original change, so a cut back to the opening image undoes the change before it.
+    The result is then clipped to lie between 0 and the original curve. After a cut back to the opening image, both the
+    original curve and the result are therefore 0.
 
     Example: the first cut adds 8, which is removed. The second cut returns to the opening image.
         >>> remove_scene_changes(np.array([0.0, 1.0, 9.0, 10.0, 0.0]), np.array([0, 0, 1, 0, 1], bool)).tolist()

@@ -1,7 +1,7 @@
 """Measure how much the image changes within each segment of a video, for `stagnation`.
 
-Segment s consists of the samples s to s + horizon. With 12 samples and a horizon of 10, there are two segments: the
-samples 0 to 10, and the samples 1 to 11.
+A sample is one of the frames that are measured, two per second. The segments overlap: segment s consists of the samples
+s to s + horizon. With 12 samples and a horizon of 10, there are two segments: the samples 0 to 10, and 1 to 11.
 """
 
 from __future__ import annotations
@@ -16,16 +16,16 @@ from metrics.features.base import Arrays
 from metrics.stability.layout import layout_vectors
 
 TREND_PIXELS = 8
-"""Number of thumbnail pixels (1 %) in which a steady change counts as progress, as when a glass fills."""
+"""The number of thumbnail pixels (1 %) whose slopes over time are averaged. A filling glass changes only a few."""
 
 TREND_WEIGHT = 2.25
-"""Brings the steady change in static videos to the size of their loss of correlation."""
+"""Scales that mean slope so that, in static videos, it is about as large as 1 minus the correlation of the layouts."""
 
 ACTION_TILES = 8
 """Number of tiles (4 % of the frame) whose change of color indicates action in a fixed shot, such as a dancer."""
 
 FLAT_COLOR_AMPLITUDE = 2.0
-"""Color variation in CIELAB that is barely visible. Changes in flatter images are not amplified further."""
+"""A barely visible color variation in CIELAB. It keeps the normalization of a flat image from amplifying noise."""
 
 
 def measure_segment_change(statistics: Arrays, horizon: int) -> NDArray[np.float64]:
@@ -44,7 +44,7 @@ def measure_segment_change(statistics: Arrays, horizon: int) -> NDArray[np.float
 
 
 def _measure_layout_change(layouts: NDArray[np.float64], horizon: int) -> NDArray[np.float64]:
-    """Return, for each segment, the loss of correlation or the steady change of a small region, whichever is larger."""
+    """Return, for each segment, the larger of two changes: of the whole layout, and of a few pixels with a trend."""
     # Between unit vectors, half the squared distance is one minus the correlation.
     correlation_loss = _average_squared_distances(layouts, horizon) / 2
     steady_change = TREND_WEIGHT * _measure_local_trend(layouts, horizon)
@@ -63,6 +63,7 @@ def _measure_local_trend(layouts: NDArray[np.float64], horizon: int) -> NDArray[
 
 def _measure_local_color_change(colors: NDArray[np.float16], horizon: int) -> NDArray[np.float64]:
     """Return, for each segment, the change of the tiles that change most, regardless of exposure and color cast."""
+    # Standardize the colors of each sample over its tiles, which removes the exposure and any color cast.
     centered = colors - colors.mean(axis=1, keepdims=True, dtype=np.float64)  # [samples, tiles, 3]
     variances = np.sum(centered**2, axis=2, keepdims=True).mean(axis=1, keepdims=True)  # [samples, 1, 1]
     normalized = centered / np.sqrt(variances + FLAT_COLOR_AMPLITUDE**2)

@@ -1,7 +1,8 @@
 """Summarize a severity curve: its value over a range of frames, and the times at which the video is degraded.
 
-Only damage that lasts counts. So the verdicts use each sample's lasting level: the minimum severity over the next four
-seconds. These functions read only stored series, so reports can call them without the video.
+The curve has one value from 0 to 3 for each sample, and there are two samples per second. Only damage that lasts
+counts. The functions therefore use each sample's lasting level, which is the lowest severity of the next four seconds,
+apart from one outlier. They read only stored series, so reports can call them without the video.
 
 Example: a disturbance of one second, and a failure from 5 s on.
     >>> severity = [0, 3, 3, 0, 0, 0, 0, 0, 0.5, 1] + [2] * 10
@@ -41,13 +42,16 @@ BORDERLINE_MARGIN = 0.25
 """A value this close to `CLEAR` is borderline: another seed or encoding can change the verdict."""
 
 LASTING_SECONDS = 4
-"""Time for which damage must last. With the second that the severity looks ahead, a verdict uses the next 5 s."""
+"""The time for which damage must last in order to count.
+
+A severity itself depends on the next second of video, so a lasting level depends on the next 5 s.
+"""
 
 FINAL_MEAN_SECONDS = 3
 """The time at the end of a video over which the severity is averaged. It spans seven samples."""
 
 SERIES_VERSION = 4
-"""Stored in a series as `version`. Series without it keep the rules by which their stored values were computed."""
+"""Stored in a series as `version`. Older series lack this entry, and are summarized by the rules of their version."""
 
 VERSION_3_FINAL_SECONDS = 2
 """In versions 2 and 3, damage counted in full if it lasted this long at the end of a video."""
@@ -59,11 +63,11 @@ def is_borderline(value: float) -> bool:
 
 
 def measure_severity_level(severity: Curve, fps: float) -> Curve:
-    """Return, for each sample, the minimum severity over the next `LASTING_SECONDS`. See `measure_lasting_level`.
+    """Return the lasting level of each sample. `severity` has the shape [samples] or [videos, samples].
 
-    In the last `LASTING_SECONDS`, it is unknown whether damage would last. A sample there keeps its own severity,
-    capped at the mean of the last `FINAL_MEAN_SECONDS`. So if only the last of those seven samples has a severity of 3,
-    its level is 3 / 7. `severity` has the shape [samples] or [videos, samples].
+    Most samples get the result of `measure_lasting_level`. The samples of the last `LASTING_SECONDS` are an exception,
+    because the video ends before their damage could last that long. Each of them gets its own severity, or the mean
+    severity of the last `FINAL_MEAN_SECONDS` if that is lower.
     """
     level = measure_lasting_level(severity, fps, LASTING_SECONDS, final_seconds=0)
 
@@ -75,13 +79,19 @@ def measure_severity_level(severity: Curve, fps: float) -> Curve:
 
 
 def measure_lasting_level(values: Curve, fps: float, seconds: float, final_seconds: float) -> Curve:
-    """Return, for each sample, the minimum of the values over the next `seconds`, ignoring a single dip.
+    """Return, for each sample, the level that the values keep for the next `seconds`.
+
+    1. Collect a window of values: the sample and the next `seconds`, or fewer if the video ends first.
+    2. Take the second lowest value of the window, so that one low outlier has no effect. Take the lowest instead if the
+       end of the video shortens the window, or if there are fewer than two samples per second.
+    3. Cap the result at the sample's own value.
+    4. Give negative infinity to the samples too close to the end, but to no more than half of all samples.
 
     Args:
         values: [samples] or [videos, samples].
         fps: The frame rate of the video.
-        seconds: The time for which a value must last. Near the end, it must last until the end.
-        final_seconds: The shortest time that counts at the end. Later samples get negative infinity.
+        seconds: The length of the window.
+        final_seconds: A sample is too close to the end if less than this time remains from it on.
 
     Example: with two samples per second, the 2s last for 1.5 s despite one dip. The single 3 does not last.
         >>> values = np.array([3.0, 0.0, 0.0, 2.0, 2.0, 1.0, 2.0, 0.0, 0.0])
@@ -94,7 +104,7 @@ def measure_lasting_level(values: Curve, fps: float, seconds: float, final_secon
         second_lowest = windows[..., 1]
         ends_within_video = np.isfinite(windows[..., -1])
         lowest = np.where(ends_within_video, second_lowest, lowest)
-    level = np.minimum(values, lowest)  # The ignored dip cannot be the sample itself.
+    level = np.minimum(values, lowest)  # The cap matters if the sample itself is the low outlier.
 
     num_samples = values.shape[-1]
     first_too_late = num_samples - _count_late_samples(num_samples, _count_steps(final_seconds, fps))
@@ -123,7 +133,7 @@ def _sort_windows_ahead(values: Curve, num_ahead: int) -> NDArray[np.float64]:
 def build_series(frames: list[int], severity: Curve, fps: float) -> Series:
     """Return the series of a score, with the samples at which the video is degraded."""
     lasting_minimum = measure_severity_level(severity, fps)
-    lasting_maximum = -measure_severity_level(-severity, fps)  # Negating twice turns the minimum into the maximum.
+    lasting_maximum = -measure_severity_level(-severity, fps)  # max(x) = -min(-x)
     fails = lasting_minimum >= CLEAR
     recovers = lasting_maximum < VISIBLE
 
@@ -186,7 +196,8 @@ def find_batch_onsets(series: Columns, start: int, stop: int) -> NDArray[np.floa
     is_clear = measure_batch_levels(series, start, stop) >= CLEAR  # [videos, samples]
     frames = series["frame"][0]
     frames_from_start = frames[frames >= start]
-    onset_by_sample = np.concatenate([[start], frames_from_start[1:]])  # A clear first sample counts from `start`.
+    # The onset is the frame of the first clearly degraded sample. If that is the range's first sample, it is `start`.
+    onset_by_sample = np.concatenate([[start], frames_from_start[1:]])
     first_clear_samples = is_clear.argmax(axis=1)  # [videos]
     return np.where(is_clear.any(axis=1), onset_by_sample[first_clear_samples], np.nan)
 
@@ -202,7 +213,7 @@ def _measure_window(series: Series, start: int, stop: int) -> Curve:
 
 
 def _measure_level(severity: Curve, stored_fps: float | None, *, has_version: bool) -> Curve:
-    """Return the lasting severity by the rule that the series was stored with. Versions 2 and 3 state no version."""
+    """Return the lasting level of each sample. A series without a `version` entry is of version 2 or 3."""
     fps = fill_missing_fps(stored_fps)
     if not has_version:
         return measure_lasting_level(severity, fps, LASTING_SECONDS, VERSION_3_FINAL_SECONDS)

@@ -1,6 +1,9 @@
-"""Measure how much more a video resembles descriptions of degraded images than it did at its beginning.
+"""Use SigLIP to measure how much more degraded a video looks than at its beginning.
 
-The text embeddings of the descriptions are shipped, so scoring needs neither the text encoder nor a tokenizer.
+SigLIP embeds images and texts in one space. Each embedded frame is compared with texts that describe degraded and clean
+images. The embeddings of these texts are shipped, so scoring needs neither the text encoder nor a tokenizer.
+
+A sample is one of the frames that `ImageStatistics` measures, two per second. Only some samples have an embedding.
 """
 
 from __future__ import annotations
@@ -40,9 +43,9 @@ EMBEDDINGS_FILE = "description_embeddings.npy"
 """float32 [5, 768]: for each entry of `DESCRIPTIONS`, the mean of the normalized text embeddings."""
 
 ORDINARY_RESEMBLANCE = -0.01
-"""Threshold on a frame's similarity to the degraded descriptions, relative to the clean descriptions.
+"""Most frames of clean videos have a resemblance below this value.
 
-Most frames of clean videos are below it.
+A frame's resemblance is its similarity to the degraded descriptions minus its similarity to the clean descriptions.
 """
 
 REFERENCE_EMBEDDINGS = 2
@@ -61,26 +64,32 @@ def load_directions() -> NDArray[np.float64]:
 def measure_siglip_changes(embeddings: Arrays, statistics: Arrays, pixels: PixelChanges) -> dict[str, Curve]:
     """Return three non-negative signals, with one value per sample.
 
-    `description_change` is the movement toward the degraded descriptions within scenes. `description_excess` is the
-    part of that movement that leaves the range of clean videos, and also counts at cuts. `content_change` is the cosine
-    distance from the beginning within scenes; it responds to a subject that deforms or dissolves.
+    - `description_change`: The increase in resemblance since the beginning. Increases at cuts are not counted.
+    - `description_excess`: How far the resemblance exceeds both its initial value and `ORDINARY_RESEMBLANCE`. Increases
+      at cuts are counted.
+    - `content_change`: The cosine distance from the beginning, which grows when a subject deforms or dissolves.
+      Increases at cuts are not counted.
 
     Args:
         embeddings: The arrays of `Embeddings`.
         statistics: The arrays of `ImageStatistics`.
         pixels: Provides the beginning of the video and its cuts.
     """
-    # Only N of the samples have an embedding.
-    vectors = embeddings["embedding"].astype(np.float64)  # [N, 768]
+    vectors = embeddings["embedding"].astype(np.float64)  # [N, 768], one row per embedding
     vectors /= np.linalg.norm(vectors, axis=1, keepdims=True)
-    samples = locate_embeddings(embeddings, statistics)  # [N]
-    reference = _select_reference(samples, pixels.number_scenes(samples), pixels.reference.start)
-    vectors[: reference.start] = vectors[reference.start]  # A skipped opening is not a change.
-    beginning = vectors[reference].mean(axis=0)  # [768]
+    sample_indices = locate_embeddings(embeddings, statistics)  # [N], the sample to which each row belongs
+    reference_rows = _select_reference_rows(sample_indices, pixels)
+
+    # Replace earlier embeddings with the first reference embedding, so that a skipped fade-in does not count as change.
+    first_row = reference_rows.start
+    vectors[:first_row] = vectors[first_row]
+    beginning = vectors[reference_rows].mean(axis=0)  # [768]
+    signals = _compare_with_beginning(vectors, beginning, starts_scene=pixels.mark_scene_starts(sample_indices))
 
     curves = {}
-    for name, signal in _compare_with_beginning(vectors, beginning, pixels.mark_scene_starts(samples)).items():
-        at_every_sample = hold_values(np.maximum(signal, 0), samples, pixels.num_samples)
+    for name, signal in signals.items():
+        increase = np.maximum(signal, 0)
+        at_every_sample = hold_values(increase, sample_indices, pixels.num_samples)
         curves[name] = pixels.discount_new_light(at_every_sample)
     return curves
 
@@ -89,7 +98,6 @@ def _compare_with_beginning(
     vectors: NDArray[np.float64], beginning: NDArray[np.float64], starts_scene: NDArray[np.bool_]
 ) -> dict[str, Curve]:
     """Return the three signals with one value per embedding. They may still be negative."""
-    # An embedding's resemblance is how much closer it is to a kind of degraded description than to the clean ones.
     resemblance = vectors @ load_directions().T  # [N, kinds]
     initial_resemblance = load_directions() @ beginning  # [kinds]
     changes = resemblance - initial_resemblance
@@ -105,10 +113,17 @@ def _compare_with_beginning(
     }
 
 
-def _select_reference(samples: NDArray[np.intp], scenes: NDArray[np.intp], first_sample: int) -> slice:
-    """Return the embeddings that represent the beginning: the first ones from `first_sample` on, within one scene."""
-    first = int(np.searchsorted(samples, first_sample))
-    first = min(first, len(samples) - 1)  # A short video may have no embedding after its opening.
-    num_in_scene = int(np.sum(scenes[first:] == scenes[first]))
-    third_of_video = max(1, len(samples) // 3)
-    return slice(first, first + min(REFERENCE_EMBEDDINGS, num_in_scene, third_of_video))
+def _select_reference_rows(sample_indices: NDArray[np.intp], pixels: PixelChanges) -> slice:
+    """Return the rows of the embeddings that represent the beginning, given the sample index of each embedding.
+
+    These are the first embeddings after any skipped opening, such as a fade-in. They all belong to one scene.
+    """
+    num_rows = len(sample_indices)
+    num_skipped_samples = pixels.reference.start
+    num_skipped_rows = int(np.sum(sample_indices < num_skipped_samples))
+    first_row = min(num_skipped_rows, num_rows - 1)  # A short video may have no embedding after its opening.
+
+    scene_numbers = pixels.number_scenes(sample_indices)
+    num_rows_in_scene = int(np.sum(scene_numbers[first_row:] == scene_numbers[first_row]))
+    third_of_video = max(1, num_rows // 3)
+    return slice(first_row, first_row + min(REFERENCE_EMBEDDINGS, num_rows_in_scene, third_of_video))

@@ -1,6 +1,7 @@
 """Stable time: how many seconds a video lasts before it clearly degrades.
 
-Example: at 8 fps, a video degrades at frame 8, after 1 s. Its first 6 frames do not, and give their length of 0.75 s.
+Example: a video of 8 fps degrades at frame 8, so its stable time is 1 s. A window of only the first 6 frames contains
+no degradation, so its stable time is its whole length, 0.75 s.
     >>> series = {"frame": [0, 4, 8, 12, 16], "severity": [0, 0, 2, 3, 3], "degraded": [0, 0, 1, 1, 1], "fps": [8.0]}
     >>> StableTime().window(series, 0, 20), StableTime().window(series, 0, 6)
     (1.0, 0.75)

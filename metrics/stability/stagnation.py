@@ -1,7 +1,8 @@
 """Stagnation: how much of a video shows no progress over several seconds, although water or hair may still move.
 
-The video is divided into overlapping segments of five seconds. A segment shows progress if its image changes
-(`segment_change`), or if a subject crosses it (`subject_travel`).
+The video is sampled twice per second, and divided into overlapping segments of five seconds. A segment shows progress
+if its image changes (`segment_change`), or if a subject crosses it (`subject_travel`). A sample is stagnant if the
+segment that starts there or the segment that ends there shows no progress.
 
 Example: the same image throughout, under changing noise.
     >>> generator = np.random.default_rng(0)
@@ -40,24 +41,24 @@ MIN_SECONDS = HORIZON_SECONDS + 1
 """Shorter videos get no score."""
 
 CROSSING_TRAVEL = 0.09
-"""The travel that counts as progress: a distinct subject crosses 30 % of the frame in a segment.
+"""The result of `measure_segment_travel` from which a segment shows progress.
 
-At this value, no static training video loses its onset.
+A distinct subject reaches it by crossing 30 % of the frame. No static training video is missed because of this rule.
 """
 
 THRESHOLD_STEEPNESS = 4
-"""The exponent of the soft threshold. A sample with twice the threshold's change is 6 % stagnant."""
+"""The exponent of the soft threshold. At twice the change of the threshold, a sample's `stagnant` value is 0.06."""
 
 STAGNANT = 0.5
 """A sampled frame counts as stagnant if its value in the series `stagnant` is at least this."""
 
 MIN_STAGNANT_FRACTION = 0.9
-"""Fraction of the samples in a stagnant segment that must be stagnant. A blink or a flash does not end the segment."""
+"""From the onset to the end of the video, this fraction of the samples must be stagnant. This tolerates a blink."""
 
 END_SAMPLES = 2 * SAMPLES_PER_SECOND
-"""Number of final samples that a stagnant segment must overlap to count as lasting until the end.
+"""A video has an onset of stagnation only if at least one of this many final samples is stagnant.
 
-It need not include the very last sample, because the last chunk often has artifacts.
+The very last sample need not be stagnant, because the last chunk often has artifacts.
 """
 
 UNKNOWN_RATE = "stagnation is measured over seconds, but the video states no frame rate; pass one with --fps"
@@ -129,7 +130,8 @@ def score_stagnation(statistics: Arrays, threshold: float, video: VideoFacts) ->
         return Score(None, reason=UNKNOWN_RATE)
     if video.num_frames < max(2, MIN_SECONDS * video.fps):
         return Score(None, reason=TOO_SHORT)
-    # Convert the subject's travel to a change: `CROSSING_TRAVEL` equals the change at which progress begins.
+    # Rescale the subject's travel to the unit of image change, so that a travel of `CROSSING_TRAVEL` is exactly at the
+    # threshold. Each segment then gets the larger of this value and its image change.
     change_at_threshold = 1 - threshold
     travel = measure_segment_travel(statistics, _count_horizon_samples(video.fps))
     crossing_change = change_at_threshold * travel / CROSSING_TRAVEL
@@ -160,7 +162,10 @@ def _count_horizon_samples(fps: float) -> int:
 
 
 def find_stagnation_onset(frames: list[int], stagnant: Curve, num_frames: int) -> int | None:
-    """Return the frame from which a video stays stagnant, or None unless that covers at least its last third."""
+    """Return the frame from which a video stays stagnant until its end.
+
+    Return None if there is no such frame, or if the stagnant part is shorter than a third of the video.
+    """
     is_stagnant = stagnant >= STAGNANT
     lasts_until_end = is_stagnant[-END_SAMPLES:].any()
     stays_stagnant = _measure_fraction_until_end(is_stagnant) >= MIN_STAGNANT_FRACTION

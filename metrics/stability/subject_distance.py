@@ -1,4 +1,8 @@
-"""Measure how far the content of each sample is from the opening of its video, by the last layer of DINOv2."""
+"""Measure how far the content of a video moves from its opening, using the class tokens of DINOv2.
+
+A sample is one of the frames that are measured, two per second. Only some samples have a class token. Each other sample
+repeats the distance of the latest sample that has one.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve
 from metrics.stability.opening import find_reference
 
 SETTLING_SAMPLES = 5 * SAMPLES_PER_SECOND
-"""The time that a model gets to show a newly requested subject."""
+"""The number of samples after a prompt switch that become references. A model needs time to show a new subject."""
 
 
 def measure_subject_distance(statistics: Arrays, embeddings: Arrays, video: VideoFacts) -> Curve:
@@ -25,22 +29,23 @@ def measure_subject_distance(statistics: Arrays, embeddings: Arrays, video: Vide
         embeddings: The arrays of `Embeddings` with DINOv2.
         video: Gives the prompt switches.
     """
-    samples = locate_embeddings(embeddings, statistics)  # [N]; only N of the samples have an embedding
-    opening = find_reference(statistics)
-    is_usable = samples >= opening.start  # A fade-in or a garbled first frame is no reference.
-    is_reference = is_usable & (samples < opening.stop)
-    first_usable = is_usable.argmax()
-    is_reference[first_usable] = True  # A late opening may fall between two embedded samples.
+    sample_indices = locate_embeddings(embeddings, statistics)  # [N], the sample to which each embedding belongs
+    reference_samples = find_reference(statistics)  # These come after any fade-in or garbled first frame.
+    is_usable = sample_indices >= reference_samples.start
+    is_reference = is_usable & (sample_indices < reference_samples.stop)
+    # The reference samples may all lack an embedding, so the first usable embedding is always a reference.
+    first_usable_row = is_usable.argmax()
+    is_reference[first_usable_row] = True
     if isinstance(video.prompt, PromptSchedule):
         switch_samples = np.searchsorted(statistics["frame"], video.prompt.switch_frames)
         for switch in switch_samples:
-            is_reference |= (switch <= samples) & (samples < switch + SETTLING_SAMPLES)
+            is_reference |= (switch <= sample_indices) & (sample_indices < switch + SETTLING_SAMPLES)
 
     vectors = embeddings["subject"].astype(np.float64)  # [N, 384]
     vectors /= np.linalg.norm(vectors, axis=1, keepdims=True)
-    distances = np.zeros(len(samples))
+    distances = np.zeros(len(sample_indices))
     for row in np.flatnonzero(is_usable & ~is_reference):
         earlier_references = vectors[np.flatnonzero(is_reference[:row])]
         similarities = earlier_references @ vectors[row]
         distances[row] = 1 - similarities.max()
-    return hold_values(np.clip(distances, 0, 1), samples, len(statistics["frame"]))
+    return hold_values(np.clip(distances, 0, 1), sample_indices, count=len(statistics["frame"]))

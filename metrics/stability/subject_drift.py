@@ -33,7 +33,7 @@ LASTING_SECONDS = 8
 """A distance counts only if it lasts this long, because a subject may be hidden for a few seconds."""
 
 FINAL_SECONDS = 4
-"""A distance that lasts until the end of the video already counts after this shorter time."""
+"""If a distance lasts until the video ends, it needs to last only this long."""
 
 DISTANCE_DECIMALS = 4
 MIN_SECONDS = 6
@@ -114,7 +114,7 @@ def score_subject_drift(statistics: Arrays, embeddings: Arrays, threshold: float
 
 
 def find_subject_onset(series: Series, stop: int, threshold: float) -> int | None:
-    """Return the first frame before `stop` from which the distance stays at or above a threshold, or None."""
+    """Return the first frame before `stop` whose lasting distance reaches a threshold, or None if there is none."""
     changed_samples = np.flatnonzero(_measure_lasting_distance(series, 0, stop) >= threshold)
     if len(changed_samples) == 0:
         return None
@@ -123,9 +123,16 @@ def find_subject_onset(series: Series, stop: int, threshold: float) -> int | Non
 
 
 def _measure_lasting_distance(series: Series, start: int, stop: int) -> Curve:
-    """Return, for each sample in frames start <= i < stop, the minimum distance over the next `LASTING_SECONDS`.
+    """Return the lasting distance of each sample in frames start <= i < stop.
 
-    A distance of 0.9 for 3 s amid distances of 0.1 therefore gives 0.1. The minimum ignores a single lower sample.
+    A brief peak has a low lasting distance: 0.9 for 3 s, amid distances of 0.1, gives 0.1. For each sample:
+
+    1. Collect the distances of the next `LASTING_SECONDS`, or up to `stop` if that comes first.
+    2. If they cover the whole `LASTING_SECONDS`, discard the lowest one, so that a single outlier has no effect.
+    3. Take the minimum of the remaining distances and the sample's own distance.
+
+    A sample less than `FINAL_SECONDS` before `stop` gets negative infinity, because too little video follows it.
+    `measure_lasting_level` has the exceptions for very short ranges and very low frame rates.
     """
     distances = window_values(np.array(series["frame"], float), np.array(series["distance"], float), start, stop)
     fps = fill_missing_fps(series["fps"][0])

@@ -1,7 +1,8 @@
 """Measure how far a subject travels in front of the background, for `stagnation`.
 
-A small subject hardly changes the image as a whole. Unlike water, fire or a talking head, however, it stands out from
-the background in a place that moves.
+A small subject hardly changes the image as a whole, so it is tracked separately. The background is the median image of
+a segment of the video. The foreground is how much each pixel differs from it. The center of the foreground moves if a
+subject travels, and stays in place for water, fire or a talking head.
 """
 
 from __future__ import annotations
@@ -16,13 +17,16 @@ FOREGROUND_SIGMA = 1.0
 """Blur of the differences from the background, in thumbnail pixels. It suppresses sparks, rain and shifting edges."""
 
 RESTLESS_FACTOR = 2.0
-"""A difference must exceed this multiple of the median difference at its place, so that moving water is background."""
+"""A pixel's threshold for foreground is this multiple of its median difference over time, plus the next constant.
+
+Pixels that change all the time, such as moving water, thus get a high threshold.
+"""
 
 FOREGROUND_CONTRAST = 6.0
-"""A difference must exceed that level by this distance in CIELAB."""
+"""The constant part of the threshold for foreground, as a distance in CIELAB."""
 
 FULL_FOREGROUND = 80.0
-"""The sum of the foreground from which a subject counts fully. Fainter subjects count in proportion."""
+"""A sample gets full weight if its foreground, summed over all pixels, reaches this value. Less gets less weight."""
 
 SUBJECT_RADIUS = 0.15
 """The RMS radius, as a fraction of the frame, above which the foreground is scattered change and not one subject."""
@@ -72,7 +76,8 @@ def _measure_travel(images: NDArray[np.float32]) -> float:
     compactness = 1 / (1 + (squared_radii / SUBJECT_RADIUS**2) ** 2)  # 1 for a point, and 0.5 at `SUBJECT_RADIUS`
     weights = visibility * compactness
 
-    # The variance of the centers is half the mean squared distance between any two of them.
+    # The variance of the centers equals half the mean squared distance over all pairs of centers. In this form, each
+    # pair can be weighted by the weights of its two samples.
     squared_distances = np.sum((centers[:, None] - centers) ** 2, axis=2)  # [samples, samples]
     variance = np.mean(np.outer(weights, weights) * squared_distances) / 2
     return float(np.sqrt(variance))
@@ -84,7 +89,7 @@ def _find_foreground(images: NDArray[np.float32]) -> NDArray[np.float64]:
 
     background = np.median(images, axis=0)
     differences = images - background
-    differences -= np.median(differences, axis=(1, 2), keepdims=True)  # a change of exposure or color cast
+    differences -= np.median(differences, axis=(1, 2), keepdims=True)  # Remove changes of exposure or color cast.
     distances = np.linalg.norm(differences, axis=3)
     blurred = np.array([cv2.GaussianBlur(distance, (0, 0), FOREGROUND_SIGMA) for distance in distances], np.float64)
     threshold = RESTLESS_FACTOR * np.median(blurred, axis=0) + FOREGROUND_CONTRAST  # [size, size]

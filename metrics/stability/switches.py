@@ -1,16 +1,22 @@
-"""Discount the changes that a new prompt may have requested.
+"""Subtract the changes that a new prompt may have requested from a curve of change.
 
-The prompts themselves are not read. Any switch may change the look of the video within a short transition, and one
-prompt may change it slowly, as for nightfall. Drift that continues through several prompts is not discounted.
+A curve of change has one value per sample (two per second): how much a measurement differs from its value at the
+beginning of the video. A switch is the first sample of a new prompt. The texts of the prompts are not read. Instead,
+two kinds of change are assumed to be requested:
 
-Example: a drift by 1 per sample, which reaches 9 under the first prompt. A second prompt explains all the rest.
-    >>> drift = np.arange(30.0)
-    >>> float(discount_requested_change(drift, switches=[10])[-1])
-    9.0
+1. Any change during a transition, which is the first 2 s (four samples) of a new prompt.
+2. The slow change during one prompt after the first, such as nightfall. If several of these prompts change the video,
+   only the largest of their changes is subtracted. A drift that continues through several prompts thus still counts.
 
-Two later prompts add 6 each, outside their transitions. Only one of them is excused, which leaves 9 + 6.
-    >>> float(discount_requested_change(drift, switches=[10, 20])[-1])
-    15.0
+Example: the curve rises by 50 at the switch, and by 5 later in the second prompt. Both rises are subtracted.
+    >>> first_prompt, second_prompt = [0.0, 0.0], [50.0, 50.0, 50.0, 50.0, 55.0]
+    >>> discount_requested_change(np.array(first_prompt + second_prompt), switches=[2]).tolist()
+    [0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0]
+
+A third prompt adds a slow rise of 20. Only the larger slow rise is subtracted, so the rise of 5 remains.
+    >>> third_prompt = [55.0, 55.0, 55.0, 55.0, 75.0]
+    >>> float(discount_requested_change(np.array(first_prompt + second_prompt + third_prompt), switches=[2, 7])[-1])
+    5.0
 """
 
 from __future__ import annotations
@@ -36,23 +42,28 @@ def mark_transitions(count: int, switches: Sequence[int]) -> NDArray[np.bool_]:
 
 
 def discount_requested_change(change: Curve, switches: Sequence[int]) -> Curve:
-    """Return a change since the beginning without its transitions, and without the largest part due to one prompt."""
+    """Return a curve of change after subtracting the two kinds of requested change that the module describes."""
     if not switches:
         return change
-    change = remove_scene_changes(change, mark_transitions(len(change), switches))
+    # 1. Subtract the changes during the transitions, in the same way as the changes at cuts.
+    change = remove_scene_changes(change, cuts=mark_transitions(len(change), switches))
+
+    # 2. Measure how much each prompt after the first has contributed to the remaining change.
     stops = [*switches[1:], len(change)]
     by_prompt = [_isolate_change(change, start, stop) for start, stop in zip(switches, stops, strict=True)]
-
-    # Only a prompt that moved the video in the direction of the whole change can explain a part of it.
     direction = np.sign(change)
-    contributions = direction * by_prompt  # [prompts, samples]
+    contributions = direction * by_prompt  # [prompts, samples]; negative if a prompt opposes the total change
+
+    # At each sample, subtract the largest positive contribution from the size of the change, and keep the sign.
     largest_contribution = np.maximum(contributions.max(axis=0), 0)
-    unexplained = np.maximum(np.abs(change) - largest_contribution, 0)
-    return np.asarray(direction * unexplained)
+    remaining_size = np.maximum(np.abs(change) - largest_contribution, 0)
+    return np.asarray(direction * remaining_size)
 
 
 def _isolate_change(change: Curve, start: int, stop: int) -> Curve:
-    """Return the part of a change that arises in samples start <= i < stop. It is 0 before them, and constant after.
+    """Return a curve that rises and falls like `change` in samples start <= i < stop, and is flat elsewhere.
+
+    The curve is 0 before `start`.
 
     Example:
         >>> _isolate_change(np.array([0.0, 10.0, 11.0, 13.0, 50.0]), start=2, stop=4).tolist()

@@ -1,5 +1,8 @@
 """The variants of `degradation` and `stable_time`, and how to read a simpler variant's result from a score.
 
+A variant is the model that judges the frames. A score also stores the results of the simpler, bundled variants, under
+keys with the variant's name as a prefix. Scores of different variants can then be compared by a variant they share.
+
 Example: a score of the SigLIP variant that also stores the result of the pixels variant.
     >>> score = Score(2.0, {"variant": SIGLIP, "kinds": "blur", "pixels_value": 1.0, "pixels_kinds": ""})
     >>> list_variants(score), view_variant(score, PIXELS).parts
@@ -27,7 +30,7 @@ LABELS = MappingProxyType({DINOV2: "DINOv2", SIGLIP: "SigLIP", TEXTURE: "texture
 """The display name of each variant, in order of preference."""
 
 BUNDLED = (TEXTURE, PIXELS)
-"""The variants that need no download. A score also stores the results of those that follow its own variant."""
+"""The variants that need no download, with the simplest last."""
 
 CHECKPOINT_FILES = ("config.json", "model.safetensors")
 
@@ -71,7 +74,8 @@ def variant_of(model: str) -> str:
     folder = Path(model)
     config = folder / "config.json"
     if not is_hub_name and (folder.is_absolute() or config.is_file()):
-        # Results can be opened on a machine that lacks the folder, and then only its name is known.
+        # Look for "dinov2" in the checkpoint's configuration. If results are opened on a machine that lacks the folder,
+        # look in the folder's path instead.
         description = config.read_text("utf-8", errors="replace") if os.access(config, os.R_OK) else model
         return DINOV2 if "dinov2" in description else SIGLIP
     raise SettingError(
@@ -107,7 +111,10 @@ def list_variants(score: ScoreLike) -> tuple[str, ...]:
 
 
 def view_variant(score: ScoreLike, variant: str) -> Score:
-    """Return the result of one of `list_variants`. For any other variant, return the score as it is."""
+    """Return the score of a simpler variant that is stored inside `score`.
+
+    If `score` stores no such result, as for its own variant, return it unchanged.
+    """
     if f"{variant}_value" not in score.parts:
         return Score(score.value, score.parts, score.series, score.reason)
     parts = _remove_prefix(score.parts, f"{variant}_") | {"variant": variant}

@@ -18,7 +18,7 @@ from metrics.stability.features.sampling import SAMPLE_SIZE, Image, normalize_ex
 from metrics.stability.features.vision_transformer import Array, VisionTransformer, standardize
 
 LAYERS = (2, 4, 6, 9)
-"""The layers that the texture network imitates. The DINOv2 variant of `degradation` reads the last of them."""
+"""The layers whose outputs the bundled texture network is trained to imitate. `embedding` uses only layer 9."""
 
 TOKEN_EPSILON = 1e-5
 """Added to the variance of a token before it is standardized."""
@@ -42,7 +42,11 @@ class Activations:
         return standardize(patch_tokens, TOKEN_EPSILON)
 
     def summarize(self) -> Arrays:
-        """Return `embedding`, the mean and standard deviation of each channel of a middle layer, and `subject`."""
+        """Return two vectors that describe the image.
+
+        `embedding` has the mean and the standard deviation of each channel of a middle layer. `subject` is the class
+        token.
+        """
         patches = self.select_patches(LAYERS[-1])
         return {"embedding": np.concatenate([patches.mean(axis=0), patches.std(axis=0)]), "subject": self.class_token}
 

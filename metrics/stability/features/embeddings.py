@@ -1,4 +1,7 @@
-"""Embeddings of a frame every two seconds by a downloaded model. On a CPU, only SigLIP needs PyTorch.
+"""Compute embeddings of a video's frames with DINOv2 or SigLIP. On a CPU, only SigLIP needs PyTorch.
+
+The stability metrics measure two frames per second, which are called samples. The networks are slow, so only about
+every fourth sample is embedded.
 
 Source: Zhai et al., Sigmoid Loss for Language Image Pre-Training (arXiv:2303.15343).
 """
@@ -30,7 +33,7 @@ CACHE_VERSION = 2
 """Part of the feature's key in the cache. Raise it whenever the arrays of `Embeddings` change."""
 
 Encoder = Callable[[Image], Arrays]
-"""Maps one sample to named vectors. A network's rounding may depend on the batch size, so there are no batches."""
+"""Maps one image to named vectors. Images are encoded singly, because rounding may depend on the batch size."""
 
 
 def is_embedded(sample: int) -> bool:
@@ -39,12 +42,14 @@ def is_embedded(sample: int) -> bool:
 
 
 def locate_embeddings(embeddings: Arrays, statistics: Arrays) -> NDArray[np.intp]:
-    """Return the index of the sample to which each embedding belongs."""
+    """Return the sample index of each embedding, given the arrays of `Embeddings` and of `ImageStatistics`."""
     return np.asarray(np.searchsorted(statistics["frame"], embeddings["frame"]))
 
 
 def hold_values(values: Curve, samples: NDArray[np.intp], count: int) -> Curve:
-    """Extend values at some samples to `count` samples, by repeating the latest. Interpolation would look ahead.
+    """Return one value for each of `count` samples, given `values` at the sample indices `samples`.
+
+    A sample without a value repeats the previous value. Interpolation would make it depend on later frames.
 
     Example: the values 5 and 7 belong to samples 0 and 3.
         >>> hold_values(np.array([5.0, 7.0]), np.array([0, 3]), count=5).tolist()

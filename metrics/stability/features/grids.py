@@ -1,5 +1,7 @@
 """Recognize a frame that is a grid of several videos, by the edges or blank gaps that divide it into equal parts.
 
+A line is a row or a column of pixels. A divider is a line that lies on a straight edge, or in a black or white gap.
+
 Example: a dark video above a bright one.
     >>> gray = np.full((1, 224, 224), 60, np.int16)
     >>> gray[:, 112:] = 180
@@ -21,7 +23,7 @@ BLACK_GAP_LEVEL, WHITE_GAP_LEVEL = 10, 245
 """The gray levels up to which, and from which, a pixel can be part of a gap between the videos of a grid."""
 
 GAP_REACH = 12
-"""A gap is narrow: the lines at this distance on both sides of it are not blank."""
+"""A gap must be narrow, so the lines at this distance on both sides of it must not be black or white."""
 
 DIVIDER_TOLERANCE = 2
 """The number of lines by which a divider may miss its exact position."""
@@ -46,7 +48,11 @@ def _has_divider(lines: Lines) -> bool:
 
 
 def _measure_gaps(lines: Lines) -> NDArray[np.float64]:
-    """Return, for each line, the fraction that is black or white, minus that fraction `GAP_REACH` lines away."""
+    """Return, for each line, how much it looks like a narrow gap. The result is 1 for a perfect gap.
+
+    This is the line's fraction of blank (black or white) pixels, minus the larger such fraction of the two lines that
+    are `GAP_REACH` away. A wide blank area, such as a night sky, therefore gives 0.
+    """
     mean_image = lines.mean(axis=0)
     white_fractions = (mean_image >= WHITE_GAP_LEVEL).mean(axis=1)
     black_fractions = (mean_image <= BLACK_GAP_LEVEL).mean(axis=1)

@@ -61,10 +61,13 @@ STATISTICS = (
 _FLOORS = MappingProxyType(
     {"contrast": 2, "color_spread": 3, "detail": 0.15, "grain": 0.5, "color_detail": 0.3, "black": 0.01}
 )
-"""Amounts that are barely visible. Added before a logarithm or a root, they keep changes in flat images small."""
+"""Barely visible amounts, which are added to a statistic before its logarithm or square root is taken.
+
+Without them, a tiny change in a nearly uniform image would cause a large change of the statistic.
+"""
 
 _CLIPPED_LEVEL, _UNCLIPPED_LEVEL = 5, 30
-"""A level up to the first is fully black, and one from the second on is not. A soft limit tolerates compression."""
+"""An 8-bit level counts as fully black up to 5, and as not black from 30 on. The ramp between tolerates compression."""
 
 _NEAR_BLACK = np.clip((_UNCLIPPED_LEVEL - np.arange(256, dtype=np.float32)) / (_UNCLIPPED_LEVEL - _CLIPPED_LEVEL), 0, 1)
 _NEAR_WHITE = _NEAR_BLACK[::-1].copy()
@@ -112,12 +115,12 @@ class ImageStatisticsPass(PreparingPass):
     def arrays(self) -> Arrays:
         self._measure(self._sampler.finish())
         notes = self._sampler.picture.notes if self._sampler.picture else ()
-        values = self._values.array((0, len(STATISTICS)))  # [samples, statistics]; the argument is the shape if empty
+        values = self._values.array(empty=(0, len(STATISTICS)))  # [samples, statistics]
         return {
             "frame": np.array(self._sampler.indices, np.int64),
-            "thumbnail": self._thumbnails.array((0, THUMBNAIL_SIZE, THUMBNAIL_SIZE)),
-            "colors": self._colors.array((0, TILES_PER_SIDE**2, 3)),
-            "texture": self._textures.array((0, 0)),
+            "thumbnail": self._thumbnails.array(empty=(0, THUMBNAIL_SIZE, THUMBNAIL_SIZE)),
+            "colors": self._colors.array(empty=(0, TILES_PER_SIDE**2, 3)),
+            "texture": self._textures.array(empty=(0, 0)),
             "notes": np.isin(PICTURE_NOTES, notes),
             **dict(zip(STATISTICS, values.T, strict=True)),
         }
@@ -148,7 +151,8 @@ def measure_tile_colors(image: Image) -> NDArray[np.float32]:
 def measure_image(image: Image) -> tuple[dict[str, float], NDArray[np.float32]]:
     """Return the `STATISTICS` of a 112 x 112 image, and a thumbnail of its lightness.
 
-    Amplitudes are logarithms, so their differences are ratios.
+    `contrast`, `color_spread` and the four statistics of detail are logarithms, so a difference between two images is a
+    log ratio.
     """
     import cv2
 
@@ -176,7 +180,10 @@ def _measure_colors(lab: NDArray[np.float32]) -> dict[str, float]:
 
 
 def _measure_detail(lab: NDArray[np.float32]) -> dict[str, float]:
-    """Return the statistics of blur and noise. An image's detail is what it loses when it is halved and enlarged."""
+    """Return the statistics of blur and noise.
+
+    The detail of an image is its absolute difference from a copy that was downscaled by 2 and upscaled again.
+    """
     import cv2
 
     half_size = cv2.pyrDown(lab)

@@ -27,7 +27,7 @@ BLURRED_LINES = 1
 """The number of lines in which resizing mixes the two sides of an edge."""
 
 EDGE_RATIO, EDGE_MARGIN = 1.5, 3
-"""At an edge, the gradient exceeds this many times the gradient nearby, plus this many gray levels."""
+"""A pixel lies on an edge if its gradient exceeds `EDGE_RATIO` times the gradient nearby, plus `EDGE_MARGIN`."""
 
 NEARBY_DISTANCES = (4, 5)
 """The distances, in lines, at which the gradient nearby is measured. Closer lines are part of a blurred edge."""
@@ -37,7 +37,10 @@ MIN_SETTLED_SAMPLES = 2 * SAMPLES_PER_SECOND
 
 
 def skip_first_second(lines: Lines) -> Lines:
-    """Leave out the samples that may be garbled or fade in, unless the video is very short."""
+    """Return the lines without the samples of the first second, which may be garbled or part of a fade-in.
+
+    A very short video keeps all its samples.
+    """
     later = lines[SAMPLES_PER_SECOND:]
     return later if len(later) >= MIN_SETTLED_SAMPLES else lines
 
@@ -53,13 +56,14 @@ def measure_edges(lines: Lines) -> NDArray[np.float64]:
     next_lines, previous_lines = lines[:, 2:], lines[:, :-2]
     gradients = np.abs(next_lines - previous_lines).mean(axis=0)  # [inner lines, pixels]
 
+    # Texture has large gradients everywhere. An edge must stand out from the gradients a few lines away on both sides.
     near, far = NEARBY_DISTANCES
-    gradients_before = (_look_at(gradients, -near) + _look_at(gradients, -far)) / 2
-    gradients_after = (_look_at(gradients, near) + _look_at(gradients, far)) / 2
+    gradients_before = (_shift_rows(gradients, -near) + _shift_rows(gradients, -far)) / 2
+    gradients_after = (_shift_rows(gradients, near) + _shift_rows(gradients, far)) / 2
     is_edge = gradients > EDGE_RATIO * np.maximum(gradients_before, gradients_after) + EDGE_MARGIN
     return np.asarray(np.pad(is_edge.mean(axis=1), 1))  # The first and the last line have no gradient, and get 0.
 
 
-def _look_at(rows: NDArray[np.float64], offset: int) -> NDArray[np.float64]:
+def _shift_rows(rows: NDArray[np.float64], offset: int) -> NDArray[np.float64]:
     """Return, for each row i, the row i + offset. Beyond the ends, return the first or the last row."""
     return np.asarray(rows.take(np.arange(len(rows)) + offset, axis=0, mode="clip"))

@@ -1,7 +1,8 @@
-"""Find the part of the frame that shows the video, without bars and without a still image beside it.
+"""Find the picture: the part of the frame that shows the video, without bars and without a still image beside it.
 
 Only bands along the border are removed, and only if they end at a straight edge. The motionless background of a fixed
-shot has no such edge, and stays part of the picture.
+shot has no such edge, and stays part of the picture. The picture is found once, in the samples of the first 5 s (the
+opening), and all samples are cropped to it.
 
 Example: black bars of 28 rows at the top and the bottom. One blurred row is removed with each.
     >>> images = np.random.default_rng(0).integers(60, 200, (10, 224, 224, 3), np.uint8)
@@ -25,7 +26,7 @@ from metrics.stability.features.sampling import OPENING_SAMPLES, SAMPLE_SIZE, Fr
 from metrics.stability.features.still_images import measure_still_image
 
 PICTURE_NOTES = ("bars", "fixed_region", "grid")
-"""The identifiers in `metrics.stability.notes` that a picture can have."""
+"""The remarks that a picture can have: bars were removed, a still image was removed, or it is a grid of videos."""
 
 
 @dataclass(frozen=True)
@@ -68,7 +69,11 @@ class PictureSampler:
         return self._crop(self._sampler.finish(), min_samples=1)
 
     def _crop(self, images: list[Image], min_samples: int) -> list[Image]:
-        """Return the cropped images. Hold the first ones back until there are `min_samples` to find the picture."""
+        """Return the cropped images that are ready.
+
+        Until the picture is known, collect the images and return none. Once `min_samples` have been collected, find the
+        picture in them and return them all.
+        """
         if self.picture is None:
             self._opening += images
             if len(self._opening) < min_samples:
@@ -85,7 +90,8 @@ def find_picture(images: Frames) -> Picture:
     gray = np.array([cv2.cvtColor(image, cv2.COLOR_RGB2GRAY) for image in images], np.int16)  # [samples, H, W]
     rows, row_notes = _trim_borders(gray)
     columns, column_notes = _trim_borders(gray[:, rows].swapaxes(1, 2))
-    if column_notes:  # A still image beside the video may have hidden the video's own bars.
+    if column_notes:
+        # Bars above and below the video do not extend across a still image beside it. Search the rows again without it.
         rows, row_notes = _trim_borders(gray[:, :, columns])
     inside = skip_first_second(gray[:, rows, columns])
     notes = {*row_notes, *column_notes}
@@ -95,7 +101,7 @@ def find_picture(images: Frames) -> Picture:
 
 
 def _trim_borders(lines: Lines) -> tuple[slice, set[str]]:
-    """Return the lines without the bands at both ends, and the kinds of band that were removed."""
+    """Return the slice of rows or columns that remains without bars and still images, and the notes on what was cut."""
     num_lines = lines.shape[1]
     start, stop = 0, num_lines
     notes = set()

@@ -1,5 +1,7 @@
 """Select frames by time and normalize them, so that scores do not depend on the frame rate or the resolution.
 
+A selected frame is called a sample. There are two samples per second.
+
 Example:
     >>> sampler = FrameSampler(fps=8.0, size=4)
     >>> len(sampler.push(np.zeros((10, 16, 16, 3), np.uint8))), sampler.indices
@@ -19,7 +21,10 @@ SAMPLES_PER_SECOND = 2
 SAMPLE_SIZE = 224
 
 OPENING_SAMPLES = 5 * SAMPLES_PER_SECOND
-"""Number of samples from which the picture and the reference are chosen. A verdict may look at most 5 s ahead."""
+"""The number of samples at the start of a video that are searched for borders and for a fade-in.
+
+They cover 5 s, because the result for a frame must not depend on frames more than 5 s later.
+"""
 
 TARGET_LEVEL = 0.5
 """The root mean square level, from 0 to 1, to which `normalize_exposure` scales an image."""
@@ -69,7 +74,10 @@ class FrameSampler:
         return samples
 
     def finish(self) -> list[Image]:
-        """Return the last frame if the video ended before its second sample, so that there is something to compare."""
+        """Return the video's last frame as a second sample if the video has only one sample. Otherwise return [].
+
+        The metrics need at least two samples to compare.
+        """
         if self._last_frame is None:
             return []
         self.indices.append(self._num_frames - 1)
@@ -102,9 +110,9 @@ def normalize_exposure(image: Image) -> NDArray[np.float32]:
 
 
 def fill_missing_fps(stored_fps: float | None) -> float:
-    """Return the frame rate that a series stores. If it is None or 0, assume two samples per second.
+    """Return `stored_fps`, or 2 frames per second if it is None or 0.
 
-    That happens only if a program passes such a rate itself. A file without a frame rate is scored at an assumed one.
+    `stored_fps` is the value of a score's series `fps`. It is None or 0 only if a Python caller passed that value.
     """
     return stored_fps or SAMPLES_PER_SECOND
 
@@ -125,7 +133,10 @@ def window_values(
 
 
 def share_samples(series: Columns) -> bool:
-    """Return whether several videos have samples, at the same frames and the same frame rate."""
+    """Return whether all videos of a batch were sampled at the same frame indices and have the same frame rate.
+
+    Return False if the videos have no samples.
+    """
     if "frame" not in series:
         return False
     timing = [series[name] for name in ("frame", "fps") if name in series]  # each with one row per video

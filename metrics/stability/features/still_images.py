@@ -1,7 +1,11 @@
 """Measure a still image at the border of the frame, such as the input image that a demo shows beside its video.
 
-The still image is a band of lines that never change. The motionless background of a fixed shot never changes either,
-but it does not end at a straight edge with motion behind it.
+A line is a row or a column of pixels, and line 0 is at the border. A line is fixed if it does not change over time.
+There are two ways to recognize a still image:
+
+1. The first half of the frame is fixed, and the second half is a video that starts from the same image.
+2. A band of fixed lines ends at a straight edge, and the lines after the edge move. The motionless background of a
+   fixed shot has no such edge.
 """
 
 from __future__ import annotations
@@ -23,16 +27,19 @@ MIN_FIXED_FRACTION = 0.08
 """The thinnest still image that is removed, as a fraction of the frame."""
 
 MAX_FIXED_CHANGE = 2.0
-"""Mean range of gray levels over time in a line that never changes. Compression causes this much."""
+"""A line is fixed if its pixels vary over time by at most this many gray levels on average.
+
+Compression alone causes this much variation.
+"""
 
 LEAK_LINES = 4
-"""Compression spreads the video's change up to this many lines into a still image, which then looks thinner."""
+"""Compression can make this many lines of a still image change along with the video beside them."""
 
 CALM_LINES = 2
-"""Compression can also hide the change in this many lines of the video, so that the still image looks thicker."""
+"""Compression can make this many lines of the video look fixed, like the still image beside them."""
 
 MOTION_LINES = 4
-"""The number of lines behind the edge in which the video must move."""
+"""The number of lines after the edge that are checked for motion."""
 
 MIN_MOVING_CHANGE = 2 * MAX_FIXED_CHANGE
 """A pixel moves if its range of gray levels over time exceeds this."""
@@ -41,10 +48,13 @@ MIN_MOVING_FRACTION = 0.5
 """The fraction of the pixels in `MOTION_LINES` that must move."""
 
 MAX_HALVES_DIFFERENCE = 0.25
-"""Variance of the difference between two copies of an image, relative to that between unrelated images."""
+"""Two halves show the same image if their difference has less than this fraction of the sum of their variances."""
 
-VIDEO_CHANGE_RATIO, VIDEO_CHANGE_MARGIN = 2, 0.5
-"""A video changes by more than this many times the change of its input image, plus this many gray levels."""
+VIDEO_CHANGE_RATIO = 2
+"""The half with the video must change more than this many times as much as the half with the still image."""
+
+VIDEO_CHANGE_MARGIN = 0.5
+"""Gray levels added to that threshold, because the still image may not change at all."""
 
 
 def measure_still_image(lines: Lines) -> int:
@@ -56,14 +66,17 @@ def measure_still_image(lines: Lines) -> int:
     num_fixed = count_leading(line_change <= MAX_FIXED_CHANGE)
     if _starts_with_input_image(lines[0], line_change, num_fixed):
         return num_lines // 2 + BLURRED_LINES
-    if not MIN_FIXED_FRACTION * num_lines <= num_fixed <= (1 - MIN_PICTURE_FRACTION) * num_lines:
+
+    is_too_thin = num_fixed < MIN_FIXED_FRACTION * num_lines
+    leaves_too_little_picture = num_fixed > (1 - MIN_PICTURE_FRACTION) * num_lines
+    if is_too_thin or leaves_too_little_picture:
         return 0
 
     edge = _find_edge_near(settled, num_fixed)
     if edge is None:
         return 0
-    first_line_behind_edge = edge + 1
-    picture_start = first_line_behind_edge + BLURRED_LINES
+    first_line_after_edge = edge + 1
+    picture_start = first_line_after_edge + BLURRED_LINES
     is_moving = pixel_change[picture_start : picture_start + MOTION_LINES] > MIN_MOVING_CHANGE
     return picture_start if is_moving.mean() >= MIN_MOVING_FRACTION else 0
 

@@ -39,9 +39,10 @@ def load_network() -> Network:
 
 
 def describe_texture(image: Image, network: Network) -> NDArray[np.float32]:
-    """Return the mean and the standard deviation of each channel, for all layers but the first.
+    """Return a feature vector with the mean and the standard deviation of each channel over the image.
 
-    The last channels are the estimated strengths of the kinds of synthetic damage.
+    The vector covers the convolutions except the first, and then the output layer `damage`. That layer has one channel
+    for each kind of synthetic damage, such as added blur, and estimates its strength from 0 to 1.
     """
     activations = normalize_exposure(resize_square(image, INPUT_SIZE))
     outputs: list[NDArray[Any]] = []  # each [positions, channels]
@@ -58,7 +59,7 @@ def describe_texture(image: Image, network: Network) -> NDArray[np.float32]:
 
 
 def select_damage_strengths(features: NDArray[np.float16]) -> NDArray[np.float64]:
-    """Return the estimated strength of each kind of synthetic damage, from rows of results of `describe_texture`."""
+    """Return the mean strength of each kind of damage [samples, kinds], given one `describe_texture` vector per row."""
     num_kinds = len(load_network()["bias_damage"])
     # A row ends with the mean strengths of all kinds, followed by their standard deviations.
     means_and_deviations = features[:, -2 * num_kinds :]

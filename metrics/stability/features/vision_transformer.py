@@ -20,9 +20,10 @@ NORM_EPSILON = 1e-6
 
 GELU_COEFFICIENTS = (0.797507884, 0.0370056458, -0.000351517)
 GELU_LIMIT = 7.0
-"""NumPy has no error function, so erf(x / √2) is approximated by tanh(a x + b x³ + c x⁵), for |x| up to the limit.
+"""NumPy has no error function, so erf(x / √2) is approximated by tanh(a x + b x³ + c x⁵).
 
-GELU's error is then below 3e-5, a twentieth of the error of the usual approximation with two terms.
+a, b and c are `GELU_COEFFICIENTS`. The polynomial changes its sign for large x, so x² is capped at `GELU_LIMIT`².
+GELU's error is below 3e-5, a twentieth of the error of the usual approximation with two terms.
 """
 
 
