@@ -26,6 +26,8 @@ def includes_loading(record: Record) -> bool:
 def hardware_name(record: Record) -> str:
     """Return the name of the GPU or CPU that generated a video. Earlier releases recorded only the host for a CPU.
 
+    The device "cuda" is only a request. It counts if the worker also found a GPU's name or driver.
+
     Example:
         >>> from bench.config.prompt import Prompt
         >>> record = Record("k", "svd", "SVD", Prompt("p", "a fox"), 0, "ok", machine={"device": "cuda:1 (NVIDIA L4)"})
@@ -37,8 +39,10 @@ def hardware_name(record: Record) -> str:
     device = record.machine.get("device", "")
     node = record.machine.get("node", "")
     if device.startswith("cuda"):
-        gpu_name = re.search(r"\((.+)\)", device)
-        return gpu_name[1] if gpu_name else f"GPU of {node}"
+        if gpu_name := re.search(r"\((.+)\)", device):
+            return gpu_name[1]
+        if "driver" in record.machine:  # A program's own PyTorch may use a GPU that the benchmark's cannot.
+            return f"GPU of {node}"
     if processor := record.machine.get("processor"):
         return processor
     return f"processor of {node}" if node else UNKNOWN_HARDWARE

@@ -138,6 +138,12 @@ def test_hardware_is_named_and_never_mixed() -> None:
     assert hardware_name(make_record(machine={"device": "cpu", "node": "n"})) == "processor of n"
 
 
+def test_a_gpu_that_was_requested_but_not_seen_is_not_named() -> None:
+    machine = {"device": "cuda", "node": "n", "processor": "AMD EPYC"}
+    assert hardware_name(make_record(machine=machine)) == "AMD EPYC"
+    assert hardware_name(make_record(machine=machine | {"driver": "570.86.15"})) == "GPU of n"
+
+
 # -- external timing files ---------------------------------------------------------------------------------------------
 
 VIDEOS = ("/v/ours/fox.mp4", "/v/theirs/fox.mp4", "/v/ours/boat.mp4")
