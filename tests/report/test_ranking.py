@@ -538,6 +538,15 @@ def test_an_unranked_model_shows_the_reason() -> None:
     assert (loops.kind, loops.videos, loops.frame) == ("repeat", 3, 16)
 
 
+def test_the_scorecard_names_a_toy_network_by_the_title_of_its_column() -> None:
+    data = report_from_scores({"svd": [1.0] * 3, "seine": [2.0] * 3})
+    stillness = MetricInfo("stillness", "Still", "% of frame pairs", "lower", "2")
+    score = StoredScore(0.0, {}, {}, "2", "", {"flow_weights": "mini:raft"})
+    records = [replace(record, scores={"stillness": score}) for record in data.results.records]
+    new_report = make_report(replace(data.info, metrics=(stillness,)), records)
+    assert new_report.scorecard.notes[0] == "Toy networks in Frozen frames: not comparable with papers."
+
+
 def test_every_format_warns_about_toy_models() -> None:
     data = report_from_scores({"svd": [1.0] * 3, "seine": [2.0] * 3})
     settings = {"methods": {"svd": {"weights": "mini:svd"}, "seine": {"weights": "mini:seine"}}}

@@ -27,6 +27,7 @@ from bench.analysis.sentences.detector import (
 )
 from bench.analysis.sentences.model_events import describe_model_events
 from bench.analysis.sentences.scope import describe_toys
+from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
 
 
@@ -80,7 +81,7 @@ def build_scorecard(
     ]
     notes_on_detector = [notes.describe_borderline(rows), describe_detector(records)]
     all_notes = [  # The most important note comes first.
-        describe_toys(table, shown, records),
+        describe_toys(table, [with_display_title(column) for column in shown], records),
         *score_warnings,
         *qualifications,
         *notes_on_checks,
