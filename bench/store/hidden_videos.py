@@ -34,26 +34,41 @@ class HiddenVideo:
 
     Attributes:
         record: Its record, possibly without series.
-        reason: How it differs from the videos of the report, such as "other seeds".
+        difference: How it differs from the report's videos, such as "other seeds". Empty if only settings differ.
         row: The name of its model in a report of all runs. Other settings or another format get a row of their own.
         title: The title of that row.
         settings: The settings of its method, or None unless they are known and the row is not the model's own.
         earlier_titles: The titles that earlier releases gave to that row.
+        changed_settings: The names of the settings that differ from the model's current ones.
     """
 
     record: Record
-    reason: str
+    difference: str
     row: str
     title: str
     settings: Mapping[str, Any] | None = None
     earlier_titles: tuple[str, ...] = ()
+    changed_settings: tuple[str, ...] = ()
+
+    @property
+    def reason(self) -> str:
+        """All differences from the videos of the report, including settings."""
+        return join_words(_list_reasons([self]))
+
+
+def _list_reasons(videos: Sequence[HiddenVideo]) -> list[str]:
+    """Return the distinct differences of some videos. All of their changed settings form one item."""
+    reasons = list(dict.fromkeys(video.difference for video in videos if video.difference))
+    if changed := sorted({name for video in videos for name in video.changed_settings}):
+        reasons.append(f"other settings ({abbreviate(changed, MAX_NAMED)})")
+    return reasons
 
 
 class _Variant(NamedTuple):
     """The differences from a model's current format and settings.
 
     Attributes:
-        reasons: The differences, worded for a note.
+        reasons: The differences other than settings, worded for a note.
         format_labels: The differing quantities of the format, for the title of a row.
         settings: The dotted name and the whole value of each differing setting. Labels are too short to identify it.
     """
@@ -148,14 +163,17 @@ class _ModelHistory:
                 continue
             occupied.add((variant, sample))
             other_sample = "other seeds" if record.prompt_key in listed_prompts else "other prompts"
-            reason = join_words(variant.reasons) or other_sample
-            if is_current and not variant.reasons:
+            difference = other_sample if variant == _Variant() else join_words(variant.reasons)
+            if is_current and variant == _Variant():
                 title = self._listed[0].title if self._listed else record.title
-                hidden.append(HiddenVideo(record, reason, self._method, title))
+                hidden.append(HiddenVideo(record, difference, self._method, title))
             else:
                 row = self._find_row(record, variant, video_set)
                 settings = video_set.settings if video_set else None
-                hidden.append(HiddenVideo(record, reason, row.name, row.title, settings, row.earlier_titles))
+                changed = tuple(name for name, _ in variant.settings)
+                hidden.append(
+                    HiddenVideo(record, difference, row.name, row.title, settings, row.earlier_titles, changed)
+                )
         return hidden[::-1]
 
     def _find_variant(self, record: Record) -> _Variant:
@@ -167,8 +185,6 @@ class _ModelHistory:
         if record.key in self._set_by_key:  # Earlier releases did not keep the settings of earlier commands.
             own = self._set_by_key[record.key].settings
             changes = find_differing_settings([own, self._current.settings])[0]
-        if changes:
-            reasons.append(f"other settings ({abbreviate(list(changes), MAX_NAMED)})")
         settings = tuple(sorted((name, repr(value)) for name, value in changes.items()))
         return _Variant(tuple(reasons), tuple(differences.values()), settings)
 
@@ -211,7 +227,7 @@ def compare_formats(own: Mapping[str, float], current: Mapping[str, float]) -> I
 def describe_hidden_videos(hidden: Sequence[HiddenVideo], command: Sequence[str]) -> str:
     """Return a sentence that counts hidden videos, and the `command` with the option that includes them."""
     titles = list(dict.fromkeys(video.record.title for video in hidden))
-    reasons = list(dict.fromkeys(video.reason for video in hidden))
+    reasons = _list_reasons(hidden)
     finding = (
         f"Not shown: {count_noun(len(hidden), 'stored video')} of {join_words(titles, most=MAX_NAMED)}, "
         f"with {join_words(reasons, 'or', most=MAX_NAMED, rest='other differences')}."

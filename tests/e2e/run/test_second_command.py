@@ -36,6 +36,14 @@ def find_command(text: str) -> list[str]:
     return shlex.split(re.search("To include them: `python -m bench (.*?)`", text)[1])
 
 
+def test_the_settings_of_several_earlier_commands_are_named_in_one_list(capsys):
+    run("--prompts 1 --methods pan --set methods.pan.chunk=4 --set methods.pan.speed=0.5")
+    run("--prompts 1 --methods pan --set methods.pan.chunk=4")
+    capsys.readouterr()
+    run("--prompts 1 --methods pan")
+    assert "with other settings (chunk, speed)." in capsys.readouterr().err
+
+
 @pytest.mark.parametrize(
     ("options", "finding", "rows"),
     [
