@@ -7,19 +7,20 @@ from __future__ import annotations
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from bench._system.console import count_noun, join_words
 from bench.config.catalog import Catalog
 from bench.config.profile import load_profile
-from bench.config.protocol import get_requirements
+from bench.config.protocol import get_protocol, get_requirements
 from bench.execution.executors import describe_worker_ram
 from bench.inputs.known_lists import fingerprint_prompt_list
 from bench.inputs.prompt_lists import list_packaged_sets
 from bench.planning.downloads import Downloads, find_downloads
 from bench.planning.grid import FIRST_CHUNK, Grid
 from bench.planning.prepare import PreparedWork
+from bench.planning.programs import program_skip_reasons
 from bench.planning.readiness import NO_TORCH, Machine, estimate_gpu_gb, simulated_gpu_memory, video_gb
 from bench.planning.schedule import ESTIMATED_GPU, GPU_MINUTES
 from bench.planning.task import PendingWork, TaskPlanner
@@ -58,6 +59,7 @@ class PretrainedPlan:
         }
         methods = dict.fromkeys(cell.method for cell in unfinished)
         self._downloads = find_downloads(self._grid, work.catalog, methods, needs_start)
+        self._incomplete_programs = program_skip_reasons(self._grid, work.catalog).keys()
         self._needs_start = needs_start
         self.new = Counter(cell.method for cell in unfinished if cell.method not in self._downloads.unavailable)
         self._unfinished = [cell for cell in unfinished if cell.method in self.new]
@@ -83,7 +85,7 @@ class PretrainedPlan:
         if run.executor != "ray":
             machine = Machine.detect(run.device, Path(self._store.location))
         yield f"prompts: {_describe_prompts(self._grid)}"
-        yield from _describe_downloads(self._downloads)
+        yield from _describe_downloads(self._downloads, self._incomplete_programs)
         if not self.new:
             return
         yield f"disk: {self._describe_disk(machine)}"
@@ -165,11 +167,12 @@ def _format_hours(hours: float) -> str:
     return f"{hours:.1f} hours" if hours >= 1 else count_noun(max(1, round(60 * hours)), "minute")
 
 
-def _describe_downloads(downloads: Downloads) -> Iterator[str]:
+def _describe_downloads(downloads: Downloads, incomplete_programs: Collection[str]) -> Iterator[str]:
     """Yield the methods and metrics that stay unavailable, and the one command that enables the others."""
     names_by_reason = defaultdict(list)
     for name, reason in downloads.unavailable.items():
-        names_by_reason[reason].append(name)
+        has_warning = name in incomplete_programs
+        names_by_reason["incomplete installation (see the warning above)" if has_warning else reason].append(name)
     for reason, names in names_by_reason.items():
         yield f"skipping {join_words(names)}: {reason}"
     if not downloads.names:
@@ -227,10 +230,11 @@ def _describe_prompts(grid: Grid) -> str:
     if fingerprint in accepted:
         return f"{text}, which are {accepted[fingerprint]}"
     is_packaged = not set(grid.prompt_set.split()).isdisjoint(list_packaged_sets())
-    return (
-        f"{text}. These are {'ours, ' if is_packaged else ''}not {' or '.join(accepted.values())}. "
-        "Copy the paper's prompts into a file, one per line, and pass `--prompts FILE`"
-    )
+    advice = "Copy the paper's prompts into a file, one per line, and pass `--prompts FILE`"
+    protocol = get_protocol(grid.profile)
+    if protocol is not None and protocol.own_prompts:  # A plain list would lack the dimension of each prompt.
+        advice = "Pass `--prompts VBench_full_info.json`"
+    return f"{text}. These are {'ours, ' if is_packaged else ''}not {' or '.join(accepted.values())}. {advice}"
 
 
 def _describe_gpus(machine: Machine | None) -> str:

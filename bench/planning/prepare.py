@@ -146,7 +146,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     grid = replace(grid, unsupported_sizes=find_unsupported_sizes(grid, catalog))
     for warning in (*describe_unsupported_sizes(grid), *describe_unknown_words(grid, catalog)):
         log_message(f"warning: {warning}")
-    for warning in describe_incomplete_programs(grid, catalog):
+    for warning in describe_incomplete_programs(grid, catalog, options):
         log_message(f"warning: {warning}")
     _check_plugins(grid, catalog, store)
     return PreparedWork(grid, catalog, store, shard)

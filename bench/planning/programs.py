@@ -8,9 +8,12 @@ from pathlib import Path
 
 from baselines.adapters.program.command import Command
 from baselines.adapters.program.installation import LAUNCHERS, PYTHON_COMMANDS, Problem
+from bench._system.portability import quote_argument
 from bench.config.catalog import Catalog
+from bench.config.profile import merge_overrides
 from bench.config.settings import construct
 from bench.planning.grid import Grid
+from bench.planning.options import RunOptions
 
 
 def list_program_problems(name: str, grid: Grid, catalog: Catalog) -> list[Problem]:
@@ -24,19 +27,27 @@ def program_skip_reasons(grid: Grid, catalog: Catalog) -> dict[str, str]:
     reasons = {}
     for name, problems in _list_local_problems(grid, catalog):
         if fatal := [problem.message for problem in problems if problem.is_fatal]:
-            others = f". `doctor {name}` with this profile lists all that is missing" if len(problems) > 1 else ""
-            reasons[name] = fatal[0] + others
+            reasons[name] = fatal[0]
     return reasons
 
 
-def describe_incomplete_programs(grid: Grid, catalog: Catalog) -> Iterator[str]:
+def describe_incomplete_programs(grid: Grid, catalog: Catalog, options: RunOptions) -> Iterator[str]:
     """Yield a warning for each program that cannot run, and for each missing file of those that are still tried."""
     reasons = program_skip_reasons(grid, catalog)
     for name, problems in _list_local_problems(grid, catalog):
         if name in reasons:
-            yield f"{name} cannot generate videos here: {reasons[name]}"
+            hint = f". {_suggest_doctor(name, options)}" if len(problems) > 1 else ""
+            yield f"{name} cannot generate videos here: {reasons[name]}{hint}"
         else:
             yield from (f"{name}: {problem.message}" for problem in problems)
+
+
+def _suggest_doctor(name: str, options: RunOptions) -> str:
+    """Return a sentence with the command that checks a program. Values of --set are omitted: they may be secrets."""
+    command = f"`doctor {name} --profile {quote_argument(str(options.profile))}`"
+    if any(key.startswith("methods") for key in merge_overrides(options.overrides)):
+        command += " with the same --set options"
+    return f"{command} lists all that is missing"
 
 
 def describe_interpreter(name: str, grid: Grid, catalog: Catalog) -> Iterator[str]:

@@ -63,7 +63,9 @@ def test_a_missing_checkpoint_is_named_before_generation_and_the_advice_finishes
     (clone / CHECKPOINT).unlink()
     advice = f"{clone / CHECKPOINT} is missing: run `hf download gdhe17/Self-Forcing {CHECKPOINT} --local-dir .`"
     assert f"self_forcing: cannot run here {advice}" in doctor()
-    assert f"skipping self_forcing: {advice}" in bench("run", "--methods", "self_forcing", "--dry-run")
+    plan = bench("run", "--methods", "self_forcing", "--dry-run")
+    assert "skipping self_forcing: incomplete installation" in plan
+    assert plan.count(advice) == 1
     output = run()
     assert output.index(f"warning: self_forcing cannot generate videos here: {advice}") < output.index("0 videos ok")
     assert "0 videos ok, 1 skipped" in output
@@ -93,6 +95,15 @@ def test_doctor_names_a_missing_clone_interpreter_or_file(setting, message, clon
     output = doctor(setting)
     assert "self_forcing: cannot run here" in output
     assert message in output
+
+
+def test_the_suggested_doctor_command_has_the_profile(clone):
+    (clone / CHECKPOINT).unlink()
+    (clone / "inference.py").unlink()
+    dry_run = ("run", "--methods", "self_forcing", "--dry-run")
+    command = "`doctor self_forcing --profile own.toml`"
+    assert f"{command} lists all" in bench(*dry_run)
+    assert f"{command} with the same --set options" in bench(*dry_run, settings=["cwd=elsewhere"])
 
 
 def test_a_profile_with_its_own_checkpoint_and_base_model_still_runs(clone):

@@ -136,6 +136,13 @@ def test_the_plan_has_one_line_per_conversion_and_none_for_our_own_padding(run):
     ]
 
 
+def test_the_plan_asks_for_the_same_prompt_file_as_the_protocol(run):
+    output = run("--dry-run", methods="self_forcing", profile="longlive-30s")
+    assert "pass VBench_full_info.json as --prompts" in output.err
+    assert "Pass `--prompts VBench_full_info.json`" in output.out
+    assert "Copy the paper's prompts" not in output.out
+
+
 def test_every_preset_and_pipeline_states_its_frame_rate():
     grid = prepare_run(RunOptions(profile="modern", methods="modern,modern_programs", prompts="1")).grid
     assert [name for name in grid.methods if not grid.native_formats[name].fps] == []
