@@ -207,19 +207,19 @@ def _correlate_motion(frames: NDArray[np.uint8], frame: int, match: int, step: i
     """
     offsets = _list_clip_offsets(step)
     motion = _describe_motion(frames[frame - offsets])
-    best = 0.0
+    best_correlation, best_direction = 0.0, FORWARDS
     for direction, speed in product((FORWARDS, BACKWARDS), SPEEDS):
         # In a loop, frame - k shows the same image as match - k. In a reversal, it shows the same image as match + k.
         earlier_offsets = np.rint(speed * offsets).astype(int)
         earlier_clip = match - earlier_offsets if direction == FORWARDS else match + earlier_offsets
-        farthest_frame = earlier_clip[-1]
+        farthest_frame = earlier_clip[-1]  # A clip lists its frames by their distance from `match`.
         if not 0 <= farthest_frame <= frame:
             continue
         earlier_motion = _describe_motion(frames[earlier_clip])
         correlation = round(float(np.vdot(motion, earlier_motion)), 2)
-        if correlation > abs(best):
-            best = direction * correlation
-    return best
+        if correlation > best_correlation:
+            best_correlation, best_direction = correlation, direction
+    return best_direction * best_correlation
 
 
 def _list_clip_offsets(step: int) -> NDArray[np.int_]:

@@ -177,7 +177,13 @@ class _Motion:
     def stops_everywhere(self, start: int, *, is_opening: bool) -> bool:
         """Return whether the frozen pairs from `start` on are a freeze, and not a pause in a quiet scene.
 
-        `is_opening` is true if `start` is the first pair that is searched, so that no motion before it is required.
+        In a freeze, not even a small area moves. In addition, one of these must hold:
+
+        - The video opens with copies of one picture.
+        - The motion stops abruptly.
+        - The video stays quiet for `QUIET_FREEZE_SECONDS`, or from its opening to its end.
+
+        `is_opening` is true if `start` is the first pair that is searched.
         """
         if self.local_change is None:  # Older results are judged by their frozen pairs alone.
             return True
@@ -190,7 +196,8 @@ class _Motion:
     def _still_moves_somewhere(self, start: int) -> bool:
         """Return whether a small area moves in the first second from `start`, or during most of `FREEZE_SECONDS`."""
         changes = self._select_changes_during(start, FREEZE_SECONDS)
-        return bool(changes[0] >= VISIBLE_CHANGE or np.median(changes) >= VISIBLE_CHANGE)
+        change_in_first_second = changes[0]  # Each value spans one second.
+        return bool(change_in_first_second >= VISIBLE_CHANGE or np.median(changes) >= VISIBLE_CHANGE)
 
     def _shows_one_picture(self, start: int) -> bool:
         """Return whether the frames are copies of one picture for `FREEZE_SECONDS`."""

@@ -70,7 +70,8 @@ def find_jumps(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> Iter
     steps = measure_steps(series, difference, fps, detector_by_cut)
     contrast_by_frame = _read_seam_contrasts(series.get("seams", {}))
     min_contrast = _choose_min_contrast(contrast_by_frame.values())
-    # Examine the large steps, and every step for which the metric `seams` has measured a contrast.
+    # A seam is found in one of two ways: the metric `seams` has measured a high contrast there, or `_classify_step`
+    # finds a large step at the start of a chunk. Both kinds of steps are candidates.
     is_measured_seam = np.isin(steps.frames, np.array([*contrast_by_frame], np.float64))
     candidates = np.flatnonzero(~steps.is_small | is_measured_seam)
     for step in candidates.tolist():
@@ -97,19 +98,19 @@ def _describe_detected_cuts(detector_by_cut: Mapping[int, str]) -> Iterator[Find
             yield Finding(frame=frame, kind="cut", evidence=1.0, metric=detector, size=1.0, unit="cut")
 
 
-def _read_seam_contrasts(seams: Series) -> dict[float | None, float | None]:
+def _read_seam_contrasts(seam_series: Series) -> dict[float | None, float | None]:
     """Return the contrast of each declared seam, by frame.
 
     The stored contrast is the geometric mean of several signals. If CLIP is one of them, recompute the mean without it.
     CLIP cannot tell a jump from ordinary motion, and the thresholds were chosen without it.
     """
-    contrasts = seams.get("contrast", ())
-    if "clip" in seams:
+    contrasts = seam_series.get("contrast", ())
+    if "clip" in seam_series:
         signal_names = [name for name in NOISE_FLOORS if name != "clip"]  # `NOISE_FLOORS` has a key for each signal.
-        signals = np.array([seams[name] for name in signal_names], np.float64)  # [signals, seams]
+        signals = np.array([seam_series[name] for name in signal_names], np.float64)  # [signals, seams]
         geometric_means = np.exp(np.log(signals).mean(axis=0))
         contrasts = to_json_list(geometric_means)
-    return dict(zip(seams.get("seam", ()), contrasts, strict=True))
+    return dict(zip(seam_series.get("seam", ()), contrasts, strict=True))
 
 
 def _choose_min_contrast(contrasts: Collection[float | None]) -> float:

@@ -149,6 +149,7 @@ def _mark_isolated(difference: Array, neighbors: Array) -> Flags:
 
 def _mark_above_nearest(difference: Array, neighbors: Array) -> Flags:
     """Mark the steps that far exceed their nearest neighbors."""
+    # The columns are the neighbors on both sides, and NaN for the step itself. A missing neighbor counts as 0.
     nearest = neighbors[:, OWN_COLUMN - CUT_NEIGHBORS : OWN_COLUMN + CUT_NEIGHBORS + 1]
     num_nearest = 2 * CUT_NEIGHBORS
     exceeds_mean = difference >= CUT_RATIO * np.nansum(nearest, axis=1) / num_nearest

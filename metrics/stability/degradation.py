@@ -117,7 +117,8 @@ class SeverityReader(EmbeddingReader):
 class Degradation(SeverityReader):
     """The highest severity, relative to the beginning of a video, that lasts for four seconds.
 
-    The mean severity of the last three seconds counts too, because the video may end before a failure has lasted.
+    Frames near the end can set the score although less than four seconds remain. Their severity is capped at the mean
+    severity of the last three seconds.
 
     `parts` contains `variant`; `onset_frame` and `onset_seconds` (None unless the value is 1.5 or more; the seconds are
     also None if the frame rate is unknown); `kinds` (see `metrics.stability.kinds`; empty without an onset); and

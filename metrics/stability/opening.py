@@ -64,13 +64,16 @@ def _skip_unusual_opening(statistics: Arrays) -> int:
         # The larger of the next two steps tells how steady the video is after this sample.
         later_step = max(distance(sample, sample + 1), distance(sample + 1, sample + 2))
 
-        # A fade-in spans several steps. Compare its total change with one second of steps of that size.
-        fade_settles = _settles(distance(0, sample), later_change=SAMPLES_PER_SECOND * later_step)
+        # A fade-in has ended if the change since the video's start far exceeds the later change per second.
+        change_since_start = distance(0, sample)
+        later_change_per_second = SAMPLES_PER_SECOND * later_step
+        fade_settles = _settles(change_since_start, later_change=later_change_per_second)
         if fade_settles and _is_fade_in(statistics, sample):
             return _follow_fade_in(statistics, sample, last_candidate)
 
         # A garbled opening ends in a single early jump to an ordinary image.
-        jump_settles = _settles(distance(sample - 1, sample), later_change=later_step)
+        step_to_sample = distance(sample - 1, sample)
+        jump_settles = _settles(step_to_sample, later_change=later_step)
         if jump_settles and sample <= MAX_ABRUPT_SAMPLES and is_usable[sample]:
             return sample
     return 0

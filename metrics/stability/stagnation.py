@@ -130,12 +130,12 @@ def score_stagnation(statistics: Arrays, threshold: float, video: VideoFacts) ->
         return Score(None, reason=UNKNOWN_RATE)
     if video.num_frames < max(2, MIN_SECONDS * video.fps):
         return Score(None, reason=TOO_SHORT)
-    # Rescale the subject's travel to the unit of image change, so that a travel of `CROSSING_TRAVEL` is exactly at the
-    # threshold. Each segment then gets the larger of this value and its image change.
+    # A segment makes progress if its image changes, or if its subject travels. To combine both signals, express the
+    # travel as an image change: a travel of `CROSSING_TRAVEL` equals the change at the threshold.
     change_at_threshold = 1 - threshold
     travel = measure_segment_travel(statistics, _count_horizon_samples(video.fps))
-    crossing_change = change_at_threshold * travel / CROSSING_TRAVEL
-    similarity = measure_similarity(statistics, video.fps, min_change=crossing_change)
+    travel_as_change = change_at_threshold * travel / CROSSING_TRAVEL
+    similarity = measure_similarity(statistics, video.fps, min_change=travel_as_change)
     score = Stagnation().build_score(statistics["frame"].tolist(), similarity, threshold, video)
     return replace(score, parts={**score.parts, "notes": ",".join(list_picture_notes(statistics))})
 

@@ -91,7 +91,7 @@ def find_picture(images: Frames) -> Picture:
     rows, row_notes = _trim_borders(gray)
     columns, column_notes = _trim_borders(gray[:, rows].swapaxes(1, 2))
     if column_notes:
-        # Bars above and below the video do not extend across a still image beside it. Search the rows again without it.
+        # A still image at the side can hide the bars above and below the video, so search the remaining columns again.
         rows, row_notes = _trim_borders(gray[:, :, columns])
     inside = skip_first_second(gray[:, rows, columns])
     notes = {*row_notes, *column_notes}

@@ -83,6 +83,8 @@ def measure_still_image(lines: Lines) -> int:
 
 def _find_edge_near(lines: Lines, first_changing_line: int) -> int | None:
     """Return the line with the clearest straight edge near the end of the fixed lines, or None if there is none."""
+    # The edge can come before the first changing line, because the video's first lines may be calm. It can also come
+    # after that line, because compression leaks motion into the still image.
     start = first_changing_line - CALM_LINES
     stop = first_changing_line + LEAK_LINES
     edge_fractions = measure_edges(lines)[start:stop]
