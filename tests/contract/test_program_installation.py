@@ -106,6 +106,12 @@ def test_the_suggested_doctor_command_has_the_profile(clone):
     assert f"{command} with the same --set options" in bench(*dry_run, settings=["cwd=elsewhere"])
 
 
+@pytest.mark.parametrize("pattern", ["out/*.png", "{out_dir}/*.png"])
+def test_a_result_that_matches_single_frames_is_told_to_name_their_folder(pattern, clone):
+    output = run(f'result="{pattern}"')
+    assert 'matches 9 images, but only the newest match is read: name their folder, as in result = "out"' in output
+
+
 def test_a_profile_with_its_own_checkpoint_and_base_model_still_runs(clone):
     (clone / CHECKPOINT).rename(clone / "tuned.pt")
     (clone / BASE_MODEL / "config.json").unlink()

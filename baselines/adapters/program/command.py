@@ -37,7 +37,7 @@ from baselines.adapters.program.installation import (
     select_interpreter,
     select_used_templates,
 )
-from baselines.adapters.program.output import ChunkReader, find_newest_match
+from baselines.adapters.program.output import ChunkReader, find_newest_match, reject_image_sequence
 from baselines.adapters.program.placeholders import (
     NUMERIC_PLACEHOLDERS,
     PLACEHOLDER_PATTERN,
@@ -328,6 +328,8 @@ class Command:
                 is_final = not self.needs_start and output.size == (request.height, request.width)
                 yield frames if is_final else resize(frames, *context.shape[1:3])
             if reader.length - drop < (1 if self.num_frames else num_requested):
+                if reader.length == 1:
+                    reject_image_sequence(work, fill_placeholders(self.result, values))
                 dropped = f", of which the first {drop} are dropped as repeats" if drop else ""
                 drop_hint = ", or set drop = 0 if all frames are new" if drop else ""
                 raise ValueError(

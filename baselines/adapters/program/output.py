@@ -60,10 +60,29 @@ class ChunkReader:
 
 def find_newest_match(work: Path, pattern: str) -> Path:
     """Return the most recently modified file or folder in `work` that matches a glob pattern."""
+    return _find_matches(work, pattern)[-1]
+
+
+def reject_image_sequence(work: Path, pattern: str) -> None:
+    """Raise ValueError if a glob pattern matches several images instead of their folder."""
+    from PIL import Image
+
+    matches = _find_matches(work, pattern)
+    if len(matches) == 1 or matches[-1].suffix.lower() not in Image.registered_extensions():
+        return
+    folder = matches[-1].parent.relative_to(work)
+    advice = f'name their folder, as in result = "{folder}"'
+    if not folder.parts:  # The working folder also has the program's inputs.
+        advice = 'write them to {out_dir}, and set result = "out"'
+    raise ValueError(f"result matches {len(matches)} images, but only the newest match is read: {advice}")
+
+
+def _find_matches(work: Path, pattern: str) -> list[Path]:
+    """Return the files and folders in `work` that match a glob pattern, oldest first. There is at least one."""
     relative = Path(pattern).relative_to(work) if Path(pattern).is_absolute() else Path(pattern)
     matches = sorted(work.glob(str(relative)), key=lambda path: (path.stat().st_mtime_ns, path.name))
     if not matches:
         files = sorted(str(path.relative_to(work)) for path in work.rglob("*") if path.is_file())
         listing = ", ".join(files[:10]) or "none"
         raise ValueError(f"no output matches result = {relative}; files in the working folder: {listing}")
-    return matches[-1]
+    return matches
