@@ -5,12 +5,13 @@ A method states its format in its settings. A program that states none reveals i
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from baselines.adapters.program.command import Command
 from bench._system.console import escape_text, join_words
 from bench.config.catalog import Catalog
+from bench.config.protocol import get_protocol
 from bench.config.settings import construct
 from bench.planning.conversions.sentences import MAX_NAMED_MODELS, Conversion, group_by_conversion
 from bench.planning.grid import Grid
@@ -41,7 +42,7 @@ def with_native_formats(grid: Grid, catalog: Catalog, store: Store) -> tuple[Gri
     grid = replace(grid, native_formats=formats)
 
     conversions = group_by_conversion(_list_planned_conversions(grid))
-    notes = [conversion.advise(titles) for conversion, titles in conversions.items()]
+    notes = [_advise(conversion, titles, grid) for conversion, titles in conversions.items()]
     other_models = {record.method: record for record in stored if record.method not in grid.methods}
     notes += _describe_lossy_models(grid, catalog, other_models | kept_videos)
     return grid, [escape_text(note) for note in (*notes, *color_notes)]
@@ -51,6 +52,7 @@ class UnplannedConversions:
     """Describes the conversions that only a finished video reveals, once for each model."""
 
     def __init__(self, grid: Grid) -> None:
+        self._grid = grid
         self._known = set(_list_planned_conversions(grid))
 
     def describe_if_new(self, record: Record) -> str:
@@ -59,7 +61,20 @@ class UnplannedConversions:
         if not conversion.changes_video or (record.title, conversion) in self._known:
             return ""
         self._known.add((record.title, conversion))
-        return conversion.advise([record.title])
+        return _advise(conversion, [record.title], self._grid)
+
+
+def _advise(conversion: Conversion, titles: Sequence[str], grid: Grid) -> str:
+    """Return the note on a conversion, with the drawbacks of the options that avoid it."""
+    drawbacks = []
+    if protocol := get_protocol(grid.profile):
+        requirements = [protocol.asked, *(table.videos for table in protocol.published)]
+        if any(map(conversion.is_required_by, requirements)):
+            drawbacks.append("this deviates from the protocol")
+    if len(grid.methods) > len(titles):
+        drawbacks.append("all models of a table share one format")
+    advice = conversion.advise(titles)
+    return f"{advice} ({'; '.join(drawbacks)})" if drawbacks else advice
 
 
 def _list_planned_conversions(grid: Grid) -> Iterator[tuple[str, Conversion]]:

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from bench._system.console import join_words, pluralize
+from bench.config.protocol import VideoRequirements
 from bench.planning.common_format import nearly_equal
 from bench.store.records import Record
 from generators.native_format import NativeFormat
@@ -85,6 +86,17 @@ class Conversion(NamedTuple):
         if self.rates is not None:
             settings.append(f"video.fps={self.rates[0]:g}")
         return " ".join(f"--set {setting}" for setting in settings)
+
+    def is_required_by(self, required: VideoRequirements) -> bool:
+        """Return whether the model's own resolution or frame rate would deviate from a protocol's requirements."""
+        if self.rates is not None and required.fps and self.rates[0] != required.fps:
+            return True
+        if self.sizes is None:
+            return False
+        own_size = self.sizes[0]
+        if required.size and own_size != tuple(required.size):
+            return True
+        return bool(required.shorter_side) and min(own_size) != required.shorter_side
 
     def advise(self, titles: Sequence[str]) -> str:
         """Return the sentence of `describe`, followed by the options that avoid the conversion."""

@@ -134,6 +134,14 @@ def test_the_plan_has_one_line_per_conversion_and_none_for_our_own_padding(run):
         "FreeNoise is cropped from 512 × 320 to fit 720 × 720, losing 38% of the picture",
         "Wan 2.2 TI2V 5B is timed at 10 fps instead of 24 fps",
     ]
+    assert "pass --set video.fps=24 (all models of a table share one format)\n" in log
+
+
+def test_the_plan_says_if_the_original_format_deviates_from_the_protocol(run):
+    options = "--set video.width=832 --set video.height=480"
+    log = run("--dry-run", methods="self_forcing", profile="helios").err
+    assert f"{options} (this deviates from the protocol)\n" in log
+    assert f"{options}\n" in run("--dry-run --set video.width=480", methods="self_forcing", profile="longlive-30s").err
 
 
 def test_the_plan_asks_for_the_same_prompt_file_as_the_protocol(run):
