@@ -181,7 +181,7 @@ def _find_shared_openings(records: Sequence[Record]) -> dict[str, int]:
         originals.setdefault((record.method, record.video_sha256 or record.key), record)
     for record in originals.values():
         series = record.scores[EXPOSURE].series if EXPOSURE in record.scores else {}
-        may_share_opening = bool(record.source) or not record.start
+        may_share_opening = bool(record.source) or (bool(record.calls) and not record.start)
         if may_share_opening and all(has_values(series, name) for name in APPEARANCE_SERIES):
             appearances[record.key] = np.array([to_array(series, name) for name in APPEARANCE_SERIES], np.float32)
             by_prompt[record.prompt_key, record.seed].append(record)

@@ -17,6 +17,7 @@ from bench.reporting.figures.timelines import draw_timelines
 from bench.store.records import StoredScore
 from bench.studies.model_events import draw_clean_reports
 from generators.api import MethodInfo, TextChange
+from generators.supervision.video_context import ProgramCall
 from metrics.stability.stagnation import Stagnation
 from tests.support.reports import make_report, make_sources
 from tests.support.series.events import JOINS, LENGTH, at_joins, make_jumping_run, make_video, make_videos, name_events
@@ -218,7 +219,7 @@ def test_the_end_of_a_declared_first_chunk_is_no_finding():
 def test_an_opening_that_external_videos_or_programs_share_is_no_finding(copies, are_programs):
     info, records = make_jumping_run([50, 80, 200])
     if are_programs:
-        records = [replace(record, source="", start="") for record in records]
+        records = [replace(record, source="", start="", calls=(ProgramCall(0, ("infer",)),)) for record in records]
     for index, record in enumerate(records):
         levels = [0.5] * 80 + [index / 10] * (LENGTH - 80)
         exposure = StoredScore(0.0, {}, dict.fromkeys(("luma", "contrast", "saturation"), levels))
