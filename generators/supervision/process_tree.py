@@ -26,10 +26,11 @@ if TYPE_CHECKING:
 MARKER_VARIABLE = "LONGVIDEO_BENCH_PROCESS_TREES"
 """The environment variable that lists the markers of all trees to which a process belongs."""
 
-WATCHDOG_SCRIPT = 'read -r child; read -r _; exec "$@" $child'
-"""Waits until its input closes, which means that its parent has died, and then runs its arguments.
+WATCHDOG_SCRIPT = '(read -r child; read -r _ || exec "$@" $child); exit'
+"""Runs its arguments if its input closes before a second line, which means that the tree's owner has died.
 
-A waiting shell costs far less time and memory than a second Python process would.
+A waiting shell costs far less time and memory than a second Python process would. It waits in a subshell, because Ray
+kills the direct children of a worker that it ends.
 """
 
 WATCHDOG_GRACE_SECONDS = 2.0
@@ -84,10 +85,7 @@ class ProcessTree:
         self._members.end(grace_seconds)
         self._has_ended = True
         if self._watchdog is not None:
-            self._watchdog.kill()
-            self._watchdog.wait()
-            assert self._watchdog.stdin is not None
-            self._watchdog.stdin.close()
+            self._watchdog.communicate(b"\n\n")  # Two lines dismiss it, even if no child was adopted.
 
 
 class _Members:
