@@ -23,7 +23,6 @@ from dataclasses import dataclass, field
 from types import NoneType
 from typing import Any
 
-from bench.config.importing.scopes import use_modules_of
 from bench.config.override_text import Override, parse_text, parse_toml
 from bench.config.sections import Section, Settings, as_section
 from bench.config.value_types import KEYWORDS, UNKNOWN, ValueType, find_declared_type, infer_type, read_annotation
@@ -75,6 +74,9 @@ class TypedSection:
 
 def read_section(cls: type[Any], section: Settings) -> TypedSection:
     """Convert the values of a section to the types of a dataclass's fields. Unknown keys stay as they are."""
+    # `Monitor` imports this module beside a user's own `generators`, which this import would fail on.
+    from bench.config.importing.scopes import use_modules_of
+
     defaults = get_defaults(cls)
     reader = _SectionReader(as_section(section), defaults)
     with use_modules_of(cls):
