@@ -98,7 +98,7 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
     """
 
     _metadata: ClassVar[list[str]] = ["_stores", "_methods", "_all_runs", "_stored_titles"]
-    """What pandas copies to slices: the arguments of `gather`, and `Sources.stored_titles`.
+    """The metadata that pandas copies to slices: the arguments of `gather`, and `Sources.stored_titles`.
 
     The stores keep their local copies alive.
     """

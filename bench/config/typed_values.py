@@ -32,7 +32,7 @@ WORDS: Mapping[str, object] = {
     **dict.fromkeys(("false", "no", "off"), False),
     **dict.fromkeys(("none", "null")),
 }
-"""What these words mean, in any letter case, for a setting that is not text."""
+"""The values of these words, in any letter case, for a setting that is not text."""
 
 KIND_NAMES: Mapping[type, str] = {
     bool: "bool",

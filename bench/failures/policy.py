@@ -106,7 +106,7 @@ def is_retried(failure: Failure, redo: str) -> bool:
 
 
 def is_loss(failure: Failure) -> bool:
-    """Return whether a failure lies in its process, so that only a new one can finish the work."""
+    """Return whether a failure has damaged or ended its process, so that only a new one can finish the work."""
     return failure.was_tried and decide(failure.stage, failure.cause).retry_now in ("new process", "other metrics")
 
 

@@ -19,7 +19,7 @@ from bench.store.setting_labels import label_settings
 
 
 class RowDefinition(NamedTuple):
-    """What generated a row's videos.
+    """The method and settings that generated a row's videos.
 
     Attributes:
         method: The registered method.
