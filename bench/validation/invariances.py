@@ -111,7 +111,8 @@ def write_h264(path: Path, frames: Frames, crf: int = 23) -> None:
         stream.height, stream.width = frames.shape[1:3]
         stream.pix_fmt = "yuv420p"
         stream.codec_context.thread_count = 1
-        stream.options = {"crf": str(crf), "preset": "medium"}
+        # With AVX-512, the output of x264 would vary from run to run.
+        stream.options = {"crf": str(crf), "preset": "medium", "x264-params": "cpu-independent=1"}
         for frame in frames:
             container.mux(stream.encode(av.VideoFrame.from_ndarray(frame, format="rgb24")))
         container.mux(stream.encode())
