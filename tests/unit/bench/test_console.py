@@ -12,6 +12,7 @@ from bench._system.console import log_message, track_progress
 def logger(monkeypatch):
     logger = logging.getLogger("bench")
     monkeypatch.setattr(logger, "handlers", [])
+    monkeypatch.setattr(logging.getLogger(), "handlers", [])  # A library may have added one during an earlier test.
     yield logger
     logger.setLevel(logging.NOTSET)
 
