@@ -129,6 +129,17 @@ def _forget_earlier_plugin_folders() -> None:
         sys.path.remove(folder)
 
 
+@pytest.fixture(scope="module", autouse=True)
+def _default_torch_precision() -> None:
+    """Undo the float32 precision that earlier test files have set, for example by running a training command."""
+    torch = sys.modules.get("torch")
+    if torch is None:
+        return
+    torch.set_float32_matmul_precision("highest")
+    for backend in (torch.backends, torch.backends.cuda.matmul, torch.backends.mkldnn.matmul):
+        backend.fp32_precision = "none"  # torch's default, which "highest" does not restore
+
+
 @pytest.fixture(autouse=True)
 def _forget_earlier_fetch(pytestconfig: pytest.Config) -> None:
     """Keep a test that runs `fetch degradation` from changing the default variant of later tests."""

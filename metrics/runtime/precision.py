@@ -2,13 +2,13 @@
 
 Example: a process that allows TF32 uses full float32 inside the block, and gets its own setting back afterward.
     >>> import torch
-    >>> torch.backends.fp32_precision = "tf32"
+    >>> torch.backends.cuda.matmul.fp32_precision = "tf32"
     >>> with full_float32():
     ...     torch.backends.cuda.matmul.fp32_precision
     'ieee'
     >>> torch.backends.cuda.matmul.fp32_precision
     'tf32'
-    >>> torch.backends.fp32_precision = "none"
+    >>> torch.backends.cuda.matmul.fp32_precision = "none"
 """
 
 from __future__ import annotations
