@@ -54,7 +54,7 @@ SPELLINGS = {
     "object": "a table such as { name = 1 }",
     "null": "None",
 }
-"""How to write a value of each type."""
+"""The description of each type's valid values, for error messages."""
 
 
 @dataclass

@@ -80,7 +80,7 @@ class Task:
 
     @property
     def lost(self) -> tuple[str, ...]:
-        """How each process was lost that this command has used for the task."""
+        """The reason for each process that died on this task during the current command."""
         return tuple(failure.reason for failure in self.failures if is_loss(failure))
 
     @property

@@ -204,7 +204,7 @@ class Record:
         extra: Additional manifest columns, by name.
         damaged: The number of frames that the decoder marked as corrupt or could not decode.
         flags: Short remarks on an external video: corruption in its file, an assumed frame rate, or truncation.
-        lost: How each process was lost that worked on this cell, in order. It is usually empty.
+        lost: The reason for each process that died while it worked on this cell, in order. It is usually empty.
         machine: The node, device, CPU name and GPU driver version.
         traceback: The formatted traceback if the method failed.
         refused: Whether the video was skipped because the method does not support the request.

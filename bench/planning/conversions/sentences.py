@@ -26,7 +26,7 @@ Size = tuple[int, int]
 
 
 class Conversion(NamedTuple):
-    """What differs between a model's own videos and the stored ones.
+    """The changes of resolution and frame rate from a model's own videos to the stored ones.
 
     Attributes:
         sizes: The model's resolution and the stored one, or None if they are equal.

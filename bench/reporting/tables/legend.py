@@ -44,7 +44,7 @@ def explain_marks(rows: Sequence[TableRow], columns: Sequence[MetricInfo], *, be
 
 
 def _passes_over_better_mean(rows: Sequence[TableRow], column: MetricInfo) -> bool:
-    """Return whether a mean without a mark is better than a marked one, as that of a frozen model may be."""
+    """Return whether a mean without a mark is better than a marked one. This can happen if a model is frozen."""
     marked, unmarked = [], []
     for row in rows:
         mean = row.scores[column.name].mean
